@@ -184,6 +184,10 @@ private final class SnapshotReplies: ChannelInboundHandler {
         _ context: ChannelHandlerContext
     ) {
         guard !isEnded else { return }
+        // The follower takes the offer that arrives last for the newest.
+        guard shared.transfers.withLockedValue({ $0[transfer.to] }) == number else {
+            return end(false, context)
+        }
         let offer: SnapshotOffer
         do {
             sender = try result.get()
