@@ -164,7 +164,11 @@ import Testing
     /// The late result of its connection attempt was taken for that of the connection that replaced
     /// it.
     @Test func `a link that was ended says nothing later`() async throws {
-        let first = try await Peer(1, cluster: 7)
+        // An attempt that ran out of time before its link was ended would rightly be reported.
+        var patient = PeerLimits()
+        patient.greetingMilliseconds = 3_600_000
+        patient.connectMilliseconds = 3_600_000
+        let first = try await Peer(1, cluster: 7, limits: patient)
         let second = try await Peer(2, cluster: 7)
         let (accepted, accept) = AsyncStream.makeStream(of: (any Channel).self)
         let silent = try await ServerBootstrap(group: .singletonMultiThreadedEventLoopGroup)
@@ -181,7 +185,6 @@ import Testing
         first.links.connect(to: [])
         first.links.connect(to: [second.address])
         try await first.reach(second)
-        // The attempt's own time limit may have closed it before.
         ended.close(promise: nil)
         try await ended.closeFuture.get()
         second.links.connect(to: [first.address])
