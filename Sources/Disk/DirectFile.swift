@@ -1,7 +1,7 @@
 internal import Glibc
 
-/// Writes past the page cache to blocks that a file has. A write is durable when it returns, and
-/// takes one request of the disk, where writing and flushing take two.
+/// Writes past the page cache to blocks that a file has. A write is durable when it returns: it
+/// takes one request of a disk that can write through its cache (FUA), and a flush on others.
 @safe
 public struct DirectFile: ~Copyable {
     /// A multiple of every device's logical block, by which Linux aligns such writes (open(2)).
@@ -57,9 +57,11 @@ public struct DirectFile: ~Copyable {
     }
 
     private mutating func readBlock(at offset: Int) throws(DiskError) {
-        var block = [UInt8](repeating: 0, count: Self.blockBytes)
-        _ = try File(file.path, .readOnly).read(into: &block, at: offset)
-        unsafe block.withUnsafeBytes { unsafe buffer.copyMemory(from: $0) }
+        let (descriptor, block) = unsafe (file.descriptor, buffer.baseAddress)
+        let count = try checked(.read, file.path) {
+            unsafe pread(descriptor, block, Self.blockBytes, offset)
+        }
+        guard count == Self.blockBytes else { throw DiskError(.read, file.path, code: EIO) }
     }
 
     private mutating func reserve(_ byteCount: Int) {
