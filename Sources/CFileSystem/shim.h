@@ -2,6 +2,7 @@
 #define ROOST_CFILESYSTEM_SHIM_H
 // What Swift's Glibc module lacks.
 #include <errno.h>
+#include <linux/falloc.h>
 #include <linux/fiemap.h>
 #include <linux/fs.h>
 #include <string.h>
@@ -9,6 +10,23 @@
 
 // Not by sys/ioctl.h, whose other declarations would then belong to this module.
 extern int ioctl(int, unsigned long, ...);
+// Declared by glibc only with _GNU_SOURCE.
+extern int fallocate(int, int, long, long);
+extern int syncfs(int);
+
+// 1 if a file has the attribute C of chattr(1), 0 if not; -1 and errno.
+static inline int cfilesystem_is_in_place(int file) {
+    int flags = 0;
+    return ioctl(file, FS_IOC_GETFLAGS, &flags) ? -1 : (flags & FS_NOCOW_FL) != 0;
+}
+
+// Sets that attribute, which excludes compression; -1 and errno.
+static inline int cfilesystem_keep_in_place(int file) {
+    int flags = 0;
+    if (ioctl(file, FS_IOC_SETFLAGS, &flags)) return -1;
+    flags = FS_NOCOW_FL;
+    return ioctl(file, FS_IOC_SETFLAGS, &flags);
+}
 
 // The end of the blocks that a file has from its beginning on, without a hole; -1 and errno where the
 // file system does not tell.

@@ -10,7 +10,7 @@
 public struct DiskError: Error, Hashable, Sendable {
     public enum Operation: String, Hashable, Sendable {
         case open, read, write, sync, size, truncate, allocate, lock, status, list, rename, remove
-        case makeDirectory, pipe, thread, access
+        case deallocate, makeDirectory, pipe, thread, access
     }
 
     public var operation: Operation

@@ -167,6 +167,26 @@ public struct File: ~Copyable, Sendable {
         guard code == 0 else { throw DiskError(.allocate, path, code: code) }
     }
 
+    /// Gives the blocks of a range back to the file system; it reads as zeros afterwards.
+    public borrowing func deallocate(at offset: Int, count: Int) throws(DiskError) {
+        let mode = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE
+        _ = try checked(.deallocate, path) { fallocate(descriptor, mode, offset, count) }
+    }
+
+    /// Has btrfs overwrite this file's blocks instead of taking new ones. The file must be empty.
+    public borrowing func keepInPlace() throws(DiskError) {
+        _ = try checked(.allocate, path) { cfilesystem_keep_in_place(descriptor) }
+    }
+
+    public borrowing func isKeptInPlace() throws(DiskError) -> Bool {
+        try checked(.status, path) { cfilesystem_is_in_place(descriptor) } == 1
+    }
+
+    /// Syncs the file's whole file system. btrfs and ext4 count blocks as free only after that.
+    public borrowing func syncFileSystem() throws(DiskError) {
+        guard syncfs(descriptor) == 0 else { throw DiskError(.sync, path, code: errno) }
+    }
+
     /// The end of the blocks that the file has from its beginning on; 0 where the file system does
     /// not tell. XFS refuses to allocate a range that the file has already if as much is not free.
     public borrowing func allocatedEnd() throws(DiskError) -> Int {

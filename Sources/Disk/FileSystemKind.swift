@@ -9,6 +9,8 @@ public enum FileSystemKind: Hashable, Sendable {
     /// Another machine serves it: locks and flushes depend on that machine and the mount's options.
     case network(name: String)
 
+    public static let btrfs = FileSystemKind.copiesOnWrite(name: "btrfs")
+
     /// The kind of the file system at `path`.
     public init(at path: String) throws(DiskError) {
         var raw = statfs()
@@ -19,7 +21,7 @@ public enum FileSystemKind: Hashable, Sendable {
     /// - Parameter magic: `f_type` of statfs(2), from Linux' magic.h and OpenZFS.
     init(magic: UInt32) {
         switch magic {
-        case 0x9123_683E: self = .copiesOnWrite(name: "btrfs")
+        case 0x9123_683E: self = .btrfs
         case 0x2FC1_2FC1: self = .copiesOnWrite(name: "ZFS")
         case 0xCA45_1A4E: self = .copiesOnWrite(name: "bcachefs")
         case 0x6969: self = .network(name: "NFS")

@@ -53,13 +53,7 @@ public final class Environment: @unchecked Sendable {
     /// Opens the environment in the directory (or file, see `isSingleFile`) at `path`. Creates it
     /// if needed, unless `isReadOnly` is set.
     public init(path: String, options: EnvironmentOptions = .init()) throws(LMDBError) {
-        var opened = try unsafe Self.open(path, options)
-        for _ in 1..<Self.openAttemptsMax {
-            if unsafe Self.hasLocks(opened, options) { break }
-            unsafe mdb_env_close(opened)
-            usleep(Self.openPauseMicroseconds)
-            unsafe opened = try unsafe Self.open(path, options)
-        }
+        let opened = try unsafe Self.openWithLocks(path, options)
         unsafe handle = opened
         var raw = MDB_stat()
         try check(unsafe mdb_env_stat(opened, &raw), .statistics)
@@ -85,18 +79,30 @@ public final class Environment: @unchecked Sendable {
         throw LMDBError(opening: path, code)
     }
 
-    /// Whether the lock file's mutexes are usable. LMDB 0.9.30 and 0.9.31 destroy them when another
-    /// process closes the environment while this one opens it (ITS#10095); they are made anew when
-    /// it is opened alone.
-    private static func hasLocks(_ handle: OpaquePointer, _ options: EnvironmentOptions) -> Bool {
-        guard !options.isUnlocked else { return true }
-        for flags in options.isReadOnly ? [UInt32(MDB_RDONLY)] : [UInt32(MDB_RDONLY), 0] {
-            var begun: OpaquePointer?
-            let code = unsafe mdb_txn_begin(handle, nil, flags, &begun)
-            if let transaction = unsafe begun, code == 0 { unsafe mdb_txn_abort(transaction) }
-            if code == EINVAL { return false }
+    /// LMDB 0.9.31 destroys the lock file's mutexes when another process closes the environment
+    /// while this one opens it (ITS#10095), and answers EINVAL. They are made anew when it is
+    /// opened alone, and stay for as long as it is open.
+    private static func openWithLocks(
+        _ path: String,
+        _ options: EnvironmentOptions
+    ) throws(LMDBError) -> OpaquePointer {
+        for _ in 0..<openAttemptsMax {
+            let handle = try unsafe open(path, options)
+            let code = options.isUnlocked ? 0 : unsafe tryReading(handle)
+            if code == 0 { return unsafe handle }
+            unsafe mdb_env_close(handle)
+            guard code == EINVAL else { throw LMDBError(code, .begin) }
+            usleep(openPauseMicroseconds)
         }
-        return true
+        throw LMDBError(EINVAL, .begin)
+    }
+
+    /// Takes the readers' mutex, which is destroyed with the writers', and the process ID's lock.
+    private static func tryReading(_ handle: OpaquePointer) -> Int32 {
+        var begun: OpaquePointer?
+        let code = unsafe mdb_txn_begin(handle, nil, UInt32(MDB_RDONLY), &begun)
+        if code == 0 { unsafe mdb_txn_abort(begun) }
+        return code
     }
 
     deinit {

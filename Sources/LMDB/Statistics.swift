@@ -64,18 +64,4 @@ extension Reader {
         try check(unsafe mdb_stat(transaction, table.handle, &raw), .statistics)
         return TableStatistics(raw)
     }
-
-    /// The number of pages in the free list.
-    public func freePages() throws(LMDBError) -> Int {
-        // Table 0 is LMDB's list of free pages: transaction number -> count, page numbers.
-        let free = Table(handle: 0)
-        var count = 0
-        var cursor = try cursor(in: free)
-        var isPlaced = try cursor.moveToFirst()
-        while isPlaced {
-            count += unsafe cursor.value.unsafeLoadUnaligned(as: Int.self)
-            isPlaced = try cursor.moveToNext()
-        }
-        return count
-    }
 }

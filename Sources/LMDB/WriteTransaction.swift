@@ -30,7 +30,10 @@ public struct WriteTransaction: ~Copyable {
     /// Commits all changes atomically; durable unless the environment is unsynced.
     public consuming func commit() throws(LMDBError) {
         isFinished = true
-        try check(unsafe mdb_txn_commit(handle), .commit)
+        errno = 0
+        let code = unsafe mdb_txn_commit(handle)
+        // `mdb_page_flush` makes EIO of a write that a full disk cut short; no call failed then.
+        try check(code == EIO && errno == 0 ? ENOSPC : code, .commit)
     }
 
     /// Rolls back, like dropping the value.

@@ -5,7 +5,7 @@
 /// data after the operating system stopped uncleanly, or drops an entry that no durable, verified
 /// snapshot covers.
 ///
-/// All calls are synchronous and belong to the replica's thread; only `FilePreallocator` and
+/// All calls are synchronous and belong to the replica's thread; only `SlotPool` and
 /// `SnapshotStore` may be used from other threads.
 ///
 /// Map:
@@ -17,7 +17,8 @@
 /// - `FirstFormat/`: logs of format 1, carried over at the first start, and the way back.
 /// - `Recovery/`: what recovery found; LMDB's pages, read without LMDB; `StartRepair` reconciles
 ///   the state with the log.
-/// - `Directory/`: the data directory, its lock, integrity markers, the state's environment.
+/// - `Directory/`: the data directory, its lock, integrity markers, the state's environment, and
+///   space for deletes on a full disk.
 /// - `Snapshots/`: creating, verifying and restoring copies of the state.
 /// - `Inspection/`: reading and checking a log offline, for `roost-log`.
 package enum RaftStoreFormat {

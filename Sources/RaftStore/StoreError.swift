@@ -1,5 +1,4 @@
 internal import Disk
-internal import Glibc
 internal import LMDB
 package import Raft
 
@@ -63,20 +62,10 @@ package enum StoreError: Error, Hashable, Sendable {
         }
     }
 
-    /// Whether less space is free than preallocation leaves.
-    private static func isShort(_ path: String) -> Bool {
-        guard let space = try? FileSystem.space(at: path) else { return false }
-        return space.freeBytes < LogSettings().leftFreeBytes
-    }
-
     init(_ error: LMDBError, _ path: String) {
         switch error {
         case .diskFull, .mapFull: self = .diskFull(path: path, reason: error.description)
         case .io(.sync, _): self = .fsyncFailed(path: path, reason: error.description)
-        // LMDB reports EIO for a partial write (mdb_page_flush), which a full disk can cause; the
-        // transaction is not visible then.
-        case .io(.commit, errno: EIO) where Self.isShort(path):
-            self = .diskFull(path: path, reason: error.description)
         case .io(.commit, _), .panicked:
             self = .writeFailed(path: path, reason: error.description)
         case .sameProcessID: self = .sameProcessID(path: path)

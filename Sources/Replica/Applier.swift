@@ -80,13 +80,7 @@ package final class Applier {
         tables: StateTables,
         environment: Environment
     ) throws(ReplicaError) -> ApplyReport {
-        self.machine = machine
-        do throws(LMDBError) {
-            reading = try StateReading(environment, tables)
-            try reading.open()
-        } catch { throw .state(.storage(error)) }
-        lastTransaction = reading.id
-        reading.close()
+        try use((machine, tables, environment))
         applied = LogIndex(machine.summary.appliedIndex)
         let body = LoopEvent.Body.replaced(
             environment,
@@ -103,6 +97,24 @@ package final class Applier {
         var report = firstReport
         report.members = members
         return report
+    }
+
+    /// Switches to an equal state in another file, which no client notices.
+    func move(to state: OpenState) throws(ReplicaError) {
+        precondition(state.machine.summary.mark == machine.summary.mark, "a copy that differs")
+        try use(state)
+        let event = LoopEvent(transaction: 0, body: .moved(state.environment, state.tables))
+        for loop in loops { loop.post(event) }
+    }
+
+    private func use(_ state: OpenState) throws(ReplicaError) {
+        machine = state.machine
+        do throws(LMDBError) {
+            reading = try StateReading(state.environment, state.tables)
+            try reading.open()
+        } catch { throw .state(.storage(error)) }
+        lastTransaction = reading.id
+        reading.close()
     }
 
     /// What `Consensus` needs to know about a state that was just opened.

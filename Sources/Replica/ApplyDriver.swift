@@ -55,6 +55,9 @@ package struct ApplyDriver: ~Copyable {
         return try attempt(task, surroundings)
     }
 
+    /// Goes on with an equal state in another file.
+    package func move(to state: OpenState) throws(ReplicaError) { try applier.move(to: state) }
+
     private func attempt(
         _ task: ApplyTask,
         _ surroundings: some ApplySurroundings
@@ -100,6 +103,9 @@ package struct ApplyDriver: ~Copyable {
     }
 }
 
+/// A state that can be written to and read.
+package typealias OpenState = (machine: Machine, tables: StateTables, environment: Environment)
+
 /// The state's files, as an `ApplyDriver` uses them: a server's, or the simulator's.
 package protocol ApplySurroundings: AnyObject {
     /// Allocates disk space for a task, which is performed next. False if there is none.
@@ -108,9 +114,7 @@ package protocol ApplySurroundings: AnyObject {
     func performed(_ task: ApplyTask)
     /// Replaces the state by a snapshot and opens it. Readers of the old one keep it open until
     /// they switch.
-    func install(
-        _ manifest: SnapshotManifest
-    ) throws(ReplicaError) -> (machine: Machine, tables: StateTables, environment: Environment)
+    func install(_ manifest: SnapshotManifest) throws(ReplicaError) -> OpenState
     /// Deletes all other snapshots.
     func keepOnly(_ manifest: SnapshotManifest) throws(ReplicaError)
 }

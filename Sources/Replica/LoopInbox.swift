@@ -13,6 +13,8 @@ package struct LoopEvent: Sendable {
         /// The state was replaced by another, which is at `index`. The `transaction` of
         /// later events refers to the new one.
         case replaced(Environment, StateTables, index: UInt64)
+        /// As `replaced`, by an equal state in another file.
+        case moved(Environment, StateTables)
         /// This node stops serving clients; `ReplicaStatus.notServingReason` says why.
         case unfit
     }
@@ -113,6 +115,7 @@ package final class LoopInbox: Sendable {
                 guard event.transaction <= transaction else { break }
                 count += 1
                 if case .replaced = event.body { break }
+                if case .moved = event.body { break }
             }
             if count == contents.events.count {
                 defer { contents.events = [] }

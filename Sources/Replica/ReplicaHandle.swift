@@ -213,8 +213,7 @@ package final class ReplicaHandle {
         if !events.isEmpty { deliveredAt = clock.microseconds() }
         while let last = events.last {
             for event in events { deliver(event) }
-            guard case .replaced(let environment, let tables, let index) = last.body else { break }
-            try replaceState(environment, tables, index: index)
+            guard try switchState(after: last) else { break }
             events = inbox.drain(upTo: reading.id)
         }
         if !woken.isEmpty {
@@ -233,22 +232,29 @@ package final class ReplicaHandle {
         case .refused(let origins, let refusal):
             counts.refusals.add(refusal, times: origins.count { $0.loop == loop })
             for origin in origins { complete(origin, .refused(refusal)) }
-        case .replaced: return
+        case .replaced, .moved: return
         case .unfit: sendAway()
         }
     }
 
-    /// Switches to another state. Changes between the two have no events, as after a restart.
-    private func replaceState(
-        _ environment: Environment,
-        _ tables: StateTables,
-        index: UInt64
-    ) throws(LMDBError) {
+    /// Switches to the state that the event names; false if it names none.
+    private func switchState(after event: LoopEvent) throws(LMDBError) -> Bool {
+        switch event.body {
+        case .moved(let environment, let tables): try open(environment, tables)
+        case .replaced(let environment, let tables, let index):
+            try open(environment, tables)
+            // Changes between the two have no events, as after a restart.
+            deliveredIndex = index
+            sendAway()
+        case .delivery, .barrier, .refused, .unfit: return false
+        }
+        return true
+    }
+
+    private func open(_ environment: Environment, _ tables: StateTables) throws(LMDBError) {
         reading = try StateReading(environment, tables)
         stateGeneration += 1
         try reading.open()
-        deliveredIndex = index
-        sendAway()
     }
 
     /// Ends all sessions on this loop, so that clients reconnect, and wakes all blocking queries.

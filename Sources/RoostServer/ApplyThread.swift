@@ -88,7 +88,9 @@ final class ApplyThread: @unchecked Sendable {
     /// the entries are in the log and are applied after the next start.
     private func performAll() throws(ReplicaError) -> Bool {
         driver.add(dependencies.tasks.takeAll(), entriesMax: ServerLimits.appliedEntriesMax)
-        while try !driver.performAll(state) {
+        while true {
+            if let smaller = try state.shrinkIfDue() { try driver.move(to: smaller) }
+            if try driver.performAll(state) { break }
             report(isDiskFull: true)
             if isStopping.load(ordering: .acquiring) { return false }
             dependencies.wakeup.wait(milliseconds: ServerLimits.diskFullRetryMilliseconds)

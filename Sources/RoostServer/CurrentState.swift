@@ -22,6 +22,13 @@ final class CurrentState: Sendable {
         }
     }
 
+    /// See `StateDirectory.shrink`.
+    func shrink(_ state: StateDirectory) throws(StoreError) -> StateDirectory? {
+        guard let smaller = try state.shrink() else { return nil }
+        current.withLock { $0 = smaller.environment }
+        return smaller
+    }
+
     func install(_ manifest: SnapshotManifest) throws(StoreError) -> StateDirectory {
         let state = try StateDirectory.install(
             manifest,

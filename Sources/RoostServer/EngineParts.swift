@@ -90,6 +90,7 @@ struct EngineParts {
         MaintenanceThread(
             dependencies: MaintenanceThread.Dependencies(
                 slots: storage.log.slots,
+                spare: storage.spare,
                 logMetadata: logMetadata,
                 snapshots: storage.snapshots,
                 currentState: currentState,

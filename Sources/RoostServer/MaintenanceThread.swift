@@ -15,6 +15,7 @@ import Synchronization
 final class MaintenanceThread: @unchecked Sendable {
     struct Dependencies: Sendable {
         let slots: SlotPool
+        let spare: SpareSpace?
         let logMetadata: RaftLogMetadata
         let snapshots: SnapshotStore
         let currentState: CurrentState
@@ -34,6 +35,8 @@ final class MaintenanceThread: @unchecked Sendable {
     /// One log line for a series of failures.
     private var isSnapshotFailing = false
     private var isDiskFull = false
+    private var hasSpare = true
+    private let spareFailures = LogRateLimiter()
     private var nextReaderCheck: Int64 = 0
     /// The recorded snapshots when files were last deleted.
     private var pruned: [SnapshotManifest] = []
@@ -66,14 +69,24 @@ final class MaintenanceThread: @unchecked Sendable {
 
     private func run() {
         while !isStopping.load(ordering: .acquiring) {
-            do throws(StoreError) { try dependencies.slots.growAhead() } catch {
+            do throws(StoreError) { try dependencies.slots.growAhead(hasSpare: hasSpare) } catch {
                 dependencies.failure.end("failed to extend the log file: \(error)")
             }
+            // Second, so that writes are refused before the spare space is set free.
+            adjustSpareSpace()
             logDiskSpace()
             pruneIfDue()
             clearReadersIfDue()
             takeSnapshotIfDue()
             wakeup.wait(milliseconds: ServerLimits.maintenanceMilliseconds)
+        }
+    }
+
+    private func adjustSpareSpace() {
+        guard let spare = dependencies.spare else { return }
+        do throws(StoreError) { hasSpare = try spare.adjust(stateBytes: stateBytes) } catch {
+            guard spareFailures.isDue() else { return }
+            dependencies.logger.error("failed to keep disk space for deletes: \(error)")
         }
     }
 

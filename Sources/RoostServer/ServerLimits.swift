@@ -19,6 +19,10 @@ enum ServerLimits {
     static let stateReserveBytes = 1 << 20
     /// Pause before a batch that ran out of disk space is retried.
     static let diskFullRetryMilliseconds: Int64 = 200
+    /// How often the state is looked at for free pages that the disk needs, and the pause after
+    /// writing it anew failed.
+    static let shrinkCheckMilliseconds: Int64 = 1_000
+    static let shrinkRetryMilliseconds: Int64 = 10_000
     /// How often the maintenance thread runs.
     static let maintenanceMilliseconds: Int64 = 100
     /// Write rate of snapshots, which leaves bandwidth for the log's flushes.

@@ -16,6 +16,7 @@ final class StateFiles: ApplySurroundings {
     private var applyBegan: Int64 = 0
     /// When the present installation began, in milliseconds.
     private var installBegan: Int64 = 0
+    private var nextShrinkCheck: Int64 = 0
 
     /// - Parameter directory: that of `currentState`.
     init(
@@ -76,11 +77,34 @@ final class StateFiles: ApplySurroundings {
 
     func install(
         _ manifest: SnapshotManifest
-    ) throws(ReplicaError) -> (machine: Machine, tables: StateTables, environment: Environment) {
+    ) throws(ReplicaError) -> OpenState {
         installBegan = HostClock.monotonic()
         do throws(StoreError) { directory = try currentState.install(manifest) } catch {
             throw .log(error)
         }
+        return try open()
+    }
+
+    /// The same state in a smaller file, if the disk needs the space that deletes have freed.
+    func shrinkIfDue() throws(ReplicaError) -> OpenState? {
+        let began = HostClock.monotonic()
+        guard began >= nextShrinkCheck else { return nil }
+        nextShrinkCheck = began + ServerLimits.shrinkCheckMilliseconds
+        do throws(StoreError) {
+            guard let smaller = try currentState.shrink(directory) else { return nil }
+            directory = smaller
+        } catch {
+            if error.isFatal { throw .log(error) }
+            logger.error("failed to shrink the state, will retry: \(error)")
+            nextShrinkCheck = HostClock.monotonic() + ServerLimits.shrinkRetryMilliseconds
+            return nil
+        }
+        let milliseconds = HostClock.monotonic() - began
+        logger.notice("\(directory.origin)", metadata: ["milliseconds": "\(milliseconds)"])
+        return try open()
+    }
+
+    private func open() throws(ReplicaError) -> OpenState {
         do throws(StateError) {
             let tables = try StateTables.open(directory.environment)
             return (try directory.machine(tables), tables, directory.environment)

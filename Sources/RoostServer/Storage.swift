@@ -17,6 +17,7 @@ struct Storage {
     let state: StateDirectory
     let tables: StateTables
     let machine: Machine
+    let spare: SpareSpace?
 
     /// Opens the directory; creates the log of a new node.
     static func open(
@@ -26,6 +27,8 @@ struct Storage {
     ) throws(StartupError) -> Storage {
         do throws(StoreError) {
             try warn(of: directory, logger)
+            // A start writes its markers.
+            try SpareSpace(directory)?.adjust(stateBytes: 0)
             try NewNode(configuration, logger).begin(directory)
             try directory.distrustStateOfUnsyncedLog()
             let log = try WriteAheadLog.open(directory.logPath)
@@ -153,6 +156,7 @@ struct Storage {
         self.log = log
         self.snapshots = snapshots
         self.state = state
+        spare = try SpareSpace(directory)
         do throws(StateError) {
             tables = try StateTables.open(state.environment)
             machine = try state.machine(tables, beginning: log.beginning)

@@ -67,9 +67,9 @@ static void wrote(int fd, const struct iovec *parts, int part_count, off_t offse
     }
     add((struct recorder_op){.kind = RECORDER_WRITE, .inode = status.st_ino,
         .offset = (uint64_t)offset, .count = filled, .bytes = copy});
-    // LMDB writes its meta page so.
+    // The log writes its frames so, and LMDB its meta page.
     if (!lying && fcntl(fd, F_GETFL) & O_DSYNC) {
-        add((struct recorder_op){.kind = RECORDER_SYNC, .inode = status.st_ino});
+        add((struct recorder_op){.kind = RECORDER_SYNC_WRITE, .inode = status.st_ino});
     }
 }
 

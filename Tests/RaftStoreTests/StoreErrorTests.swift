@@ -5,15 +5,11 @@ import Testing
 @testable import RaftStore
 
 @Suite struct StoreErrorTests {
-    /// LMDB's `mdb_page_flush` says EIO of a write that was cut short, which is what a disk without
-    /// room does. /proc is a file system that has no room, ever.
-    @Test func `a commit that was cut short is a full disk only where no room is left`() {
-        let scratch = ScratchDirectory()
-        let cutShort = LMDBError.io(.commit, errno: EIO)
-        #expect(isDiskFull(StoreError(cutShort, "/proc")))
-        #expect(isWriteFailed(StoreError(cutShort, scratch.path)))
-        #expect(isWriteFailed(StoreError(.io(.commit, errno: EBADF), "/proc")))
-        #expect(!isDiskFull(StoreError(.io(.sync, errno: EIO), "/proc")), "a flush is the promise")
+    /// /proc is a file system that has no room, ever.
+    @Test func `a failed commit or flush is not taken for a full disk, even on one`() {
+        #expect(isDiskFull(StoreError(.diskFull(.commit), "/proc")))
+        #expect(isWriteFailed(StoreError(.io(.commit, errno: EIO), "/proc")))
+        #expect(!isDiskFull(StoreError(.io(.sync, errno: EIO), "/proc")))
     }
 
     private func isDiskFull(_ error: StoreError) -> Bool {

@@ -99,7 +99,7 @@ import Watches
                 switch event.body {
                 case .refused(let origins, let refusal): "\(refusal) \(origins.map(\.tag))"
                 case .unfit: "unfit"
-                case .delivery, .barrier, .replaced: "other"
+                case .delivery, .barrier, .replaced, .moved: "other"
                 }
             }
         }

@@ -71,10 +71,10 @@ struct DirectoryOptions: ParsableArguments {
     ) throws {
         try run { output in
             let directory = try InspectedDirectory(path)
-            let code = try verb(directory, output)
+            let code = Result { try verb(directory, output) }
             try output.flush()
             if try directory.wasChanged() { throw InspectionFailure.changed(path: path) }
-            return code
+            return try code.get()
         }
     }
 

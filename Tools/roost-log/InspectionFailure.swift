@@ -39,8 +39,8 @@ enum InspectionFailure: Error, CustomStringConvertible {
             "\(error)\(Self.advice(error.description))"
         case .state(let error): "failed to read the state: \(error)"
         case .changed(let path):
-            "\(path): a server started or stopped during the read; output may be inconsistent; "
-                + "run this again"
+            "\(path): a server started or stopped during the read, or replaced its state; output "
+                + "may be inconsistent; run this again"
         case .noCommit(let path):
             "\(path): commit record is damaged; run roost-log verify"
         case .unreachable(let index, let reach, let passed):

@@ -22,7 +22,8 @@ package final class StateDirectory {
     private let settings: StateSettings
     /// Blocks are allocated up to here.
     private var allocatedBytes = 0
-    private var isDiskFull = false
+    /// A write to the map needs blocks for its whole folio of the page cache, at most this.
+    private static let folioBytes = 2 << 20
 
     /// Opens the state, or rebuilds it if it is untrusted. Without a snapshot it starts empty; the
     /// caller checks that the log then begins at entry 1.
@@ -77,7 +78,9 @@ package final class StateDirectory {
         self.origin = origin
         self.marker = marker
         self.settings = settings
-        environment = try Self.openEnvironment(directory, settings)
+        environment = try LockFile(in: directory).opening { () throws(StoreError) in
+            try Self.openEnvironment(directory, settings)
+        }
         let opened: File
         do { opened = try File("\(directory)/data.mdb", .readWrite) } catch {
             throw StoreError(error)
@@ -201,6 +204,7 @@ package final class StateDirectory {
     }
 
     private static func newPath(_ directory: String) -> String { "\(directory).new" }
+    private static func copyPath(_ directory: String) -> String { "\(directory)/data.new" }
     private static func oldPath(_ directory: String) -> String { "\(directory).old" }
 
     /// Removes the leftovers of an interrupted installation.
@@ -208,6 +212,7 @@ package final class StateDirectory {
         do throws(DiskError) {
             try FileSystem.removeDirectory(newPath(directory))
             try FileSystem.removeDirectory(oldPath(directory))
+            try FileSystem.remove(copyPath(directory))
         } catch { throw StoreError(error) }
     }
 
@@ -239,22 +244,20 @@ package final class StateDirectory {
     }
 
     private func allocate(_ bytes: Int) throws(StoreError) -> Bool {
-        let needed = bytes + settings.marginBytes
+        let end = bytes + settings.marginPages * environment.pageBytes
         guard settings.isWriteMapped else {
-            isDiskFull = try freeBytes() < needed - (try usedBytes())
-            return !isDiskFull
+            return try freeBytes() >= end - (try usedBytes())
         }
+        let needed = (end + Self.folioBytes - 1) & ~(Self.folioBytes - 1)
         if needed <= allocatedBytes { return true }
-        let target = (needed + settings.stepBytes) & ~(environment.pageBytes - 1)
+        let target = needed + settings.stepBytes
         do {
             try file.allocate(at: allocatedBytes, count: target - allocatedBytes)
             allocatedBytes = target
-            isDiskFull = false
             return true
         } catch {
             guard error.isDiskFull else { throw StoreError(error) }
         }
-        isDiskFull = true
         do {
             try file.allocate(at: allocatedBytes, count: max(0, needed - allocatedBytes))
             allocatedBytes = needed
@@ -263,15 +266,6 @@ package final class StateDirectory {
             guard error.isDiskFull else { throw StoreError(error) }
             return false
         }
-    }
-
-    /// Whether there is space for writes.
-    package func room() throws(StoreError) -> Room {
-        guard isDiskFull else { return .normal }
-        let left =
-            settings.isWriteMapped ? allocatedBytes - (try usedBytes()) : try freeBytes()
-        let reason = "\(marker.directory): \(left >> 10) KiB left, disk full"
-        return left < settings.marginBytes ? .none(reason) : .low(reason)
     }
 
     private func freeBytes() throws(StoreError) -> Int {
@@ -285,6 +279,68 @@ package final class StateDirectory {
             throw StoreError(error, marker.directory)
         }
     }
+
+    // MARK: Shrinking
+
+    /// Writes the state anew without its free pages, if they are most of the file and the disk has
+    /// no room for a snapshot. LMDB never shortens a file, so only this turns deletes into space.
+    /// - Returns: nil if it is not due. Otherwise this state stays readable, and must not be
+    ///   written to or closed.
+    /// - Throws: an error that is fatal unless this state is still the directory's.
+    package func shrink() throws(StoreError) -> StateDirectory? {
+        let directory = marker.directory
+        let room = try freeBytes() - settings.shrinkingBytesMin
+        guard room < (try usedBytes()) else { return nil }
+        let unused = try read { reader throws(LMDBError) in
+            try reader.freePageCount() * environment.pageBytes
+        }
+        let needed = try usedBytes() - unused
+        guard unused >= needed + settings.shrinkingBytesMin else { return nil }
+        if room < needed, try !releaseFreePages() { return nil }
+        do throws(StoreError) { try environment.copy(to: Self.copyPath(directory)) } catch {
+            try Self.removeLeftovers(directory)
+            throw error
+        }
+        // Until the marker names the new file, a start rebuilds the state.
+        do {
+            try LockFile(in: directory).replace()
+            try FileSystem.rename(Self.copyPath(directory), to: file.path)
+            return try StateDirectory(directory, .shrunk, marker, settings)
+        } catch { throw .writeFailed(path: directory, reason: "\(error)") }
+    }
+
+    /// Gives the blocks of the free pages to the file system; the next write allocates them again.
+    /// - Returns: false if a reader still uses them, or the file system cannot take them.
+    private func releaseFreePages() throws(StoreError) -> Bool {
+        let runs = try read { reader throws(LMDBError) in
+            try environment.oldestReader() == reader.id ? try reader.freePages() : []
+        }
+        guard let first = runs.first else { return false }
+        let pageBytes = environment.pageBytes
+        let allocatedBefore = allocatedBytes
+        allocatedBytes = min(allocatedBytes, first.lowerBound * pageBytes)
+        do {
+            for run in runs {
+                try file.deallocate(at: run.lowerBound * pageBytes, count: run.count * pageBytes)
+            }
+        } catch {
+            guard error.isUnsupported else { throw StoreError(error) }
+            allocatedBytes = allocatedBefore
+            return false
+        }
+        return true
+    }
+
+    private func read<Result>(
+        _ body: (Reader) throws(LMDBError) -> Result
+    ) throws(StoreError) -> Result {
+        do throws(LMDBError) {
+            let transaction = try ReadTransaction(environment)
+            return try body(transaction.reader)
+        } catch { throw StoreError(error, marker.directory) }
+    }
+
+    // MARK: Closing
 
     /// Syncs the state, truncates the file to the used pages, and marks it as closed cleanly.
     /// Nothing may be written afterwards; the environment closes with its last reference.
@@ -306,6 +362,8 @@ package enum StateOrigin: Hashable, Sendable, CustomStringConvertible {
     case rebuilt(from: SnapshotManifest, reason: String)
     /// A snapshot replaced it.
     case installed(SnapshotManifest)
+    /// It was written anew without its free pages.
+    case shrunk
     /// It was deleted and there is no snapshot: it is rebuilt from the log alone.
     case begunAnew(reason: String)
 
@@ -317,6 +375,7 @@ package enum StateOrigin: Hashable, Sendable, CustomStringConvertible {
         case .rebuilt(let manifest, let reason):
             "\(reason); rebuilding the state from snapshot \(manifest.name)"
         case .installed(let manifest): "state installed from snapshot \(manifest.name)"
+        case .shrunk: "state written anew without its free pages"
         case .begunAnew(let reason):
             "\(reason); rebuilding the state from the log"
         }
@@ -331,7 +390,9 @@ package struct StateSettings: Hashable, Sendable {
     /// Step of block allocation.
     package var stepBytes = 16 << 20
     /// Allowance for what a transaction needs beyond the stored bytes.
-    package var marginBytes = 2 << 20
+    package var marginPages = 512
+    /// What a file that is written anew must leave free on the disk, and gain at least.
+    package var shrinkingBytesMin = 32 << 20
     /// Size of LMDB's map; nil: that of the file system.
     package var mapBytes: Int?
 

@@ -17,6 +17,7 @@ package final class InspectedDirectory {
     /// Whether the log's data file can be trusted without verification.
     package let logTrust: IntegrityMarker.Verdict
     private let firstTransaction: UInt64
+    private let firstLockFile: UInt64?
 
     /// - Parameter bootID: the system's; replaced in tests.
     package init(
@@ -37,6 +38,7 @@ package final class InspectedDirectory {
             } catch { throw StoreError(error) }
         }
         let statePath = "\(path)/state"
+        firstLockFile = try LockFile(in: statePath).identity
         state =
             FileSystem.exists("\(statePath)/data.mdb")
             ? try InspectedState(statePath, isServed: isServed, bootID: bootID) : nil
@@ -58,10 +60,11 @@ package final class InspectedDirectory {
         try InspectedSnapshot.list(DataDirectory.snapshotsPath(path))
     }
 
-    /// Whether a server was started or stopped since, so that the data read may be inconsistent.
+    /// Whether a server was started or stopped since, or has replaced the state's files, so that
+    /// the data read may be inconsistent.
     package func wasChanged() throws(StoreError) -> Bool {
         if try Self.isServed(path) != isServed { return true }
-        if isServed { return false }
+        if isServed { return try LockFile(in: "\(path)/state").identity != firstLockFile }
         return try log.newestTransaction() != firstTransaction
     }
 

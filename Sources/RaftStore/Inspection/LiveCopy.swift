@@ -29,7 +29,7 @@ extension InspectedDirectory {
             progress("state")
             // Read before and after: the state may be marked as corrupt or replaced meanwhile.
             let before = try divergence
-            try Self.copy(try state.open(), to: "\(target)/state")
+            try state.open().copy(to: "\(target)/state/data.mdb")
             if let found = try divergence ?? before {
                 try DivergenceMarker(directory: "\(target)/state").write(
                     equalAt: found.equalAt,
@@ -100,22 +100,6 @@ extension InspectedDirectory {
             progress("snapshot \(snapshot.name)")
             try snapshot.copy(to: target)
         }
-    }
-
-    /// Writes the newest commit's pages to a new data file.
-    private static func copy(
-        _ environment: Environment,
-        to directory: String
-    ) throws(StoreError) {
-        let path = "\(directory)/data.mdb"
-        var failure: StoreError?
-        do {
-            let file = try File(path, .replace)
-            do { try environment.copy(to: file.descriptor, compact: true) } catch {
-                failure = StoreError(error, path)
-            }
-        } catch { throw StoreError(error) }
-        if let failure { throw failure }
     }
 
     /// Syncs the copy and marks it as closed cleanly.

@@ -166,8 +166,11 @@ extension WriteAheadLog {
         var options = EnvironmentOptions()
         options.isUnsynced = !settings.isSynced
         options.mapBytes = try MapSize.choices(at: directory, given: settings.mapBytes)[0]
-        do { return try Environment(path: directory, options: options) } catch {
-            throw StoreError(error, directory)
+        return try LockFile(in: directory).opening { () throws(StoreError) in
+            do throws(LMDBError) { return try Environment(path: directory, options: options) } catch
+            {
+                throw StoreError(error, directory)
+            }
         }
     }
 }

@@ -76,8 +76,10 @@ package final class SlotPool: Sendable {
 
     /// Adds slots until the minimum is free, if the disk keeps its reserve. A full disk is no
     /// error: it shows in `sizes`, and the next call retries.
-    package func growAhead() throws(StoreError) {
-        if !keepsBlocks { try updateSpace() }
+    /// - Parameter hasSpare: false while what is free on the disk is that of `SpareSpace`.
+    package func growAhead(hasSpare: Bool = true) throws(StoreError) {
+        if !keepsBlocks { try updateSpace(bytesMax: hasSpare ? .max : settings.noneBytes) }
+        guard hasSpare else { return }
         while content.withLock({ content in
             content.free.reduce(0) { $0 + $1.byteCount } < settings.aheadBytesMin
         }) {
@@ -86,12 +88,12 @@ package final class SlotPool: Sendable {
         }
     }
 
-    private func updateSpace() throws(StoreError) {
+    private func updateSpace(bytesMax: Int) throws(StoreError) {
         let free: Int
         do { free = try FileSystem.space(at: path).freeBytes } catch { throw StoreError(error) }
         content.withLock {
-            $0.spaceBytes = free
-            $0.sizes.isDiskFull = free < settings.leftFreeBytes
+            $0.spaceBytes = min(free, bytesMax)
+            $0.sizes.isDiskFull = $0.spaceBytes < settings.leftFreeBytes
         }
     }
 
@@ -147,7 +149,11 @@ package final class SlotPool: Sendable {
     /// Whether enough space stays free for the state, snapshots and markers.
     private func keepsReserve(after bytes: Int) throws(StoreError) -> Bool {
         do {
-            return try FileSystem.space(at: path).freeBytes - bytes >= settings.leftFreeBytes
+            // XFS sets blocks aside behind a growing file, until others need them.
+            let status = try FileSystem.status(path)
+            let setAside = keepsBlocks ? max(0, status.allocatedBytes - status.size) : 0
+            return try FileSystem.space(at: path).freeBytes + setAside - bytes
+                >= settings.leftFreeBytes
         } catch {
             throw StoreError(error)
         }

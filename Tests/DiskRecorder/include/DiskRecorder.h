@@ -18,6 +18,7 @@ enum recorder_kind {
     RECORDER_MARK,       // offset = the test's number
     RECORDER_MAKE_DIRECTORY,  // path
     RECORDER_SYNC_MAP,   // count; of any map of the process
+    RECORDER_SYNC_WRITE, // inode; of its last write alone
 };
 
 struct recorder_op {
@@ -33,10 +34,9 @@ struct recorder_op {
 void recorder_start(const char *directory);
 void recorder_stop(void);
 void recorder_mark(uint64_t number);
-// While set, syncs are neither done nor recorded, and claim to have worked: for the canary.
 // This thread's machine has pages of so many bytes; 0: of its own.
 void recorder_page_bytes(long bytes);
-
+// While set, syncs are neither done nor recorded, and claim to have worked: for the canary.
 void recorder_lie(int lies);
 // While set, every sync fails with this errno.
 void recorder_fail_syncs(int code);

@@ -4,7 +4,8 @@ import DiskRecorder
 enum DiskOperation {
     case write(inode: UInt64, offset: Int, bytes: [UInt8])
     case truncate(inode: UInt64, size: Int)
-    case sync(inode: UInt64)
+    /// `O_DSYNC` makes only its own write durable, not the file's earlier ones.
+    case sync(inode: UInt64, isOfLastWrite: Bool = false)
     case create(path: String, inode: UInt64)
     case makeDirectory(path: String)
     case rename(from: String, to: String)
@@ -50,6 +51,7 @@ enum DiskRecording {
             let bytes = unsafe Array(UnsafeBufferPointer(start: raw.bytes, count: raw.count))
             return .write(inode: inode, offset: Int(unsafe raw.offset), bytes: bytes)
         case RECORDER_SYNC.rawValue: return .sync(inode: inode)
+        case RECORDER_SYNC_WRITE.rawValue: return .sync(inode: inode, isOfLastWrite: true)
         case RECORDER_TRUNCATE.rawValue:
             return .truncate(inode: inode, size: Int(unsafe raw.offset))
         case RECORDER_RENAME.rawValue:

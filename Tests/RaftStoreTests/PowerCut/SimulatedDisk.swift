@@ -12,6 +12,13 @@ struct SimulatedDisk {
     enum Change {
         case write(offset: Int, bytes: [UInt8])
         case truncate(size: Int)
+
+        var offsets: Range<Int> {
+            switch self {
+            case .write(let offset, let bytes): offset..<(offset + bytes.count)
+            case .truncate(let size): size..<Int.max
+            }
+        }
     }
 
     private enum NameChange {
@@ -74,7 +81,7 @@ struct SimulatedDisk {
         case .write(let inode, let offset, let bytes):
             change(inode, .write(offset: offset, bytes: bytes))
         case .truncate(let inode, let size): change(inode, .truncate(size: size))
-        case .sync(let inode): sync(inode)
+        case .sync(let inode, let isOfLastWrite): isOfLastWrite ? syncLastWrite(inode) : sync(inode)
         case .create(let path, let inode):
             let number = add(Node(isDirectory: false, inode: inode))
             rename(path) { .add($0, node: number) }
@@ -109,6 +116,17 @@ struct SimulatedDisk {
         guard let number = numbers[inode] else { return }
         for change in nodes[number].pending { Self.apply(change, to: &nodes[number].durable) }
         nodes[number].pending = []
+    }
+
+    /// Earlier changes of the same bytes cannot come after it; all others stay pending.
+    private mutating func syncLastWrite(_ inode: UInt64) {
+        guard let number = numbers[inode], let written = nodes[number].pending.last?.offsets else {
+            return
+        }
+        for change in nodes[number].pending where change.offsets.overlaps(written) {
+            Self.apply(change, to: &nodes[number].durable)
+        }
+        nodes[number].pending.removeAll { $0.offsets.overlaps(written) }
     }
 
     private mutating func rename(_ path: String, _ make: (String) -> NameChange) {

@@ -1,0 +1,12 @@
+internal import Disk
+internal import LMDB
+
+extension Environment {
+    /// Writes the pages that the newest commit uses to a new data file, without a sync.
+    func copy(to path: String) throws(StoreError) {
+        let file: File
+        do { file = try File(path, .replace) } catch { throw StoreError(error) }
+        do { try copy(to: file.descriptor, compact: true) } catch { throw StoreError(error, path) }
+        extendLifetime(file)
+    }
+}

@@ -1,0 +1,54 @@
+internal import Disk
+internal import LMDB
+
+/// An environment's table of readers. The holder of the data directory may replace it; readers of
+/// the old one hold no pages from then on, which they can tell by its `identity`.
+struct LockFile {
+    /// What LMDB takes for 126 readers; it extends a file that is too short.
+    private static let byteCount = 8 << 10
+    private let directory: String
+    private var path: String { "\(directory)/lock.mdb" }
+
+    init(in directory: String) { self.directory = directory }
+
+    /// Nil if there is no such file.
+    var identity: UInt64? {
+        get throws(StoreError) {
+            do { return try FileSystem.status(path).inode } catch {
+                if error.isMissing { return nil }
+                throw StoreError(error)
+            }
+        }
+    }
+
+    /// Opens the environment, with a new table if a reader in another container has taken this
+    /// process' ID in the old one: no reader keeps a server from starting.
+    func opening(_ open: () throws(StoreError) -> Environment) throws(StoreError) -> Environment {
+        if try !hasBlocks() { try replace() }
+        do { return try open() } catch {
+            guard case .sameProcessID = error else { throw error }
+        }
+        try replace()
+        return try open()
+    }
+
+    /// LMDB writes to the file through a map, for each read too: without blocks of its own, a full
+    /// disk would end the process by SIGBUS.
+    func replace() throws(StoreError) {
+        do {
+            let file = try File("\(path).new", .replace)
+            if try FileSystemKind(at: directory) == .btrfs { try file.keepInPlace() }
+            try file.allocate(at: 0, count: Self.byteCount)
+            try FileSystem.rename(file.path, to: path)
+        } catch { throw StoreError(error) }
+    }
+
+    /// Not while the environment is open: closing the file would end LMDB's locks (fcntl(2)).
+    private func hasBlocks() throws(StoreError) -> Bool {
+        guard FileSystem.exists(path) else { return false }
+        do {
+            guard try FileSystemKind(at: directory) == .btrfs else { return true }
+            return try File(path, .readOnly).isKeptInPlace()
+        } catch { throw StoreError(error) }
+    }
+}

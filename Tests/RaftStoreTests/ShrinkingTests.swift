@@ -1,0 +1,74 @@
+import Bytes
+import Disk
+import LMDB
+import SeededRandom
+import Testing
+
+@testable import RaftStore
+
+/// What lets a state give its free pages to a full disk. `Tests/Live/test_disk_full.py` has the
+/// disks.
+@Suite struct ShrinkingTests {
+    private let directory = ScratchDirectory()
+    private let environment: Environment
+    private let table: Table
+
+    init() throws {
+        var options = EnvironmentOptions()
+        options.mapBytes = 1 << 28
+        options.isUnsynced = true
+        environment = try Environment(path: directory.path, options: options)
+        table = try environment.mainTable()
+    }
+
+    private func set(_ key: UInt8, to value: [UInt8]?) throws {
+        var transaction = try WriteTransaction(environment)
+        let key = [key]
+        if let value {
+            try transaction.put(key.rawSpan, value.rawSpan, in: table)
+        } else {
+            try transaction.delete(key.rawSpan, in: table)
+        }
+        try transaction.commit()
+    }
+
+    @Test(arguments: [UInt64(1), 2, 3])
+    func `no record lies in a free page`(seed: UInt64) throws {
+        var generator = SeededGenerator(seed: seed)
+        var model: [UInt8: [UInt8]] = [:]
+        for step in 0..<400 {
+            let key = UInt8.random(in: 0..<100, using: &generator)
+            let byteCount = 1 << Int.random(in: 4...14, using: &generator)
+            model[key] = step < 300 ? Sample.payload(byteCount, &generator) : nil
+            try set(key, to: model[key])
+        }
+        let reading = try ReadTransaction(environment)
+        let runs = try reading.reader.freePages()
+        let count = try reading.reader.freePageCount()
+        #expect(count > 10 && runs.joined().count == count)
+        let file = try File("\(directory.path)/data.mdb", .readWrite)
+        let pageBytes = environment.pageBytes
+        for run in runs {
+            try file.deallocate(at: run.lowerBound * pageBytes, count: run.count * pageBytes)
+        }
+        for (key, value) in model {
+            let key = [key]
+            var stored: [UInt8]?
+            if let found = try reading.get(key.rawSpan, in: table) { stored = found.copiedBytes() }
+            #expect(stored == value)
+        }
+    }
+
+    @Test func `the oldest snapshot that is held is known`() throws {
+        #expect(try environment.oldestReader() == nil)
+        try set(1, to: [1])
+        var old = try ReadTransaction(environment)
+        try set(1, to: nil)
+        var new = try ReadTransaction(environment)
+        #expect(try environment.oldestReader() == 1)
+        old.reset()
+        #expect(try environment.oldestReader() == 2)
+        new.reset()
+        #expect(try environment.oldestReader() == nil)
+    }
+}
