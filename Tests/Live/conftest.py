@@ -141,12 +141,21 @@ def memory_disk(tmp_path):
         subprocess.run(["umount", "-l", place], check=True)
 
 
-@pytest.fixture(scope="session")
-def library(tmp_path_factory):
-    built = tmp_path_factory.mktemp("syncfault") / "syncfault.so"
-    source = Path(__file__).parent / "faults/syncfault.c"
+def preloaded(name, tmp_path_factory):
+    built = tmp_path_factory.mktemp(name) / f"{name}.so"
+    source = Path(__file__).parent / f"faults/{name}.c"
     subprocess.run(["gcc", "-O1", "-Wall", "-Werror", "-shared", "-fPIC", "-o", built, source, "-ldl"], check=True)
     return built
+
+
+@pytest.fixture(scope="session")
+def library(tmp_path_factory):
+    return preloaded("syncfault", tmp_path_factory)
+
+
+@pytest.fixture(scope="session")
+def machine(tmp_path_factory):
+    return preloaded("machine", tmp_path_factory)
 
 
 @pytest.fixture

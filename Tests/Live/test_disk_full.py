@@ -15,42 +15,53 @@ from kazoo.client import KazooClient
 from jute import Reader, Session, create_body, delete_body, path_watch
 from load import consul_connection, get_raw, put
 from servers import Roost, eventually, http_get
+from test_roost_log import roost_log
 
 MEBIBYTE = 1 << 20
 BALLAST_BYTES = 16 * MEBIBYTE
 # What mkfs needs at least; a second file takes what is above 64.
 SIZES_MEBIBYTES = {"tmpfs": 64, "ext4": 64, "btrfs": 192, "xfs": 304}
-MAKE = {"ext4": ["mkfs.ext4", "-q", "-m", "0", "-F"], "btrfs": ["mkfs.btrfs", "-q", "--mixed", "-m", "single", "-d", "single"], "xfs": ["mkfs.xfs", "-q"]}
+MAKE = {"ext4": ["mkfs.ext4", "-q", "-m", "0", "-F"], "btrfs": ["mkfs.btrfs", "-q"], "xfs": ["mkfs.xfs", "-q"]}
+SMALL_BTRFS = ["--mixed", "-m", "single", "-d", "single"]
 VALUE = b"v" * (64 << 10)
 
 
+@pytest.fixture
+def disk(memory_disk, tmp_path):
+    """Makes a file system of a kind and of so many MiB, which is gone after the test."""
+    with contextlib.ExitStack() as stack:
+        def make(kind, mebibytes):
+            if kind == "tmpfs":
+                return memory_disk(mebibytes)
+            if os.geteuid() != 0:
+                pytest.skip("needs root to mount")
+            if kind not in Path("/proc/filesystems").read_text().split():
+                pytest.skip(f"this kernel has no {kind}")
+            place, image = tmp_path / "disk", tmp_path / "image"
+            place.mkdir()
+            with open(image, "wb") as f:
+                f.truncate(mebibytes * MEBIBYTE)
+            stack.callback(image.unlink)
+            small = SMALL_BTRFS if kind == "btrfs" and mebibytes < 256 else []
+            subprocess.run([*MAKE[kind], *small, image], check=True)
+            subprocess.run(["mount", "-o", "loop", image, place], check=True)
+            stack.callback(subprocess.run, ["umount", "-l", place], check=True)
+            return place
+        yield make
+
+
 @pytest.fixture(params=SIZES_MEBIBYTES)
-def small_disk(request, tmp_path):
+def small_disk(request, disk):
     """A file system with 64 MiB, of which a ballast file holds 16."""
-    kind, size = request.param, SIZES_MEBIBYTES[request.param]
-    if kind == "tmpfs":
-        place = request.getfixturevalue("memory_disk")(size)
-        (place / "ballast").write_bytes(bytes(BALLAST_BYTES))
-        yield place
-        return
-    if os.geteuid() != 0:
-        pytest.skip("needs root to mount")
-    if kind not in Path("/proc/filesystems").read_text().split():
-        pytest.skip(f"this kernel has no {kind}")
-    place, image = tmp_path / "disk", tmp_path / "image"
-    place.mkdir()
-    with open(image, "wb") as f:
-        f.truncate(size * MEBIBYTE)
-    subprocess.run([*MAKE[kind], image], check=True)
-    subprocess.run(["mount", "-o", "loop", image, place], check=True)
+    kind = request.param
+    place = disk(kind, SIZES_MEBIBYTES[kind])
     (place / "ballast").write_bytes(bytes(BALLAST_BYTES))
     free = 60 if kind == "btrfs" else 49  # Its own tables grow with what is written.
     with open(place / "rest", "wb", buffering=0) as rest:
         while os.statvfs(place).f_bavail * os.statvfs(place).f_frsize > free * MEBIBYTE:
             rest.write(bytes(MEBIBYTE))
             os.fsync(rest.fileno())  # Before that, btrfs only guesses.
-    yield place
-    subprocess.run(["umount", "-l", place], check=True)
+    return place
 
 
 def test_the_small_disk_is_really_small(small_disk):
@@ -77,6 +88,22 @@ def fill(connection):
         assert body == b"true"
         taken.append(f"big-{number}")
     pytest.fail("250 MiB were acknowledged on a disk of 64 MiB")
+
+
+def take_every_block(place):
+    """As another program would."""
+    with open(place / "ballast", "wb", buffering=0) as ballast:
+        for size in (MEBIBYTE, 4096):
+            with contextlib.suppress(OSError):
+                while ballast.write(bytes(size)) == size:
+                    pass
+            with contextlib.suppress(OSError):
+                os.fsync(ballast.fileno())
+
+
+def remove_ballast(place):
+    (place / "ballast").unlink()
+    subprocess.run(["sync", "-f", place], check=True)  # btrfs frees blocks with its next commit, within 30 s.
 
 
 def fill_znodes(session):
@@ -109,7 +136,7 @@ def test_a_full_disk_refuses_writes_and_recovers(server, small_disk):
     assert session.error("delete", delete_body("/victim")) == 0
     assert get_raw(connection, taken[1]) is None and session.exists("/victim") is None
 
-    (small_disk / "ballast").unlink()
+    remove_ballast(small_disk)
     eventually(lambda: put(connection, "after", b"room") == (200, b"true"), 60, "writes return", pause=0.2)
     assert session.create("/after", b"room") == "/after"
     connection.close()
@@ -194,13 +221,11 @@ def test_many_sessions_end_together_on_a_full_disk(memory_disk, tmp_path):
                 batch.create(path, b"d" * 300)
             assert not any(isinstance(result, Exception) for result in batch.commit())
         client.stop()
-        sessions = [Session(server.zookeeper) for _ in range(SESSIONS)]
+        sessions = [Session(server.zookeeper, timeout=40000) for _ in range(SESSIONS)]
         for session in sessions:
             for _ in range(EPHEMERALS_EACH):
                 session.create(name() + "e", b"e" * 50, flags=1)
-        with open(place / "ballast", "wb", buffering=0) as ballast, contextlib.suppress(OSError):
-            while ballast.write(bytes(4096)) == 4096:
-                pass
+        take_every_block(place)
         connection = consul_connection(server.http)
         taken = 0
         while put(connection, f"small-{taken}", b"y" * 20_000)[0] == 200:
@@ -237,7 +262,7 @@ def test_a_start_on_a_full_disk_says_so_or_serves_reads(server, small_disk):
         assert get_raw(consul_connection(server.http), taken[0]) == VALUE
     else:
         assert re.search(r"space|full", server.log()[-3000:], re.I), server.log()[-3000:]
-    (small_disk / "ballast").unlink()
+    remove_ballast(small_disk)
     if not server.alive():
         server.start()
     connection = consul_connection(server.http)
@@ -245,38 +270,76 @@ def test_a_start_on_a_full_disk_says_so_or_serves_reads(server, small_disk):
     assert [key for key in taken if get_raw(connection, key) != VALUE] == []
 
 
-@pytest.fixture
-def large_disk(tmp_path):
-    """An ext4 of 5 GiB."""
-    if os.geteuid() != 0:
-        pytest.skip("needs root to mount")
-    place, image = tmp_path / "disk", tmp_path / "image"
-    place.mkdir()
-    with open(image, "wb") as f:
-        f.truncate(5 << 30)
-    subprocess.run([*MAKE["ext4"], image], check=True)
-    subprocess.run(["mount", "-o", "loop", image, place], check=True)
-    yield place
-    subprocess.run(["umount", "-l", place], check=True)
+LARGE = b"v" * (500 << 10)
+NO_SNAPSHOTS = ["--snapshot-log-megabytes=100000"]
 
 
-@pytest.mark.long
+def write_until_refused(connection, prefix):
+    """How many large values were taken."""
+    taken = 0
+    while put(connection, f"{prefix}{taken}", LARGE)[0] == 200:
+        taken += 1
+    return taken
+
+
+def delete_tree(connection, prefix):
+    connection.request("DELETE", f"/v1/kv/{prefix}?recurse")
+    reply = connection.getresponse()
+    return reply.read() == b"true"
+
+
 @pytest.mark.roost_only
-def test_a_large_tree_is_deleted_on_a_full_disk(large_disk, tmp_path):
-    """LMDB lists the pages that it frees in one run of others, for which there must be room."""
-    server = Roost(tmp_path / "server", data=large_disk / "data", arguments=["--snapshot-log-megabytes=100000"]).start()
-    try:
-        connection = consul_connection(server.http, 60)
-        value, taken = b"v" * (500 << 10), 0
-        while put(connection, f"big/{taken}", value)[0] == 200:
-            taken += 1
-        assert taken * len(value) > 2000 * MEBIBYTE, f"only {taken} values fit"
-        connection.request("DELETE", "/v1/kv/big/?recurse")
-        reply = connection.getresponse()
-        assert (reply.status, reply.read()) == (200, b"true"), server.log()[-2000:]
-        assert server.alive() and get_raw(connection, "big/0") is None
-        server.kill()
-        server.start()
-        assert get_raw(consul_connection(server.http), "big/1") is None
-    finally:
-        server.discard()
+@pytest.mark.parametrize(("kind", "pages"), [*((kind, 4096) for kind in SIZES_MEBIBYTES), ("tmpfs", 65536)])
+def test_a_large_delete_makes_room_on_a_full_disk(disk, kind, pages, machine, launch, is_long, request):
+    """LMDB lists the pages that it frees in one run of others, for which there must be room; and it keeps them."""
+    if kind == "btrfs" and [*map(int, re.findall(r"\d+", os.uname().release)[:2])] < [6, 17]:
+        pytest.skip("this kernel may refuse writes to LMDB's lock file on a full btrfs")
+    mebibytes = 2048 if is_long else 80
+    place = disk(kind, mebibytes * 5 // 2 + 250)
+    server = launch(data=place / "data", arguments=NO_SNAPSHOTS, preload=machine, environment={"MACHINE_PAGE_BYTES": str(pages)})
+    connection = consul_connection(server.http, 60)
+    count = mebibytes * MEBIBYTE // len(LARGE) + 1
+    for number in range(count):
+        assert put(connection, f"big/{number}", LARGE) == (200, b"true")
+        assert number % 100 or put(connection, f"kept/{number}", VALUE) == (200, b"true")
+    client = KazooClient(server.zookeeper, timeout=40)
+    client.start(30)
+    request.addfinalizer(client.stop)
+    changes, created = [], threading.Event()
+    client.add_listener(changes.append)
+    client.exists("/after", watch=lambda _: created.set())
+    # Paused, or it would notice before the last block is gone.
+    server.pause()
+    take_every_block(place)
+    server.go_on()
+    write_until_refused(connection, "big/last")
+    assert get_raw(connection, "big/0") == LARGE
+
+    eventually(lambda: delete_tree(connection, "big/"), 20, "the delete is taken", pause=0.2)
+    eventually(lambda: "without its free pages" in server.log(), 60, "the state shrinks")
+    eventually(lambda: put(connection, "after", b"room") == (200, b"true"), 60, "writes return", pause=0.2)
+    for number in range(count // 16):
+        eventually(lambda: put(connection, f"new/{number}", LARGE)[0] == 200, 60, "the room is used", pause=0.2)
+    client.create("/after")
+    assert created.wait(20) and changes == [], "a client of the other protocol noticed nothing"
+    client.stop()
+    maps = Path(f"/proc/{server.process.pid}/maps")
+    eventually(lambda: "data.mdb (deleted)" not in maps.read_text(), 20, "the old file is closed")
+
+    server.kill()
+    connection = consul_connection(server.start().http)
+    assert get_raw(connection, "big/1") is None and get_raw(connection, "new/0") == LARGE
+    assert all(get_raw(connection, f"kept/{number}") == VALUE for number in range(0, count, 100))
+    roost_log(server, "verify")
+
+
+@pytest.mark.roost_only
+def test_a_disk_that_was_enlarged_is_used_without_a_restart(memory_disk, launch, is_long):
+    mebibytes = 1024 if is_long else 64
+    place = memory_disk(mebibytes)
+    connection = consul_connection(launch(data=place / "data", arguments=NO_SNAPSHOTS).http)
+    taken = write_until_refused(connection, "before")
+    subprocess.run(["mount", "-o", f"remount,size={3 * mebibytes}m", place], check=True)
+    eventually(lambda: put(connection, "after", b"room") == (200, b"true"), 60, "writes return", pause=0.2)
+    taken += write_until_refused(connection, "after")
+    assert taken * len(LARGE) > mebibytes * MEBIBYTE, "the state alone is larger than the disk was"

@@ -6,12 +6,13 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
 import requests
 from kazoo.client import KazooClient
 from kazoo.security import make_acl, make_digest_acl
 
 from cluster import Node
-from servers import REPOSITORY, eventually
+from servers import REPOSITORY, Roost, ZooKeeper, eventually
 
 TEXT = REPOSITORY / "Sources/RoostServer/Docs.docc/Migrating.md"
 
@@ -88,6 +89,32 @@ def test_a_running_client_goes_on_with_a_cluster_that_begins_above_its_last_zxid
                           capture_output=True, text=True, timeout=60, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     assert "compared 1 states" in done.stdout, done.stdout
+
+
+@pytest.mark.skipif(not (ZooKeeper.root / "usr/share/java/zookeeper.jar").exists(), reason="needs Tools/peers setup")
+@pytest.mark.long
+def test_a_running_client_of_the_real_zookeeper_goes_on(tmp_path):
+    old = ZooKeeper(tmp_path / "old")
+    new = Roost(tmp_path / "new", arguments=[f"--first-index={LAST_SEEN + 2**32}"])
+    new.ports["zookeeper"], new.zookeeper = old.port, old.zookeeper
+    client = KazooClient(hosts=old.zookeeper)
+    try:
+        # It takes its zxid from the name of its snapshot.
+        old.start().stop()
+        files = Path(f"{old.root}{old.inside}/data/version-2")
+        (files / "snapshot.0").rename(files / f"snapshot.{LAST_SEEN - 2:x}")
+        old.start()
+        client.start()
+        client.create("/app", b"old")
+        assert client.last_zxid == LAST_SEEN
+        old.kill()
+        new.start()
+        eventually(lambda: client.connected, 60, "it has connected")
+        assert client.retry(client.create, "/app", b"new") == "/app"
+    finally:
+        client.stop()
+        old.discard()
+        new.discard()
 
 
 def test_a_cluster_of_three_begins_at_a_higher_index(cluster, tmp_path):

@@ -115,20 +115,23 @@ def test_a_reader_that_is_gone_holds_nothing(written, tmp_path):
     eventually(lambda: number not in table.read_bytes(), 10, "its place is free again")
 
 
+CONTAINER = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc"]
+
+
 class Contained(Roost):
     """Process 1 of its own process IDs, as in a container."""
 
     def command(self):
-        return ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc", *super().command()]
+        return [*CONTAINER, *super().command()]
 
 
 def test_a_server_and_an_inspector_in_two_containers_are_both_process_1(tmp_path):
     """LMDB took each for the other: the inspector failed, or the server did not start."""
-    if os.geteuid() or subprocess.run(["unshare", "--pid", "--fork", "true"], check=False).returncode:
+    if os.geteuid() or subprocess.run([*CONTAINER, "true"], check=False).returncode:
         pytest.skip("needs root and unshare")
     server = Contained(tmp_path / "server")
     beside = Path(server.binary).with_name("roost-log")
-    contained = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc", beside]
+    contained = [*CONTAINER, beside]
     try:
         server.start()
         assert requests.put(f"{server.http}/v1/kv/k", data=b"v", timeout=10).text == "true"
@@ -139,6 +142,25 @@ def test_a_server_and_an_inspector_in_two_containers_are_both_process_1(tmp_path
         assert requests.get(f"{server.http}/v1/kv/k?raw", timeout=10).text == "v"
     finally:
         server.discard()
+
+
+def test_an_inspector_that_is_process_1_keeps_no_server_from_starting(launch, tmp_path):
+    if os.geteuid() or subprocess.run([*CONTAINER, "true"], check=False).returncode:
+        pytest.skip("needs root and unshare")
+    before = launch()
+    connection = consul_connection(before.http)
+    for number in range(200):
+        assert put(connection, f"long/{number:01000}", b"v") == (200, b"true")
+    command = [*CONTAINER, Path(before.binary).with_name("roost-log"), "dump", "--json", f"--data-dir={before.data}"]
+    server = Contained(tmp_path / "contained", data=before.data)
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as tool:
+        try:
+            assert tool.stdout.read(1) == b"{", "it has more to say than a pipe holds"
+            before.kill()
+            assert put(consul_connection(server.start().http), "k", b"v") == (200, b"true")
+            assert b"run this again" in tool.communicate(timeout=60)[1] and tool.returncode == 1
+        finally:
+            server.discard()
 
 
 def test_verify_of_a_server_under_load_finds_nothing(written):

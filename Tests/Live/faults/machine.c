@@ -1,0 +1,45 @@
+// Makes this machine look like another one.
+//
+//   MACHINE_PAGE_BYTES    the page size that LMDB is told
+//   MACHINE_FILE_SYSTEM   the magic number of every file system, as in statfs(2)
+//   MACHINE_SHORT_WRITES  a file; while it exists, LMDB's large writes end early, as on a full disk
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/uio.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+static int is_lmdb(void *code) {
+    Dl_info caller;
+    return dladdr(code, &caller) && strstr(caller.dli_fname, "liblmdb");
+}
+
+static int is_short(void *code) {
+    const char *trigger = getenv("MACHINE_SHORT_WRITES");
+    return trigger && is_lmdb(code) && access(trigger, F_OK) == 0;
+}
+
+ssize_t pwrite(int file, const void *bytes, size_t count, off_t at) {
+    if (count > 4096 && is_short(__builtin_return_address(0))) count = 4096;
+    return ((__typeof__(&pwrite))dlsym(RTLD_NEXT, "pwrite"))(file, bytes, count, at);
+}
+
+ssize_t writev(int file, const struct iovec *pieces, int count) {
+    if (count > 1 && is_short(__builtin_return_address(0))) count = 1;
+    return ((__typeof__(&writev))dlsym(RTLD_NEXT, "writev"))(file, pieces, count);
+}
+
+long sysconf(int name) {
+    const char *bytes = getenv("MACHINE_PAGE_BYTES");
+    if (bytes && name == _SC_PAGESIZE && is_lmdb(__builtin_return_address(0))) return atol(bytes);
+    return ((long (*)(int))dlsym(RTLD_NEXT, "sysconf"))(name);
+}
+
+int statfs(const char *path, struct statfs *found) {
+    int code = ((int (*)(const char *, struct statfs *))dlsym(RTLD_NEXT, "statfs"))(path, found);
+    const char *magic = getenv("MACHINE_FILE_SYSTEM");
+    if (magic && !code) found->f_type = strtol(magic, NULL, 0);
+    return code;
+}
