@@ -295,7 +295,7 @@ def test_a_large_delete_makes_room_on_a_full_disk(disk, kind, pages, machine, la
     if kind == "btrfs" and [*map(int, re.findall(r"\d+", os.uname().release)[:2])] < [6, 17]:
         pytest.skip("this kernel may refuse writes to LMDB's lock file on a full btrfs")
     mebibytes = 2048 if is_long else 80
-    place = disk(kind, mebibytes * 5 // 2 + 250)
+    place = disk(kind, mebibytes * 4 + 130)
     server = launch(data=place / "data", arguments=NO_SNAPSHOTS, preload=machine, environment={"MACHINE_PAGE_BYTES": str(pages)})
     connection = consul_connection(server.http, 60)
     count = mebibytes * MEBIBYTE // len(LARGE) + 1
