@@ -39,14 +39,35 @@ package final class LoopInbox: Sendable {
     private struct Contents {
         var events = Deque<LoopEvent>()
         var isSignalled = false
+        /// Whether a signal was left out since then. The loop may have opened its snapshot before
+        /// the commit that this signal stood for.
+        var hasSkippedSignal = false
+        /// Whether a client may wait for one of the events.
+        var isAwaited = false
         /// Whether clients of the loop have watches or blocking queries.
         var isListening = false
 
         /// Whether to signal the loop; it counts as signalled afterwards.
         mutating func mustWake() -> Bool {
-            if isSignalled { return false }
+            hasSkippedSignal = isSignalled
             isSignalled = true
-            return true
+            return !hasSkippedSignal
+        }
+
+        mutating func take(upTo transaction: UInt64) -> Deque<LoopEvent> {
+            var count = 0
+            for event in events {
+                guard event.transaction <= transaction else { break }
+                count += 1
+                if case .replaced = event.body { break }
+                if case .moved = event.body { break }
+            }
+            if count == events.count {
+                defer { (events, isAwaited) = ([], false) }
+                return events
+            }
+            defer { events.removeFirst(count) }
+            return Deque(events.prefix(count))
         }
     }
 
@@ -80,17 +101,19 @@ package final class LoopInbox: Sendable {
 
     /// Wakes the loop, unless it has been signalled since it last drained the inbox.
     package func wake() {
-        let mustWake = contents.withLock { $0.mustWake() }
+        let mustWake = contents.withLock { contents in
+            contents.isAwaited = true
+            return contents.mustWake()
+        }
         if mustWake { signal() }
     }
 
-    /// Wakes the loop after a batch without responses for it, if its clients wait for changes, or
-    /// if `quietEventsMax` events are queued.
+    /// Wakes the loop after a batch without responses for it, if its clients wait for changes or
+    /// for an event behind the batch, or if `quietEventsMax` events are queued.
     package func wakeListener() {
         let mustWake = contents.withLock { contents in
-            guard contents.isListening || contents.events.count >= ReplicaLimits.quietEventsMax
-            else { return false }
-            return contents.mustWake()
+            let isFull = contents.events.count >= ReplicaLimits.quietEventsMax
+            return (contents.isListening || contents.isAwaited || isFull) && contents.mustWake()
         }
         if mustWake { signal() }
     }
@@ -108,21 +131,13 @@ package final class LoopInbox: Sendable {
     /// Removes the events that a snapshot of this transaction includes. Stops after a replacement
     /// of the state.
     func drain(upTo transaction: UInt64) -> Deque<LoopEvent> {
-        contents.withLock { contents in
-            contents.isSignalled = false
-            var count = 0
-            for event in contents.events {
-                guard event.transaction <= transaction else { break }
-                count += 1
-                if case .replaced = event.body { break }
-                if case .moved = event.body { break }
-            }
-            if count == contents.events.count {
-                defer { contents.events = [] }
-                return contents.events
-            }
-            defer { contents.events.removeFirst(count) }
-            return Deque(contents.events.prefix(count))
+        let (events, mustWake) = contents.withLock { contents in
+            let events = contents.take(upTo: transaction)
+            contents.isSignalled = contents.hasSkippedSignal && !contents.events.isEmpty
+            contents.hasSkippedSignal = false
+            return (events, contents.isSignalled)
         }
+        if mustWake { signal() }
+        return events
     }
 }

@@ -33,6 +33,32 @@ import Testing
         #expect(taken(inbox, 9) == [5])
     }
 
+    @Test func `a commit between a loop's snapshot and its drain wakes it again`() {
+        let rings = Mutex(0)
+        let inbox = LoopInbox { rings.withLock { $0 += 1 } }
+        inbox.post(notice(1))
+        inbox.post(notice(2))
+        #expect(taken(inbox, 1) == [1])
+        #expect(rings.withLock { $0 } == 2)
+        #expect(taken(inbox, 2) == [2])
+        #expect(rings.withLock { $0 } == 2)
+    }
+
+    @Test(arguments: [false, true])
+    func `a refusal behind a batch for others is not left waiting`(commitsFirst: Bool) {
+        let rings = Mutex(0)
+        let inbox = LoopInbox { rings.withLock { $0 += 1 } }
+        inbox.announce(notice(2))
+        inbox.post(refusal())
+        if commitsFirst { inbox.wakeListener() }
+        #expect(taken(inbox, 1).isEmpty)
+        if !commitsFirst {
+            #expect(rings.withLock { $0 } == 1, "it would spin until the commit")
+            inbox.wakeListener()
+        }
+        #expect(rings.withLock { $0 } == 2)
+    }
+
     @Test func `a loop that nothing concerns sleeps until much has gathered`() {
         let rings = Mutex(0)
         let inbox = LoopInbox { rings.withLock { $0 += 1 } }
