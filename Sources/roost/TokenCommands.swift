@@ -180,7 +180,8 @@ struct TokenList: AsyncParsableCommand {
         try await options.perform { client in
             let what = "listing tokens"
             let response = try await client.send(.get, "/v1/acl/tokens", what: what)
-            let tokens = try ConsulClient.decode([TokenDescription].self, response, what: what)
+            var tokens = try ConsulClient.decode([TokenDescription].self, response, what: what)
+            for offset in tokens.indices { tokens[offset].secret = nil }
             try TokenDescription.show(tokens, asJSON: options.json)
         }
     }

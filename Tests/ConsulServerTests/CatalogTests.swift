@@ -139,5 +139,8 @@ struct CatalogTests {
         }
         let some = try client.ask("GET", "/v1/agent/members?filter=Name==n2")
         #expect(some.body.contains("\"n2\"") && !some.body.contains("\"n1\""))
+        let wan = try client.ask("GET", "/v1/agent/members?wan=1").body
+        #expect(wan.contains("\"n1.dc1\"") && wan.contains("\"n2.dc1\""))
+        #expect(try client.ask("GET", "/v1/agent/members?wan=1&segment=x").status == 400)
     }
 }

@@ -167,21 +167,35 @@ import VirtualReplica
         }
     }
 
-    @Test("a token or policy that does not exist is not found, as since Consul 1.15")
+    @Test("a token or policy that does not exist is answered as since Consul 1.15")
     func missing() throws {
         let node = try node(initialManagement: "root")
         let client = try node.connect()
         let none = "adf4238a-882b-9ddc-4a9d-5b6758e4159e"
-        for (path, text) in [
-            ("token/\(none)", "Requested token does not exist: ACL not found"),
-            ("policy/\(none)", "Requested policy does not exist: ACL not found"),
-            ("policy/name/x", "Requested policy does not exist: ACL not found"),
+        let noToken = "403 token does not exist: ACL not found"
+        let noPolicy = "404 Requested policy does not exist: ACL not found"
+        let invalid = "500 failed acl policy lookup: index error: UUID must be 36 characters"
+        for (path, expected) in [
+            ("token/\(none)?token=root", noToken), ("token/self?token=\(none)", noToken),
+            ("policy/\(none)?token=root", noPolicy), ("policy/name/x?token=root", noPolicy),
+            ("policy/x?token=root", invalid),
+            ("policy/?token=root", "400 Bad request: Missing policy ID"),
         ] {
-            let response = try client.ask("GET", "/v1/acl/\(path)?token=root")
-            #expect(response.status == 404 && response.body == text)
+            let response = try client.ask("GET", "/v1/acl/\(path)")
+            #expect("\(response.status) \(response.body)" == expected)
         }
-        let own = try client.ask("GET", "/v1/acl/token/self?token=\(none)")
-        #expect(own.status == 404 && own.body == "Supplied token does not exist")
+    }
+
+    @Test("the list has the secrets, and the node says that tokens are needed")
+    func told() throws {
+        let node = try node(initialManagement: "root")
+        let client = try node.connect()
+        let list = try client.ask("GET", "/v1/acl/tokens?token=root").body
+        #expect(list.contains(#""SecretID":"root""#))
+        let own = try client.ask("GET", "/v1/agent/self?token=root").body
+        for member in [#""ACLsEnabled":true"#, #""acl":"enabled""#, #""acls":"1""#] {
+            #expect(own.contains(member))
+        }
     }
 
     @Test("a token's description has a bound, however the token is made or changed")

@@ -17,6 +17,7 @@ HEADERS = [
 
 # Members that were added to the answers of a path.
 MEMBERS = [
+    ("1.11", "/v1/acl/tokens", "SecretID"),
     ("1.12", "/v1/txn", "NotModified"),
     ("1.12", "/v1/txn", "Backend"),
     ("1.12", "/v1/txn", "ResultsFilteredByACLs"),
@@ -36,7 +37,7 @@ TEXTS = [
     ("1.11", r"404 Unknown check ID .*\. Ensure that the check ID is passed, not the check name\.", r"500 (Unknown check|CheckID) .*"),
     ("1.18", r'404 ServiceID ".*" does not exist', r'500 ServiceID ".*" does not exist|403 Permission denied: Missing node:write on n1'),
     ("1.18", r"500 Unknown (service|check) ID '(.*)'", r"500 Unknown {0} '{1}'"),
-    ("1.15", r"404 (?:Requested (?:token|policy) does not exist: ACL not found|Supplied token does not exist)", r"403 ACL not found"),
+    ("1.15", r"(?:403 token|404 Requested policy) does not exist: ACL not found", r"403 ACL not found"),
 ]
 
 

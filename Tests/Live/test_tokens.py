@@ -185,7 +185,7 @@ def test_tokens_are_the_same_on_every_node(cluster):
     other.said = dict(recorder.said, made=made["SecretID"])
     assert json.loads(other.ask("made", "GET", "/v1/acl/token/self")[2])["AccessorID"] == made["AccessorID"]
     assert other.ask("root", "DELETE", f"/v1/acl/token/{made['AccessorID']}")[0] == 200
-    assert recorder.ask("root", "GET", f"/v1/acl/token/{made['AccessorID']}")[0] == 404
+    assert recorder.ask("root", "GET", f"/v1/acl/token/{made['AccessorID']}")[0] == 403
 
 
 def roost(server, *words, code=0, **environment):
@@ -223,6 +223,7 @@ def test_the_command_line_makes_and_drops_tokens(guarded):
     assert token["Policies"][0]["Name"] == "global-management"
     assert "for ci" in roost(server, "acl", "token", "list", **root)
     assert token["SecretID"] not in roost(server, "acl", "token", "list", **root)
+    assert token["SecretID"] not in roost(server, "acl", "token", "list", "--json", **root)
     assert token["SecretID"] in roost(server, "acl", "token", "read", token["AccessorID"], **root)
     roost(server, "acl", "token", "delete", token["AccessorID"], **root)
     assert "ACL not found" in roost(server, "kv", "get", "a", code=2, CONSUL_HTTP_TOKEN=token["SecretID"])

@@ -51,7 +51,12 @@ def tool(server, *words, code=0):
 
 def observe_like(expected, server):
     """What this version answers to the same questions."""
-    return recorded.observe(server, [path for path in expected if path != "znodes"])
+    seen = recorded.observe(server, [path for path in expected if path != "znodes"])
+    # 0.5.0 lists tokens without their secrets.
+    for token, then in zip(seen.get("/v1/acl/tokens", []), expected.get("/v1/acl/tokens", [])):
+        if "SecretID" not in then:
+            del token["SecretID"]
+    return seen
 
 
 @pytest.mark.parametrize("name", recorded.names())

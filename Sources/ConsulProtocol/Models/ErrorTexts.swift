@@ -41,10 +41,9 @@ public enum ErrorTexts {
         return "\(permissionDenied): token with AccessorID '\(accessor)' \(lacks)"
     }
 
-    /// The error of a token or policy that a client asks for and that does not exist.
-    public static func missing(_ resource: String) -> String {
-        "Requested \(resource) does not exist: \(unknownToken)"
-    }
+    /// Of a token or policy that a client asks for.
+    public static let missingToken = "token does not exist: \(unknownToken)"
+    public static let missingPolicy = "Requested policy does not exist: \(unknownToken)"
 
     /// The error of the agent's endpoints for a service that it does not have.
     public static func unknownService(_ id: ByteString) -> String {

@@ -24,24 +24,21 @@ enum TokenEvaluation {
         accessor: ByteString,
         _ view: borrowing StateView
     ) throws(StateError) -> QueryResult {
-        let token = try view.token(accessor: accessor)
-        return try evaluation(token, orElse: ErrorTexts.missing("token"), view)
+        try evaluation(try view.token(accessor: accessor), view)
     }
 
     static func token(
         secret: ByteString,
         _ view: borrowing StateView
     ) throws(StateError) -> QueryResult {
-        let token = try view.token(secret: secret)
-        return try evaluation(token, orElse: "Supplied token does not exist", view)
+        try evaluation(try view.token(secret: secret), view)
     }
 
     private static func evaluation(
         _ token: TokenRecord?,
-        orElse text: String,
         _ view: borrowing StateView
     ) throws(StateError) -> QueryResult {
-        let response = token.map { TokenResponses.one($0) } ?? .text(404, text)
+        let response = token.map { TokenResponses.one($0) } ?? .text(403, ErrorTexts.missingToken)
         return QueryResult(response: response, index: try view.tokenTable.modifyIndex)
     }
 }

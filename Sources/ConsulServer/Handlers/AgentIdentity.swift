@@ -45,7 +45,7 @@ enum AgentIdentity {
     private static func debugConfig(_ loop: ConsulLoop, _ json: inout JSONWriter) {
         let settings = loop.settings
         json.beginObject()
-        json.member("ACLsEnabled", false)
+        json.member("ACLsEnabled", settings.tokens.isEnabled)
         json.member("AdvertiseAddrLAN", ByteString(settings.address))
         json.member("BindAddr", ByteString(settings.address))
         json.member("CheckOutputMaxSize", loop.limits.checkOutputBytesMax)
@@ -95,7 +95,7 @@ enum AgentIdentity {
             text("version", loop.settings.version, &json)
         }
         table("consul", &json) { json in
-            text("acl", "disabled", &json)
+            text("acl", loop.settings.tokens.isEnabled ? "enabled" : "disabled", &json)
             text("bootstrap", status.isAlone ? "true" : "false", &json)
             text("known_datacenters", "1", &json)
             text("leader", status.isLeader ? "true" : "false", &json)

@@ -26,7 +26,9 @@ enum AgentMembers {
     static func list(_ request: Request, _ loop: ConsulLoop) throws(StateError) -> Response {
         // `consul members` sends "_all".
         let segment = request.parameters.first("segment")
+        let isWAN = !request.parameters.first("wan").isEmpty
         if !segment.isEmpty && segment != "_all" {
+            if isWAN { return .text(400, "Cannot provide a segment with wan=true") }
             return .text(500, "Network segments are not supported in this version of Consul")
         }
         let filter: Filter?
@@ -36,11 +38,12 @@ enum AgentMembers {
             return .text(500, error.text)
         }
         let servers = try servers(loop)
-        let members = servers + (try agents(loop))
+        let members = isWAN ? servers : servers + (try agents(loop))
         var json = JSONWriter()
         json.beginArray()
         // As `consul members` shows them.
-        for member in members.sorted(by: { $0.name < $1.name }) {
+        for var member in members.sorted(by: { $0.name < $1.name }) {
+            if isWAN { member.name = ByteString("\(member.name.text).\(loop.settings.datacenter)") }
             var element = JSONWriter()
             write(member, isOnly: servers.count == 1, loop, &element)
             if AgentHandler.admits(filter, element.bytes) { json.raw(element.bytes) }
@@ -131,9 +134,10 @@ enum AgentMembers {
         json.member("Addr", member.address)
         json.member("Port", member.port)
         AgentIdentity.table("Tags", &json) { json in
+            let acls = loop.settings.tokens.isEnabled ? "1" : "0"
             let ofServers = ["bootstrap", "ft_fs", "port", "raft_vsn"]
             for (name, value) in [
-                ("acls", "0"), ("bootstrap", "1"), ("build", "\(loop.settings.version):"),
+                ("acls", acls), ("bootstrap", "1"), ("build", "\(loop.settings.version):"),
                 ("dc", loop.settings.datacenter), ("ft_fs", "1"), ("id", member.id.text),
                 ("port", "\(member.port)"), ("raft_vsn", "3"),
                 ("role", member.isServer ? "consul" : "node"), ("segment", ""), ("vsn", "2"),

@@ -28,6 +28,8 @@ enum TokenHandler {
         case .aclTokens: return read(request, loop, .tokens(selection(request)))
         case .aclPolicies: return try policies(loop)
         case .aclPolicy where request.method == .get:
+            if request.suffix.isEmpty { return badRequest("Missing policy ID") }
+            if let error = invalidID(request.suffixName, of: "policy") { return error }
             return try policy(request.suffixName == TokenDefinition.management, loop)
         case .aclPolicyByName: return try policy(request.suffixName == BuiltinPolicy.name, loop)
         case .aclEmptyList:
@@ -77,7 +79,7 @@ enum TokenHandler {
     {
         let index = try firstIndex(loop)
         guard isThere else {
-            var response = Response.text(404, ErrorTexts.missing("policy"))
+            var response = Response.text(404, ErrorTexts.missingPolicy)
             response.head.metadata = loop.metadata(index: index)
             return .respond(response)
         }
@@ -196,16 +198,19 @@ enum TokenHandler {
         _ loop: ConsulLoop
     ) -> HandlerAction {
         guard authority.isManagement else { return refused(request, authority, loop) }
-        if let reason = UUIDText.lookupError(accessor.bytes) {
-            var response = Response.text(500, lookupFailed(reason))
-            response.head.metadata = ResponseMetadata(index: 1, knowsLeader: false)
-            return .respond(response)
-        }
-        return read(request, loop, .token(accessor: accessor))
+        return invalidID(accessor, of: "token") ?? read(request, loop, .token(accessor: accessor))
     }
 
-    private static func lookupFailed(_ reason: String) -> String {
-        "failed acl token lookup: index error: \(reason)"
+    /// The error of a read by an ID that is no UUID.
+    private static func invalidID(_ id: ByteString, of resource: String) -> HandlerAction? {
+        guard let reason = UUIDText.lookupError(id.bytes) else { return nil }
+        var response = Response.text(500, lookupFailed(reason, of: resource))
+        response.head.metadata = ResponseMetadata(index: 1, knowsLeader: false)
+        return .respond(response)
+    }
+
+    private static func lookupFailed(_ reason: String, of resource: String = "token") -> String {
+        "failed acl \(resource) lookup: index error: \(reason)"
     }
 
     private static func create(

@@ -9,32 +9,28 @@ enum TokenResponses {
         var json = JSONWriter(reserving: 512)
         json.beginObject()
         if hasID { json.member("ID", token.definition.secret) }
-        write(token, withSecret: true, &json)
+        write(token, &json)
         json.endObject()
         return .json(json.bytes)
     }
 
-    /// Without secrets.
+    /// With secrets, as since Consul 1.11 for who may write tokens; here nobody else may list them.
     static func list(_ tokens: [TokenRecord]) -> Response {
         var json = JSONWriter(reserving: 64 + 512 * tokens.count)
         json.beginArray()
         for token in tokens {
             json.beginObject()
-            write(token, withSecret: false, &json)
+            write(token, &json)
             json.endObject()
         }
         json.endArray()
         return .json(json.bytes)
     }
 
-    private static func write(
-        _ token: TokenRecord,
-        withSecret: Bool,
-        _ json: inout JSONWriter
-    ) {
+    private static func write(_ token: TokenRecord, _ json: inout JSONWriter) {
         let definition = token.definition
         json.member("AccessorID", definition.accessor)
-        if withSecret { json.member("SecretID", definition.secret) }
+        json.member("SecretID", definition.secret)
         json.member("Description", definition.description)
         if !definition.policies.isEmpty {
             json.name("Policies")
