@@ -5,8 +5,9 @@
 //
 // It answers roost-bench's requests of both protocols as if every key existed: a loop is a thread
 // that waits in epoll_wait, reads a socket once, and writes each answer with one call. It keeps no
-// data, checks nothing, and is no server; only a write is real, of 4 KiB to FILE, synced before
-// the watchers are told. Who watches one key watches all.
+// data, checks nothing, and is no server; only the disk is real: for the writes of one turn a loop
+// writes as many bytes to FILE, synced, before it answers them and the watchers are told.
+// Who watches one key watches all.
 #define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <errno.h>
@@ -24,6 +25,7 @@
 #include <unistd.h>
 
 enum { LOOPS_MAX = 16, CLIENTS_MAX = 65536, INPUT_MAX = 1 << 20, OUTPUT_MAX = 1 << 20 };
+enum { EVENTS_MAX = 512, BLOCK = 4096 };
 enum { ZK_CREATE = 1, ZK_EXISTS = 3, ZK_GET_DATA = 4, ZK_SET_DATA = 5 };
 enum { HEADER = 20, STAT = 68, VALUE = 256 };
 
@@ -41,11 +43,18 @@ typedef struct {
     client *clients[CLIENTS_MAX];
     uint8_t output[OUTPUT_MAX];
     uint32_t written;
+    // Answers that wait for the disk, and the bytes to write to it.
+    struct {
+        client *to;
+        uint32_t end;
+    } held[EVENTS_MAX];
+    uint32_t held_count, unsynced;
 } loop;
 
 static loop *loops[LOOPS_MAX];
 static int loop_count, file;
 static _Atomic uint64_t changes = 1;
+static _Atomic bool is_watched;
 
 static void fail(const char *what) {
     fprintf(stderr, "floor: %s: %s\n", what, strerror(errno));
@@ -109,9 +118,12 @@ static void tell_watchers(loop *self) {
 }
 
 static void change(loop *self) {
-    static const uint8_t page[4096];
-    if (pwrite(file, page, sizeof page, 0) != sizeof page || fdatasync(file) < 0) fail("write");
+    static _Alignas(BLOCK) uint8_t zeros[INPUT_MAX];
+    ssize_t bytes = self->unsynced < INPUT_MAX ? (self->unsynced + BLOCK - 1) & -BLOCK : INPUT_MAX;
+    if (pwrite(file, zeros, (size_t)bytes, 0) != bytes) fail("write");
+    self->unsynced = 0;
     changes++;
+    if (!is_watched) return;
     for (int i = 0; i < loop_count; i++) {
         uint64_t one = 1;
         if (loops[i] != self && write(loops[i]->bell, &one, sizeof one) < 0) fail("eventfd");
@@ -144,6 +156,7 @@ static uint32_t zookeeper(loop *self, client *from, const uint8_t *in, uint32_t 
     case ZK_EXISTS:
         body = STAT;
         from->watches |= frame[length - 1];
+        is_watched |= from->watches;
         break;
     case ZK_GET_DATA:
         body = 4 + VALUE + STAT;
@@ -153,7 +166,7 @@ static uint32_t zookeeper(loop *self, client *from, const uint8_t *in, uint32_t 
         break;
     case ZK_SET_DATA:
         body = STAT;
-        change(self);
+        self->unsynced += length;
         break;
     }
     put32(out, 16 + body);
@@ -172,7 +185,7 @@ static uint32_t http(loop *self, client *from, const uint8_t *in, uint32_t count
         const char *field = memmem(in, head, "Content-Length: ", 16);
         uint32_t body = field ? (uint32_t)atol(field + 16) : 0;
         if (count < head + body) return 0;
-        if (!memmem(in, head, "/v1/txn", 7)) change(self);
+        if (!memmem(in, head, "/v1/txn", 7)) self->unsynced += body;
         self->written += (uint32_t)sprintf(
             (char *)out,
             "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: 4\r\n\r\ntrue");
@@ -181,7 +194,7 @@ static uint32_t http(loop *self, client *from, const uint8_t *in, uint32_t count
     const char *key = memmem(in, head, "/k0", 3), *index = memmem(in, head, "&index=", 7);
     if (!key) return head;
     if (index && strtoull(index + 7, NULL, 10) >= changes) {
-        from->watches = true;
+        is_watched = from->watches = true;
         memcpy(from->key, key + 1, 9);
         return head;
     }
@@ -189,9 +202,18 @@ static uint32_t http(loop *self, client *from, const uint8_t *in, uint32_t count
     return head;
 }
 
-static void flush(loop *self, client *to) {
-    if (self->written > 0) send_all(to, self->output, self->written);
-    self->written = 0;
+static void flush(loop *self) {
+    if (self->unsynced > 0) change(self);
+    for (uint32_t i = 0, start = 0; i < self->held_count; start = self->held[i++].end) {
+        send_all(self->held[i].to, self->output + start, self->held[i].end - start);
+    }
+    self->written = self->held_count = 0;
+}
+
+static void answer(loop *self, client *to) {
+    self->held[self->held_count].to = to;
+    self->held[self->held_count++].end = self->written;
+    if (self->unsynced == 0 || self->written > OUTPUT_MAX / 2) flush(self);
 }
 
 static void serve(loop *self, client *from) {
@@ -216,18 +238,18 @@ static void serve(loop *self, client *from) {
         uint32_t length = (isHTTP ? http : zookeeper)(self, from, in, from->used - taken);
         if (length == 0) break;
         taken += length;
-        if (self->written > OUTPUT_MAX / 2) flush(self, from);
+        if (self->written > OUTPUT_MAX / 2) answer(self, from);
     }
     memmove(from->input, from->input + taken, from->used - taken);
     from->used -= taken;
-    flush(self, from);
+    answer(self, from);
 }
 
 static void *run(void *argument) {
     loop *self = argument;
-    struct epoll_event events[512];
+    struct epoll_event events[EVENTS_MAX];
     for (;;) {
-        int count = epoll_wait(self->epoll, events, 512, -1);
+        int count = epoll_wait(self->epoll, events, EVENTS_MAX, -1);
         for (int i = 0; i < count; i++) {
             client *from = events[i].data.ptr;
             if (from) {
@@ -237,6 +259,7 @@ static void *run(void *argument) {
             uint64_t rings;
             if (read(self->bell, &rings, sizeof rings) > 0) tell_watchers(self);
         }
+        flush(self);
     }
     return NULL;
 }
@@ -257,7 +280,7 @@ int main(int count, char **arguments) {
         fprintf(stderr, "usage: floor PORT LOOPS FILE\n");
         return 64;
     }
-    file = open(arguments[3], O_CREAT | O_RDWR | O_CLOEXEC, 0644);
+    file = open(arguments[3], O_CREAT | O_RDWR | O_DIRECT | O_DSYNC | O_CLOEXEC, 0644);
     if (file < 0) fail(arguments[3]);
     int listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0), one = 1;
     setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one);
