@@ -2,6 +2,7 @@
 
 import contextlib
 import errno
+import json
 import os
 import random
 import re
@@ -331,6 +332,29 @@ def test_a_large_delete_makes_room_on_a_full_disk(disk, kind, pages, machine, la
     assert get_raw(connection, "big/1") is None and get_raw(connection, "new/0") == LARGE
     assert all(get_raw(connection, f"kept/{number}") == VALUE for number in range(0, count, 100))
     roost_log(server, "verify")
+
+
+@pytest.mark.roost_only
+def test_many_small_keys_are_deleted_on_a_full_disk(memory_disk, launch, is_long):
+    """LMDB copies each page that it deletes a key from."""
+    count = 2_000_000 if is_long else 130_000  # More than the 32 MiB from which the state shrinks.
+    place = memory_disk(count // 400 + 64)
+    server = launch(data=place / "data", arguments=NO_SNAPSHOTS)
+    connection = consul_connection(server.http, 60)
+    for first in range(0, count, 100):
+        steps = [{"KV": {"Verb": "set", "Key": f"small/{first + n:07}", "Value": "v" * 400}} for n in range(100)]
+        connection.request("PUT", "/v1/txn", json.dumps(steps))
+        with connection.getresponse() as reply:
+            assert reply.read() and reply.status == 200
+    assert put(connection, "kept", VALUE) == (200, b"true")
+    server.pause()
+    take_every_block(place)
+    server.go_on()
+    write_until_refused(connection, "small/last")
+
+    eventually(lambda: delete_tree(connection, "small/"), 20, "the delete is taken", pause=0.2)
+    eventually(lambda: put(connection, "after", b"room") == (200, b"true"), 60, "writes return", pause=0.2)
+    assert get_raw(connection, "small/0000000") is None and get_raw(connection, "kept") == VALUE
 
 
 @pytest.mark.roost_only
