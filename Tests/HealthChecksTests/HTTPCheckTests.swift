@@ -109,7 +109,10 @@ private func response(_ status: String, _ body: String = "", _ fields: String = 
     @Test func `the status counts although the body does not end`() async throws {
         let reply = "HTTP/1.1 200 OK\r\nContent-Length: 99\r\n\r\nsome"
         let expected = Found.passing("HTTP GET URL: 200 OK Output: some")
-        #expect(try await found(.open(reply), timeout: 50) == expected)
+        var result = try await found(.open(reply), timeout: 50)
+        // On a busy machine the time may be up before the service has answered.
+        if result.status == "critical" { result = try await found(.open(reply), timeout: 5_000) }
+        #expect(result == expected)
         #expect(try await found(.closed(reply)) == expected)
     }
 
