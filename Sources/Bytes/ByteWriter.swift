@@ -2,6 +2,7 @@
 public struct ByteWriter: Sendable {
     public var bytes: [UInt8] = []
 
+    @inlinable
     public init() {}
 
     public init(reserving capacity: Int) {
@@ -14,6 +15,7 @@ public struct ByteWriter: Sendable {
     /// A fixed-width big-endian integer.
     @inlinable
     public mutating func integer<T: FixedWidthInteger>(_ value: T) {
+        if T.bitWidth == 8 { return bytes.append(UInt8(truncatingIfNeeded: value)) }
         unsafe withUnsafeBytes(of: value.bigEndian) { raw in
             unsafe bytes.append(contentsOf: raw)
         }

@@ -79,15 +79,10 @@ extension [UInt8] {
 extension RawSpan {
     @inlinable
     public func copiedBytes() -> [UInt8] {
-        let count = byteCount
-        return unsafe withUnsafeBytes { source in
-            unsafe [UInt8](unsafeUninitializedCapacity: count) { target, filled in
-                if let from = source.baseAddress, let to = target.baseAddress {
-                    unsafe UnsafeMutableRawPointer(to).copyMemory(from: from, byteCount: count)
-                }
-                filled = count
-            }
-        }
+        // `Array(unsafeUninitializedCapacity:)` looks its type up at each call (Swift 6.3).
+        var writer = ByteWriter()
+        writer.append(self)
+        return writer.bytes
     }
 
     @inlinable

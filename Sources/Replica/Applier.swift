@@ -128,6 +128,10 @@ package final class Applier {
     }
 
     private func apply(_ batch: CommittedBatch) throws(ReplicaError) -> ApplyReport {
+        // A loop takes about as long to wake as one entry to be applied.
+        if batch.entries.count == 1, let waiting = batch.origins.first {
+            loops[Int(waiting.origin.loop)].wake()
+        }
         var origins = batch.origins[...]
         let commands = batch.entries.enumerated().map { offset, entry in
             let hasResponse = origins.first?.offset == offset
@@ -166,9 +170,8 @@ package final class Applier {
     /// Wakes the loops that have a response to send, a session to end, or clients waiting for
     /// changes.
     private func wakeLoops(_ result: AppliedBatch, _ origins: [EntryOrigin]) {
-        let endsSessions = result.changes.contains(where: \.concernsConnections)
         for (number, loop) in loops.enumerated() {
-            if endsSessions || origins.contains(where: { $0.origin.loop == number }) {
+            if result.endsSessions || origins.contains(where: { $0.origin.loop == number }) {
                 loop.wake()
             } else {
                 loop.wakeListener()
@@ -244,14 +247,6 @@ package final class Applier {
 }
 
 extension Change {
-    /// Whether it can end a connection's session.
-    fileprivate var concernsConnections: Bool {
-        switch self {
-        case .zooKeeperSessionAttached, .zooKeeperSessionClosed: true
-        case .consulSession, .check, .znode, .key, .keyTree, .node, .service, .token, .member: false
-        }
-    }
-
     /// Whether it can start or end sessions or checks, and so leases.
     fileprivate var concernsLeases: Bool {
         switch self {

@@ -184,12 +184,13 @@ package final class ReplicaHandle {
         openDepth -= 1
         guard openDepth == 0 else { return }
         reading.close()
-        let listens = watches.count > 0 || !topics.isEmpty
-        if listens != isListening {
-            isListening = listens
-            inbox.listen(listens)
+        if hasListeners != isListening {
+            isListening = hasListeners
+            inbox.listen(isListening)
         }
     }
+
+    private var hasListeners: Bool { watches.count > 0 || !topics.isEmpty }
 
     /// Reads from the open snapshot.
     package func read<Result, Failure: Error>(
@@ -268,11 +269,14 @@ package final class ReplicaHandle {
         var next = 0
         for (offset, entry) in batch.entries.enumerated() {
             deliveredIndex = entry.index
-            for change in batch.changes[entry.changes] { collectWakes(change, zxid: entry.index) }
+            if hasListeners {
+                for place in entry.changes { collectWakes(batch.changes[place], zxid: entry.index) }
+            }
             while next < origins.count, origins[next].offset == offset {
                 complete(origins[next].origin, .applied(index: entry.index, entry.outcome))
                 next += 1
             }
+            guard batch.endsSessions else { continue }
             for change in batch.changes[entry.changes] { endSession(by: change) }
         }
     }

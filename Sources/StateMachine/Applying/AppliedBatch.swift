@@ -32,6 +32,8 @@ public struct AppliedBatch: Equatable, Sendable {
     public var entries: [AppliedEntry]
     /// In log order.
     public var changes: [Change]
+    /// Whether a change can end the session of a ZooKeeper connection.
+    public var endsSessions: Bool
     /// The digests at each checkpoint within the batch and at its end.
     public var marks: [StateMark] = []
     /// `StateSummary.digestSince` if an entry of the batch raised the level; `marks` begin there.
@@ -50,4 +52,13 @@ public struct StateMark: Hashable, Sendable {
 
     /// Whether every node has a mark of this index, regardless of how entries are batched.
     public static func isCheckpoint(_ index: UInt64) -> Bool { Scrubber.isDue(at: index) }
+}
+
+extension Change {
+    var endsSession: Bool {
+        switch self {
+        case .zooKeeperSessionAttached, .zooKeeperSessionClosed: true
+        case .consulSession, .check, .znode, .key, .keyTree, .node, .service, .token, .member: false
+        }
+    }
 }

@@ -66,6 +66,7 @@ public final class Machine {
         caches = .none
         var applied: [AppliedEntry] = []
         applied.reserveCapacity(entries.count)
+        batch.changes.reserveCapacity(entries.count)
         var marks: [StateMark] = []
         var digestSince: UInt64?
         for (offset, entry) in entries.enumerated() {
@@ -90,6 +91,7 @@ public final class Machine {
             transactionID: batch.transaction.id,
             entries: applied,
             changes: batch.changes,
+            endsSessions: batch.changes.contains(where: \.endsSession),
             marks: marks,
             digestSince: digestSince
         )
