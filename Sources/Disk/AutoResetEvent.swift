@@ -40,6 +40,15 @@ public final class AutoResetEvent: @unchecked Sendable {
         unsafe pthread_cond_signal(condition)
     }
 
+    /// Takes a signal that was sent, without waiting for one.
+    public func poll() -> Bool {
+        unsafe pthread_mutex_lock(mutex)
+        let wasSignalled = isSignalled
+        isSignalled = false
+        unsafe pthread_mutex_unlock(mutex)
+        return wasSignalled
+    }
+
     /// Waits for `signal` or until the time has passed. A signal sent before the call counts.
     public func wait(milliseconds: Int64) {
         let end = monotonicNanoseconds() + UInt64(max(milliseconds, 0)) * 1_000_000

@@ -1,18 +1,21 @@
 import Disk
+import Glibc
+import Raft
 import RaftStore
 import Replica
 
 /// The thread that owns Raft and the log. Each turn takes the inputs that arrived during the last
 /// commit, stores them in one commit, and performs the effects (`ReplicaDriver`).
 ///
-/// `@unchecked Sendable`: `driver` and `surroundings` are used only by `run` on its thread; `start`
-/// writes `thread` before the value is shared.
+/// `@unchecked Sendable`: `driver`, `polling` and `surroundings` are used only by `run` on its
+/// thread; `start` writes `thread` before the value is shared.
 final class ReplicaThread: @unchecked Sendable {
     private let inbox: Mailbox<ReplicaInput>
     private let wakeup: AutoResetEvent
     private let failure: FatalExit
     private let surroundings: ServerSurroundings
     private var driver: ReplicaDriver
+    private var polling = PollingPolicy()
     private var thread: BlockingThread?
 
     /// - Parameters:
@@ -58,9 +61,22 @@ final class ReplicaThread: @unchecked Sendable {
         while let due = write {
             surroundings.willStore()
             write = try driver.store(due, surroundings)
+            polling.stored(entries: due.entries.count)
         }
-        if !driver.isStopping {
-            wakeup.wait(milliseconds: driver.nextTick - HostClock.monotonic())
+        if !driver.isStopping, !wakeup.poll() { waitForInput() }
+    }
+
+    private func waitForInput() {
+        let began = HostClock.microseconds()
+        var isSignalled = false
+        if let deadline = polling.deadline(now: began) {
+            while !isSignalled, HostClock.microseconds() < deadline {
+                sched_yield()
+                isSignalled = wakeup.poll()
+            }
+            polling.polled(until: deadline, now: HostClock.microseconds())
         }
+        if !isSignalled { wakeup.wait(milliseconds: driver.nextTick - HostClock.monotonic()) }
+        polling.waited(microseconds: HostClock.microseconds() - began)
     }
 }

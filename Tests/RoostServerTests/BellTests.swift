@@ -13,6 +13,14 @@ import Testing
         bell.wait(milliseconds: -5)
     }
 
+    @Test func `polling takes a signal once`() {
+        let bell = AutoResetEvent()
+        #expect(!bell.poll())
+        bell.signal()
+        #expect(bell.poll())
+        #expect(!bell.poll())
+    }
+
     @Test func `a bell wakes who sleeps`() throws {
         let bell = AutoResetEvent()
         let ringer = try BlockingThread(named: "ringer") { bell.signal() }
