@@ -32,8 +32,16 @@ package struct HealthCheckLimits: Sendable {
 
     /// Pause between two looks at what is due, which saves wake-ups while there are many checks.
     package var wakeMilliseconds: Int64 = 10
+    /// A run may start later by a hundredth of its interval, and by this at most.
+    package var startDelayMillisecondsMax: Int64 = 100
     /// The longest sleep of an event loop without work.
     package var sleepMillisecondsMax: Int64 = 3_600_000
 
     package init() {}
+
+    /// When a check that ends now starts again. Runs that start together find the caches warm.
+    package func nextStart(now: Int64, interval: Int64) -> Int64 {
+        let step = min(max(interval / 100, 1), startDelayMillisecondsMax)
+        return (now + interval + step - 1) / step * step
+    }
 }

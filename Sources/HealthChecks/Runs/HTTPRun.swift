@@ -4,6 +4,13 @@ import NIOCore
 
 /// Sends an HTTP request, follows redirects, and judges by the status of the last response.
 final class HTTPRun: ProbeRun {
+    /// For a block of 1 KiB or more, as NIO's first one is, glibc merges all small free ones.
+    private static let buffers = AdaptiveRecvByteBufferAllocator(
+        minimum: 512,
+        initial: 512,
+        maximum: 65_536
+    )
+
     private let original: HTTPRequest
     private var request: HTTPRequest
     private let followsRedirects: Bool
@@ -52,7 +59,10 @@ final class HTTPRun: ProbeRun {
         )
         let exchange = HTTPExchange(request, response) { self.received($0) }
         self.exchange = exchange
-        do { try channel.pipeline.syncOperations.addHandler(exchange) } catch {
+        do {
+            try channel.syncOptions?.setOption(.recvAllocator, value: Self.buffers)
+            try channel.pipeline.syncOperations.addHandler(exchange)
+        } catch {
             fail("\(error)")
         }
     }

@@ -8,8 +8,13 @@ import NIOTLS
 final class ServiceConnection {
     typealias Opened = Result<any Channel, CheckError>
 
-    /// What to say if the time is up now.
-    private(set) var timeoutError = CheckError("i/o timeout")
+    private enum Step {
+        case lookup
+        case dial(SocketAddress)
+        case handshake
+    }
+
+    private var step = Step.lookup
     private let context: ProbeContext
     private let target: HostPort
     private let tls: TLSChoice?
@@ -32,13 +37,26 @@ final class ServiceConnection {
     func open(until deadline: NIODeadline, _ onOpen: @escaping (Opened) -> Void) {
         self.deadline = deadline
         self.onOpen = onOpen
-        timeoutError = CheckError("dial tcp: lookup \(target.host): i/o timeout")
         context.names.find(target.host, for: self) { found in
             switch found {
             case .success(let hosts): self.connect(toAnyOf: hosts)
             case .failure(let error): self.finish(.failure(CheckError("dial tcp: \(error.text)")))
             }
         }
+    }
+
+    /// What to say if the time is up now.
+    var timeoutError: CheckError {
+        switch step {
+        case .lookup: CheckError("dial tcp: lookup \(target.host): i/o timeout")
+        case .dial(let address): dialError(address, "i/o timeout")
+        case .handshake: CheckError("TLS handshake timeout")
+        }
+    }
+
+    private func dialError(_ address: SocketAddress, _ reason: String) -> CheckError {
+        let name = HostPort(host: address.ipAddress ?? "", port: target.port).text
+        return CheckError("dial tcp \(name): \(reason)")
     }
 
     func close() {
@@ -62,8 +80,7 @@ final class ServiceConnection {
             let error = CheckError("dial tcp: lookup \(target.host): no such host")
             return finish(.failure(failure ?? error))
         }
-        let name = HostPort(host: address.ipAddress ?? "", port: target.port).text
-        timeoutError = CheckError("dial tcp \(name): i/o timeout")
+        step = .dial(address)
         // An address that does not answer leaves time for the others.
         let left = max((deadline - NIODeadline.now()).nanoseconds, 0)
         ClientBootstrap(group: context.loop)
@@ -73,15 +90,15 @@ final class ServiceConnection {
             .whenComplete { result in
                 switch result {
                 case .success(let channel): self.connected(channel)
-                case .failure(let error): self.failed("dial tcp \(name): ", error)
+                case .failure(let error): self.failed(address, error)
                 }
             }
     }
 
-    private func failed(_ operation: String, _ error: any Error) {
+    private func failed(_ address: SocketAddress, _ error: any Error) {
         guard onOpen != nil else { return }
         let reason = NetworkErrorText.text(error, "connect")
-        failure = failure ?? CheckError(operation + reason)
+        failure = failure ?? dialError(address, reason)
         connectToNext()
     }
 
@@ -89,7 +106,7 @@ final class ServiceConnection {
         guard onOpen != nil else { return channel.close(promise: nil) }
         self.channel = channel
         guard let tls else { return finish(.success(channel)) }
-        timeoutError = CheckError("TLS handshake timeout")
+        step = .handshake
         do {
             let handlers = channel.pipeline.syncOperations
             try handlers.addHandler(context.tlsHandler(tls, host: target.host))

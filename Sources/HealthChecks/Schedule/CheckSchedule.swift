@@ -31,7 +31,7 @@ final class CheckSchedule {
         let plan: CheckPlan
         var thresholds: StatusThresholds
         var gate: ReportGate
-        /// The last run. It has ended unless `isRunning`.
+        /// Unless `isRunning`, a run that ended and was busy then.
         var run: ProbeRun?
         var isRunning = false
         /// The last update of the whole set that contained it.
@@ -155,8 +155,10 @@ final class CheckSchedule {
 
     private func finish(_ check: ScheduledCheck, _ outcome: ProbeOutcome) {
         check.isRunning = false
+        if check.run?.isBusy == false { check.run = nil }
         let now = self.now
-        timers.set(check.number, to: now + check.plan.intervalMilliseconds)
+        let next = settings.limits.nextStart(now: now, interval: check.plan.intervalMilliseconds)
+        timers.set(check.number, to: next)
         sleep()
         let status =
             outcome.isImmediate
