@@ -5,6 +5,8 @@ public struct KeyBuffer: ~Copyable {
     @usableFromInline var storage = InlineArray<512, UInt8>(repeating: 0)
     public private(set) var count = 0
 
+    /// Inlined, or the buffer is copied to the caller.
+    @inlinable
     public init() {}
 
     @inlinable

@@ -39,6 +39,7 @@ public struct SpanReader: ~Escapable {
 
     /// An unsigned LEB128 varint.
     @inlinable
+    @inline(__always)
     @_lifetime(self: copy self)
     public mutating func varint() throws(BytesError) -> UInt64 {
         let start = offset
