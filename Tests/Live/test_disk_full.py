@@ -74,6 +74,10 @@ def test_the_small_disk_is_really_small(small_disk):
 
 @pytest.fixture
 def server(small_disk, tmp_path, request):
+    if request.node.callspec.params["small_disk"] == "btrfs":
+        # On Linux 7.3 it refuses new files long before the space that it reports is used.
+        os.truncate(small_disk / "rest", max((small_disk / "rest").stat().st_size - 40 * MEBIBYTE, 0))
+        subprocess.run(["sync", "-f", small_disk], check=True)
     server = Roost(tmp_path / "server", data=small_disk / "data")
     yield server
     server.discard()
