@@ -95,6 +95,24 @@ def test_a_write_that_is_cut_short_waits_for_room(launch, machine, tmp_path):
     eventually(lambda: put(consul_connection(server.http), "after", b"")[0] == 200, 20, "writes return")
 
 
+def test_a_log_whose_meta_page_finds_no_space_waits_for_room(launch, machine, tmp_path):
+    """LMDB refused every later transaction, which ended the server."""
+    full = tmp_path / "full"
+    server = launch(preload=machine, environment={"MACHINE_FULL_META": str(full)})
+    write_values(server, "a")
+    full.touch()
+    connection = consul_connection(server.http)
+    eventually(lambda: put(connection, "large", bytes(500_000))[0] == 500, 60, "writes are refused")
+    eventually(lambda: "no disk space for the log" in server.log(), 20, "it says why")
+    assert has_values(server, "a")
+    full.unlink()
+    eventually(lambda: "for the log is free again" in server.log(), 20, "it goes on")
+    write_values(server, "b")
+    server.kill()
+    assert has_values(server.start(), "a", "b")
+    roost_log(server, "verify")
+
+
 def test_a_server_without_free_descriptors_goes_on_writing(launch):
     """The log opened a file for each new segment, and took the failure for one of the disk."""
     server = launch()

@@ -77,7 +77,7 @@ extension WriteAheadLog {
     ) throws(StoreError) {
         let path = "\(directory)/data.mdb"
         let records = try new.records()
-        let table = try LogTable(openEnvironment(directory, settings), path: path)
+        let table = try openTable(directory, settings)
         let slot = try table.begin(records, slotBytes: settings.segmentBytes)
         let file = try SegmentWriter(path, salt: records.salt, isSynced: settings.isSynced)
         var writer = LogFrameWriter()
@@ -137,12 +137,11 @@ extension WriteAheadLog {
         // Makes the last write of a crashed process durable before it is used.
         do { try file.sync() } catch { throw marker.flushFailed(error) }
         try contents.meta.extend(path)
-        let environment = try openEnvironment(directory, settings)
-        do { try environment.clearStaleReaders() } catch { throw StoreError(error, directory) }
+        let table = try openTable(directory, settings)
         if settings.isSynced { try marker.markOpen() }
         let log = try WriteAheadLog(
             directory: directory,
-            table: LogTable(environment, path: path),
+            table: table,
             file: file,
             contents: contents,
             loaded: loaded,
@@ -157,6 +156,15 @@ extension WriteAheadLog {
     /// Drops an incomplete last write, as `open` does. The caller holds the directory's lock.
     package static func recover(_ directory: DataDirectory) throws(StoreError) {
         try open(directory.logPath).close()
+    }
+
+    private static func openTable(
+        _ directory: String,
+        _ settings: LogSettings
+    ) throws(StoreError) -> LogTable {
+        try LogTable(path: "\(directory)/data.mdb") { () throws(StoreError) in
+            try openEnvironment(directory, settings)
+        }
     }
 
     private static func openEnvironment(

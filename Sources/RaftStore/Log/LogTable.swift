@@ -1,22 +1,51 @@
 internal import Bytes
 internal import LMDB
+internal import Synchronization
 
 /// The log's table in LMDB: the records that change rarely, and the slots of the segments. Each
 /// change is one durable transaction of LMDB.
-struct LogTable: Sendable {
-    private let environment: Environment
-    private let table: Table
+final class LogTable: Sendable {
+    private struct Handles {
+        let environment: Environment
+        let table: Table
+
+        init(_ environment: Environment) throws(LMDBError) {
+            self.environment = environment
+            try environment.clearStaleReaders()
+            table = try environment.mainTable()
+        }
+    }
+
+    private struct State {
+        /// Nil after a commit that found the disk full: if its meta page failed, LMDB refuses all
+        /// transactions until it is opened again (`mdb_env_write_meta`).
+        var handles: Handles?
+        /// The last one that was committed.
+        var transaction: UInt64
+    }
+
+    private let state: Mutex<State>
+    private let open: @Sendable () throws(StoreError) -> Environment
     private let path: String
 
-    init(_ environment: Environment, path: String) throws(StoreError) {
-        self.environment = environment
+    init(
+        path: String,
+        open: @escaping @Sendable () throws(StoreError) -> Environment
+    ) throws(StoreError) {
+        self.open = open
         self.path = path
-        do { table = try environment.mainTable() } catch { throw StoreError(error, path) }
+        let environment = try open()
+        let first: State
+        do {
+            let last = try environment.information().lastTransaction
+            first = State(handles: try Handles(environment), transaction: last)
+        } catch { throw StoreError(error, path) }
+        state = Mutex(first)
     }
 
     /// Stores the records that differ from `old`, and removes those that are missing.
     func store(_ records: StateRecords, replacing old: StateRecords) throws(StoreError) {
-        try change { transaction throws(LMDBError) in
+        try change { transaction, table throws(LMDBError) in
             for record in records.all where old[record.key] != record {
                 try transaction.put(record.key.rawSpan, record.value.rawSpan, in: table)
             }
@@ -28,19 +57,19 @@ struct LogTable: Sendable {
 
     /// Stores the first records, with the first slot.
     func begin(_ records: StateRecords, slotBytes: Int) throws(StoreError) -> Slot {
-        try change { transaction throws(LMDBError) in
+        try change { transaction, table throws(LMDBError) in
             for record in records.all {
                 try transaction.put(record.key.rawSpan, record.value.rawSpan, in: table)
             }
-            try add(slot: 0, slotBytes, &transaction)
+            try add(slot: 0, slotBytes, &transaction, table)
         }
         return try slot(0)
     }
 
     /// Adds a slot, written with zeros, that takes `byteCount` bytes of the file.
     func addSlot(_ key: UInt32, _ byteCount: Int) throws(StoreError) -> Slot {
-        try change { transaction throws(LMDBError) in
-            try add(slot: key, byteCount, &transaction)
+        try change { transaction, table throws(LMDBError) in
+            try add(slot: key, byteCount, &transaction, table)
         }
         return try slot(key)
     }
@@ -48,7 +77,8 @@ struct LogTable: Sendable {
     private func add(
         slot key: UInt32,
         _ byteCount: Int,
-        _ transaction: inout WriteTransaction
+        _ transaction: inout WriteTransaction,
+        _ table: Table
     ) throws(LMDBError) {
         // Whole pages, one of which begins with LMDB's header.
         let valueBytes = byteCount - PageBytes.headerBytes
@@ -56,28 +86,46 @@ struct LogTable: Sendable {
     }
 
     private func slot(_ key: UInt32) throws(StoreError) -> Slot {
-        do throws(LMDBError) {
-            let transaction = try ReadTransaction(environment)
-            if let found = try transaction.reader.place(of: StoreKey.slot(key).rawSpan, in: table) {
-                return Slot(key: key, place: found.offset, byteCount: found.byteCount)
-            }
-        } catch { throw StoreError(error, path) }
-        throw .database("\(path): slot \(key) is missing")
+        try withHandles { handles, _ in
+            let transaction = try ReadTransaction(handles.environment)
+            let stored = StoreKey.slot(key)
+            let found = try transaction.reader.place(of: stored.rawSpan, in: handles.table)
+            guard let found else { throw StoreError.database("\(path): slot \(key) is missing") }
+            return Slot(key: key, place: found.offset, byteCount: found.byteCount)
+        }
     }
 
     private func change(
-        _ body: (inout WriteTransaction) throws(LMDBError) -> Void
+        _ body: (inout WriteTransaction, Table) throws(LMDBError) -> Void
     ) throws(StoreError) {
-        do {
-            var transaction = try WriteTransaction(environment)
-            try body(&transaction)
-            try FirstFormat.seal(&transaction, table)
+        try withHandles { handles, last in
+            var transaction = try WriteTransaction(handles.environment)
+            guard transaction.id == last + 1 else {
+                // The page cache shows a failed commit, which the disk may lack.
+                throw StoreError.fsyncFailed(path: path, reason: "no space left on the device")
+            }
+            try body(&transaction, handles.table)
+            try FirstFormat.seal(&transaction, handles.table)
             try transaction.commit()
-        } catch let error as LMDBError {
-            throw StoreError(error, path)
-        } catch let error as StoreError {
-            throw error
-        } catch { throw .database("\(path): \(error)") }
+            last += 1
+        }
+    }
+
+    private func withHandles<Result: Sendable>(
+        _ body: (Handles, _ lastTransaction: inout UInt64) throws -> Result
+    ) throws(StoreError) -> Result {
+        try state.withLock { state throws(StoreError) in
+            do {
+                let handles = try state.handles ?? Handles(open())
+                state.handles = handles
+                return try body(handles, &state.transaction)
+            } catch let error as LMDBError {
+                if error == .diskFull(.commit) { state.handles = nil }
+                throw StoreError(error, path)
+            } catch let error as StoreError {
+                throw error
+            } catch { throw .database("\(path): \(error)") }
+        }
     }
 }
 

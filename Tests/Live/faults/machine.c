@@ -3,8 +3,11 @@
 //   MACHINE_PAGE_BYTES    the page size that LMDB is told
 //   MACHINE_FILE_SYSTEM   the magic number of every file system, as in statfs(2)
 //   MACHINE_SHORT_WRITES  a file; while it exists, LMDB's large writes end early, as on a full disk
+//   MACHINE_FULL_META     a file; while it exists, LMDB's synced writes of a meta page find no space
 #define _GNU_SOURCE
 #include <dlfcn.h>
+#include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/uio.h>
@@ -16,18 +19,23 @@ static int is_lmdb(void *code) {
     return dladdr(code, &caller) && strstr(caller.dli_fname, "liblmdb");
 }
 
-static int is_short(void *code) {
-    const char *trigger = getenv("MACHINE_SHORT_WRITES");
+static int fails(const char *fault, void *code) {
+    const char *trigger = getenv(fault);
     return trigger && is_lmdb(code) && access(trigger, F_OK) == 0;
 }
 
 ssize_t pwrite(int file, const void *bytes, size_t count, off_t at) {
-    if (count > 4096 && is_short(__builtin_return_address(0))) count = 4096;
+    void *caller = __builtin_return_address(0);
+    if (fails("MACHINE_FULL_META", caller) && fcntl(file, F_GETFL) & O_DSYNC) {
+        errno = ENOSPC;
+        return -1;
+    }
+    if (count > 4096 && fails("MACHINE_SHORT_WRITES", caller)) count = 4096;
     return ((__typeof__(&pwrite))dlsym(RTLD_NEXT, "pwrite"))(file, bytes, count, at);
 }
 
 ssize_t writev(int file, const struct iovec *pieces, int count) {
-    if (count > 1 && is_short(__builtin_return_address(0))) count = 1;
+    if (count > 1 && fails("MACHINE_SHORT_WRITES", __builtin_return_address(0))) count = 1;
     return ((__typeof__(&writev))dlsym(RTLD_NEXT, "writev"))(file, pieces, count);
 }
 
