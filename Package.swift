@@ -299,7 +299,8 @@ let package = Package(
             "PeerTransportTests",
             [
                 "PeerTransport", "TransportSecurity", "PeerProtocol", "Replica", "RaftStore",
-                "Raft", "Commands", "LMDB", "Bytes", logging, nioCore, nioEmbedded, nioPosix,
+                "Raft", "Commands", "LMDB", "Disk", "Bytes", logging, nioCore, nioEmbedded,
+                nioPosix,
             ]
         ),
         tests(
@@ -451,7 +452,7 @@ let package = Package(
             "LocalAgentTests",
             [
                 "LocalAgent", "ConsulProtocol", "Commands", "Bytes", "Disk", logging, nioCore,
-                nioPosix,
+                nioEmbedded, nioPosix,
             ]
         ),
         tests(

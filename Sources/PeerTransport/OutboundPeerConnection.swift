@@ -9,14 +9,15 @@ import Synchronization
 
 /// The connection to one peer that this node opened; reopened when it is lost.
 ///
-/// `@unchecked Sendable`: mutable state is used only on `loop`, except `address`, which has a lock.
+/// `@unchecked Sendable`: mutable state is used only on `loop`, except what has a lock.
 final class OutboundPeerConnection: @unchecked Sendable {
     private let loop: any EventLoop
     private let shared: PeerLinks.Shared
     private let currentAddress: Mutex<PeerAddress>
     private let node: NodeID
+    /// Nil while the peer is not connected.
+    private let currentWriter = Mutex<FrameWriter?>(nil)
 
-    private var channel: (any Channel)?
     private var comparesStates = false
     private var isStopped = false
     private var delay: Int64
@@ -37,6 +38,7 @@ final class OutboundPeerConnection: @unchecked Sendable {
     }
 
     var address: PeerAddress { currentAddress.withLock { $0 } }
+    var writer: FrameWriter? { currentWriter.withLock { $0 } }
 
     func start() { loop.execute { self.dial() } }
 
@@ -46,7 +48,7 @@ final class OutboundPeerConnection: @unchecked Sendable {
             return currentAddress != peer
         }
         guard isMoved else { return }
-        loop.execute { self.channel?.close(promise: nil) }
+        loop.execute { self.writer?.channel.close(promise: nil) }
     }
 
     /// Reports the peer as lost at once, and nothing afterwards, since another connection may reach
@@ -55,35 +57,15 @@ final class OutboundPeerConnection: @unchecked Sendable {
         loop.execute {
             self.isStopped = true
             // Closing a TLS channel may take a second.
-            guard let channel = self.channel.take() else { return }
-            channel.close(promise: nil)
+            guard let writer = self.currentWriter.withLock({ $0.take() }) else { return }
+            writer.channel.close(promise: nil)
             self.reportLost()
-        }
-    }
-
-    /// Sends a frame if the peer is connected. A forwarded request that cannot be sent is reported
-    /// as lost.
-    func send(_ frame: PeerFrame) {
-        let bytes = ByteBuffer(bytes: frame.encoded())
-        loop.execute {
-            guard let channel = self.channel else {
-                if case .requests = frame { self.shared.deliver(.lost(self.node)) }
-                return
-            }
-            channel.writeAndFlush(bytes, promise: nil)
-            self.watchBacklog(channel)
         }
     }
 
     /// For frames about digests, which older versions do not understand.
     func sendState(_ frame: PeerFrame) {
-        loop.execute { if self.comparesStates { self.send(frame) } }
-    }
-
-    private func watchBacklog(_ channel: any Channel) {
-        guard !channel.isWritable else { return }
-        let unsent = try? channel.syncOptions?.getOption(.bufferedWritableBytes)
-        if (unsent ?? 0) > shared.limits.unsentBytesMax { channel.close(promise: nil) }
+        loop.execute { if self.comparesStates { self.writer?.write(frame.encoded()) } }
     }
 
     // MARK: Dialling
@@ -110,7 +92,8 @@ final class OutboundPeerConnection: @unchecked Sendable {
 
     private func connected(_ channel: any Channel, _ levels: ClosedRange<ClusterLevel>) {
         guard !isStopped else { return channel.close(promise: nil) }
-        self.channel = channel
+        let writer = FrameWriter(channel, isEncrypted: shared.security.dialsWithTLS, shared.limits)
+        currentWriter.withLock { $0 = writer }
         delay = shared.limits.redialMilliseconds
         lastFailure = ""
         wasReached = true
@@ -125,7 +108,7 @@ final class OutboundPeerConnection: @unchecked Sendable {
 
     private func disconnected() {
         guard !isStopped else { return }
-        channel = nil
+        currentWriter.withLock { $0 = nil }
         reportLost()
         shared.logger.info("lost connection to peer", metadata: ["peer": "\(address.name)"])
         dialLater()

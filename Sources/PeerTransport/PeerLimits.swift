@@ -4,6 +4,8 @@ package struct PeerLimits: Sendable {
     package var frameBytesMax = 64 << 20
     /// Size above which messages are sent in separate frames.
     package var messagesBytesMax = 64 << 10
+    /// Larger frames are left to the event loop, while their sender writes to the disk.
+    package var directBytesMax = 4 << 10
     /// Unsent bytes at which a connection is closed.
     package var unsentBytesMax = 128 << 20
     package var connectMilliseconds: Int64 = 1_000

@@ -18,7 +18,7 @@ import Synchronization
 ///
 /// Map: `PeerLinks` sends for the replica. `OutboundPeerConnection` is a connection that this node
 /// opened, `InboundPeerHandler` one that it accepted, `Dialler` opens them, `PeerRequests` has
-/// single requests, `FrameDecoder` splits bytes into frames. `SnapshotSender` and
+/// single requests, `FrameWriter` sends frames, `FrameDecoder` finds them. `SnapshotSender` and
 /// `SnapshotReceiver` transfer snapshots. `PeerHandshakePolicy` accepts or rejects peers, and
 /// `PeerSecurity` adds TLS.
 package final class PeerLinks: ReplicaPeers, Sendable {
@@ -136,9 +136,9 @@ package final class PeerLinks: ReplicaPeers, Sendable {
             // Usually all are for one peer, or one for each.
             let same = rest.filter { $0.to == first.to }
             rest = same.count == rest.count ? [] : rest.filter { $0.to != first.to }[...]
-            guard let link = link(to: first.to) else { continue }
+            guard let writer = link(to: first.to)?.writer else { continue }
             for frame in Self.frames(same, bytesMax: shared.limits.messagesBytesMax) {
-                link.send(.messages(frame))
+                writer.write(PeerFrame.messages(frame).encoded())
             }
         }
     }
@@ -164,13 +164,15 @@ package final class PeerLinks: ReplicaPeers, Sendable {
     }
 
     package func send(_ requests: ForwardedRequests, to leader: NodeID) {
-        guard let link = link(to: leader) else { return shared.deliver(.lost(leader)) }
-        link.send(.requests(requests))
+        guard let writer = link(to: leader)?.writer else { return shared.deliver(.lost(leader)) }
+        writer.write(PeerFrame.requests(requests).encoded())
     }
 
     package func send(_ responses: [ForwardResponse], to peer: NodeID) {
-        link(to: peer)?.send(.responses(responses))
+        link(to: peer)?.writer?.hold(PeerFrame.responses(responses).encoded())
     }
+
+    package func flush(to peer: NodeID) { link(to: peer)?.writer?.flush() }
 
     /// Dropped if the peer is not connected; the next report replaces it.
     package func send(_ report: DigestReport, to leader: NodeID) {

@@ -88,6 +88,8 @@ package struct PeerSecurity: Sendable {
 
     // MARK: The side that dials
 
+    var dialsWithTLS: Bool { mode == .dial || mode == .require }
+
     /// Adds TLS to a connection to a peer if the mode requires it.
     /// - Parameters:
     ///   - node: the expected peer's name; nil: any node.
@@ -97,7 +99,7 @@ package struct PeerSecurity: Sendable {
         expecting node: String?,
         _ secured: EventLoopPromise<Void>
     ) throws {
-        guard let credentialStore, mode == .dial || mode == .require else {
+        guard let credentialStore, dialsWithTLS else {
             return secured.succeed()
         }
         // A credential store for peers always has a CA.

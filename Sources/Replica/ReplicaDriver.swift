@@ -111,6 +111,7 @@ package struct ReplicaDriver: ~Copyable {
     ) throws(ReplicaError) -> LogWrite? {
         let write = try consensus.advance(&effects)
         for effect in effects { try perform(effect, surroundings) }
+        for case .respond(let peer, _) in effects { surroundings.peers.flush(to: peer) }
         effects.removeAll(keepingCapacity: true)
         return write
     }

@@ -47,7 +47,9 @@ package protocol ReplicaSurroundings: AnyObject {
 package protocol ReplicaPeers {
     func send(_ messages: [Message])
     func send(_ requests: ForwardedRequests, to leader: NodeID)
+    /// They may wait for the next message to the peer, until `flush`.
     func send(_ responses: [ForwardResponse], to peer: NodeID)
+    func flush(to peer: NodeID)
     func send(_ report: DigestReport, to leader: NodeID)
     func send(_ reply: DigestReply, to member: NodeID)
     /// Sends a snapshot, and has `snapshotSent` posted to the inbox at the end.

@@ -33,6 +33,7 @@ import Testing
         #expect(requests == [proposal])
         let response = ForwardResponse(id: ForwardID(4), outcome: .notLeader)
         pair.second.links.send([response], to: NodeID(1))
+        pair.second.links.flush(to: NodeID(1))
         let responses = try await pair.first.next { delivery -> [ForwardResponse]? in
             guard case .responses(let responses) = delivery else { return nil }
             return responses

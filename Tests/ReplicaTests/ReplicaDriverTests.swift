@@ -22,6 +22,7 @@ import Watches
         func send(_ messages: [Message]) {}
         func send(_ requests: ForwardedRequests, to leader: NodeID) {}
         func send(_ responses: [ForwardResponse], to peer: NodeID) {}
+        func flush(to peer: NodeID) {}
         func send(_ report: DigestReport, to leader: NodeID) {}
         func send(_ reply: DigestReply, to member: NodeID) {}
         func stream(_ transfer: SnapshotTransfer) {}

@@ -1,0 +1,61 @@
+import Disk
+import NIOCore
+import Synchronization
+
+/// Writes frames to one connection in the order of the calls, from any thread, and never blocks.
+///
+/// While the channel holds nothing back, a small frame goes to the socket from the caller's thread,
+/// which saves waking the event loop.
+final class FrameWriter: Sendable {
+    private struct State: ~Copyable {
+        /// Nil: all frames go through the channel.
+        var socket: SocketSender?
+        /// Writes that the channel has not finished.
+        var queuedCount = 0
+        var held: [UInt8] = []
+    }
+
+    let channel: any Channel
+    private let limits: PeerLimits
+    private let state = Mutex(State())
+
+    /// Call it on the channel's event loop, when all that was written has been sent.
+    /// - Parameter isEncrypted: the channel's handlers must see every byte.
+    init(_ channel: any Channel, isEncrypted: Bool, _ limits: PeerLimits) {
+        self.channel = channel
+        self.limits = limits
+        guard !isEncrypted else { return }
+        // It fails only if the channel is closed.
+        try? channel.pipeline.syncOperations.withUnsafeTransportIfAvailable(
+            of: NIOBSDSocket.Handle.self
+        ) { socket in state.withLock { $0.socket = SocketSender(duplicating: socket) } }
+        channel.closeFuture.whenComplete { _ in self.state.withLock { $0.socket = nil } }
+    }
+
+    /// Keeps a frame until the next `write` or `flush`, so that both share a packet.
+    func hold(_ frame: [UInt8]) { state.withLock { $0.held += frame } }
+
+    func flush() { write([]) }
+
+    func write(_ frame: [UInt8]) {
+        state.withLock { state in
+            let bytes = state.held.isEmpty ? frame : state.held + frame
+            guard !bytes.isEmpty else { return }
+            state.held = []
+            let isDirect = state.queuedCount == 0 && bytes.count <= limits.directBytesMax
+            let sent = isDirect ? state.socket?.send(bytes) ?? 0 : 0
+            guard sent < bytes.count else { return }
+            state.queuedCount += 1
+            let rest = ByteBuffer(bytes: bytes[sent...])
+            channel.eventLoop.execute { self.writeToChannel(rest) }
+        }
+    }
+
+    private func writeToChannel(_ bytes: ByteBuffer) {
+        // A write that failed stays counted: nothing may follow a part of a frame.
+        channel.writeAndFlush(bytes).whenSuccess { self.state.withLock { $0.queuedCount -= 1 } }
+        guard !channel.isWritable else { return }
+        let unsent = try? channel.syncOptions?.getOption(.bufferedWritableBytes)
+        if (unsent ?? 0) > limits.unsentBytesMax { channel.close(promise: nil) }
+    }
+}
