@@ -42,9 +42,11 @@ package struct AgentLimits: Sendable {
     /// Connections to one server on behalf of clients. A server accepts 200 from one address; the
     /// rest is for the agent itself.
     package var connectionsPerServerMax = 180
-    /// Unused connections to one server, and how long they are kept.
+    /// Unused connections to one server, and how long they are kept; further ones are kept for
+    /// `surplusMilliseconds`.
     package var idleConnectionsMax = 16
     package var idleMilliseconds: Int64 = 60_000
+    package var surplusMilliseconds: Int64 = 1_000
     /// A response to the agent itself.
     package var responseBytesMax = 16 << 20
     /// A request that is held until it is complete, so that it can go to another server. A longer

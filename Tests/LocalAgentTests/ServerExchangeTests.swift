@@ -106,6 +106,41 @@ private final class MockServer: Sendable {
         #expect(try await ask(servers, isRead: true) == "No known Consul servers")
     }
 
+    /// All but 16 were closed after each response, so a busy agent connected for most requests.
+    @Test func `connections are kept while many are needed`() async throws {
+        let server = try await MockServer.start(nil, on: loop)
+        let configuration = AgentConfiguration(name: "m1", dataDirectory: "", servers: [])
+        let loop = self.loop
+        let counts = loop.makePromise(of: [Int].self)
+        loop.execute {
+            var now: Int64 = 0
+            let pool = ServerPool(
+                configuration,
+                on: loop,
+                clock: { .after(now) },
+                random: { 0 },
+                logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
+            )
+            var opened: [Result<ServerConnection, AgentError>] = []
+            for _ in 0..<40 {
+                pool.open(server.address) { result in
+                    opened.append(result)
+                    guard opened.count == 40 else { return }
+                    let connections = opened.compactMap { try? $0.get() }
+                    connections.forEach(pool.release)
+                    let found = [500, 5_000, 61_000].map { (time: Int64) in
+                        now = time
+                        pool.sweep()
+                        return connections.count(where: \.isActive)
+                    }
+                    counts.succeed(found)
+                }
+            }
+        }
+        #expect(try await counts.futureResult.get() == [40, 16, 0])
+        try await server.stop()
+    }
+
     @Test func `a server without a leader is not believed while another one answers`() async throws
     {
         let error = response("500 Internal Server Error", "No cluster leader")

@@ -184,8 +184,7 @@ final class ServerPool {
 
     /// A connection can serve another request.
     func release(_ connection: ServerConnection) {
-        let count = links[connection.server]?.idle.count ?? 0
-        guard !isStopped, count < limits.idleConnectionsMax else { return connection.close() }
+        guard !isStopped else { return connection.close() }
         connection.idleSince = clock().monotonic
         links[connection.server]?.idle.append(connection)
     }
@@ -199,8 +198,10 @@ final class ServerPool {
     func sweep() {
         let now = clock().monotonic
         for (server, entry) in links {
-            for connection in entry.idle
-            where now - connection.idleSince > limits.idleMilliseconds {
+            for (newer, connection) in entry.idle.reversed().enumerated() {
+                let isSurplus = newer >= limits.idleConnectionsMax
+                let kept = isSurplus ? limits.surplusMilliseconds : limits.idleMilliseconds
+                guard now - connection.idleSince > kept else { continue }
                 links[server]?.idle.removeAll { $0 === connection }
                 connection.close()
             }
