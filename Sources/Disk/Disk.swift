@@ -6,7 +6,8 @@
 ///
 /// Map: `File` is an open file, `DirectFile` writes past the page cache, `FileSystem` works on
 /// paths, `StandardStream` writes to stdout and stderr, `SystemIdentity` identifies the boot,
-/// `BlockingThread` runs blocking work, `AutoResetEvent` wakes a thread, `DiskError` is the error.
+/// `BlockingThread` runs blocking work, `AutoResetEvent` wakes a thread, `PollingPolicy` says when
+/// one polls instead, `SocketSender` sends from any thread, `DiskError` is the error.
 public struct DiskError: Error, Hashable, Sendable {
     public enum Operation: String, Hashable, Sendable {
         case open, read, write, sync, size, truncate, allocate, lock, status, list, rename, remove

@@ -35,6 +35,8 @@ package struct AgentConfiguration: Sendable {
     package var checks: [Check] = []
     /// Whether the node leaves the catalog when the agent is told to stop. Its sessions end then.
     package var leavesOnStop = false
+    /// How long to poll for a server's response, up to `AgentLimits.pollMicrosecondsMax`.
+    package var pollMicroseconds: Int64 = 0
     package var limits = AgentLimits()
 
     package struct Service: Sendable {

@@ -47,6 +47,8 @@ package struct AgentLimits: Sendable {
     package var idleConnectionsMax = 16
     package var idleMilliseconds: Int64 = 60_000
     package var surplusMilliseconds: Int64 = 1_000
+    /// A response that takes longer gains too little by polling.
+    package var pollMicrosecondsMax: Int64 = 150
     /// A response to the agent itself.
     package var responseBytesMax = 16 << 20
     /// A request that is held until it is complete, so that it can go to another server. A longer

@@ -15,6 +15,7 @@ final class AgentLoop {
     let logger: Logger
     let random: () -> UInt64
     let now: () -> Moment
+    let poller: ResponsePoller
     let pool: ServerPool
     var rights: TokenRights
     var state: LocalState
@@ -69,6 +70,11 @@ final class AgentLoop {
         httpPort = configuration.httpPort
         began = now().wall
         pool = ServerPool(configuration, on: eventLoop, clock: now, random: random, logger: logger)
+        let polled = min(configuration.pollMicroseconds, configuration.limits.pollMicrosecondsMax)
+        poller = ResponsePoller(
+            PollingPolicy(microsecondsMax: polled),
+            microseconds: bootMicroseconds
+        )
         rights = TokenRights(configuration.limits)
         state = LocalState(
             node: ByteString(configuration.name),

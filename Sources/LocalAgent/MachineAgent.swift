@@ -109,6 +109,7 @@ package struct MachineAgent: Sendable {
         let runner = CheckRunner(settings: runnerSettings, logger: logger) { check, result in
             loop.execute { agent.value.report(check, result) }
         }
+        _ = try await loop.submit { try agent.value.poller.open(on: loop) }.get().get()
         let ports = try await AgentPorts.open(configuration, agent, on: loop)
         try await loop.submit {
             agent.value.httpPort = ports.httpPort

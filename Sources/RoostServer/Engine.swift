@@ -100,7 +100,7 @@ final class Engine: Sendable {
         memory = parts.memoryThread(configuration)
         maintenance = parts.maintenanceThread(configuration)
         applier = try parts.applyThread()
-        replica = try parts.replicaThread(applier, maintenance)
+        replica = try parts.replicaThread(applier, maintenance, configuration)
     }
 
     var members: MemberRegistry { cluster.members }

@@ -133,7 +133,8 @@ struct EngineParts {
 
     func replicaThread(
         _ applier: ApplyThread,
-        _ maintenance: MaintenanceThread
+        _ maintenance: MaintenanceThread,
+        _ configuration: ServerConfiguration
     ) throws(StartupError) -> ReplicaThread {
         ReplicaThread(
             driver: ReplicaDriver(
@@ -146,6 +147,7 @@ struct EngineParts {
             surroundings: surroundings(applier, maintenance),
             inbox: replicaInbox,
             wakeup: replicaWakeup,
+            polling: PollingPolicy(microsecondsMax: configuration.pollMicroseconds),
             failure: fatalExit
         )
     }

@@ -7,15 +7,16 @@ import Replica
 /// The thread that owns Raft and the log. Each turn takes the inputs that arrived during the last
 /// commit, stores them in one commit, and performs the effects (`ReplicaDriver`).
 ///
-/// `@unchecked Sendable`: `driver`, `polling` and `surroundings` are used only by `run` on its
-/// thread; `start` writes `thread` before the value is shared.
+/// `@unchecked Sendable`: `driver`, `polling`, `wasLastCommitSmall` and `surroundings` are used
+/// only by `run` on its thread; `start` writes `thread` before the value is shared.
 final class ReplicaThread: @unchecked Sendable {
     private let inbox: Mailbox<ReplicaInput>
     private let wakeup: AutoResetEvent
     private let failure: FatalExit
     private let surroundings: ServerSurroundings
     private var driver: ReplicaDriver
-    private var polling = PollingPolicy()
+    private var polling: PollingPolicy
+    private var wasLastCommitSmall = true
     private var thread: BlockingThread?
 
     /// - Parameters:
@@ -26,12 +27,14 @@ final class ReplicaThread: @unchecked Sendable {
         surroundings: ServerSurroundings,
         inbox: Mailbox<ReplicaInput>,
         wakeup: AutoResetEvent,
+        polling: PollingPolicy,
         failure: FatalExit
     ) {
         self.driver = driver
         self.surroundings = surroundings
         self.inbox = inbox
         self.wakeup = wakeup
+        self.polling = polling
         self.failure = failure
     }
 
@@ -61,7 +64,7 @@ final class ReplicaThread: @unchecked Sendable {
         while let due = write {
             surroundings.willStore()
             write = try driver.store(due, surroundings)
-            polling.stored(entries: due.entries.count)
+            wasLastCommitSmall = due.entries.count <= ServerLimits.pollEntriesMax
         }
         if !driver.isStopping, !wakeup.poll() { waitForInput() }
     }
@@ -69,7 +72,7 @@ final class ReplicaThread: @unchecked Sendable {
     private func waitForInput() {
         let began = HostClock.microseconds()
         var isSignalled = false
-        if let deadline = polling.deadline(now: began) {
+        if wasLastCommitSmall, let deadline = polling.deadline(now: began) {
             while !isSignalled, HostClock.microseconds() < deadline {
                 sched_yield()
                 isSignalled = wakeup.poll()

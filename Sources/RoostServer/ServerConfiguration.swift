@@ -33,6 +33,7 @@ package struct ServerConfiguration: Sendable {
     var enableScriptChecks: Bool
     var enableLocalScriptChecks: Bool
     package var eventLoopCount: Int
+    package var pollMicroseconds: Int64
     package var tickMilliseconds: Int
     package var minSessionTimeoutMilliseconds: Int
     package var maxSessionTimeoutMilliseconds: Int
@@ -134,6 +135,7 @@ package struct ServerConfiguration: Sendable {
         let loops = try settings.number(.eventLoops, in: 0...64)
         let processors = ProcessInfo.processInfo.activeProcessorCount
         eventLoopCount = loops == 0 ? min(processors, ServerLimits.eventLoopsByDefaultMax) : loops
+        pollMicroseconds = Int64(try settings.number(.pollMicroseconds, in: 0...10_000))
         tickMilliseconds = try settings.number(.tickMilliseconds, in: 10...600_000)
         let least = try settings.number(.minSessionTimeoutMilliseconds, in: 0...Int(Int32.max))
         let most = try settings.number(.maxSessionTimeoutMilliseconds, in: 0...Int(Int32.max))

@@ -7,14 +7,9 @@ enum ServerLimits {
     static let firstIndexMax = 1 << 62
     /// Raft's tick.
     static let tickMilliseconds: Int64 = 50
-    /// How long the Raft thread polls before it sleeps, as Linux' haltpoll does in a guest.
-    static let pollMicroseconds: Int64 = 200
-    /// After a commit of more entries the other threads have use for the processors.
+    /// The Raft thread does not poll after a commit of more entries: the other threads have use for
+    /// the processors.
     static let pollEntriesMax = 64
-    /// Polling that ends so late is paused for a multiple of the delay, up to a maximum.
-    static let pollLateMicroseconds: Int64 = 500
-    static let pollPauseFactor: Int64 = 50
-    static let pollPauseMicrosecondsMax: Int64 = 1_000_000
     /// Entries applied in one state transaction.
     static let appliedEntriesMax = 8_192
     /// Small batches that the Raft thread applies itself: entries, and bytes of each.

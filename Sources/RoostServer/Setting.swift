@@ -23,6 +23,7 @@ package enum Setting: String, CaseIterable, Sendable {
     case holdLevel
     case firstIndex
     case eventLoops
+    case pollMicroseconds
     case tickMilliseconds
     case minSessionTimeoutMilliseconds
     case maxSessionTimeoutMilliseconds

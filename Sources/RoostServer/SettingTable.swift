@@ -63,6 +63,10 @@ enum SettingTable {
         (.httpPort, .number(8500), "Consul HTTP API port; 0: any free port, -1: off."),
         (.eventLoops, .number(0), "Threads that serve clients; 0: one per processor, at most 4."),
         (
+            .pollMicroseconds, .number(500),
+            "How long a thread polls before it sleeps, while requests come closely; 0: never."
+        ),
+        (
             .fourLetterWords, .text("srvr"),
             "Allowed ZooKeeper four-letter words, comma-separated; *: all."
         ),

@@ -58,6 +58,8 @@ struct AgentCommand: AsyncParsableCommand {
     var enableLocalScriptChecks = false
     @Flag(help: "Leave the catalog when stopped; sessions of this machine end then.")
     var leaveOnTerminate = false
+    @Option(help: "How long it polls for a quick server's response, 150 at most; 0: never.")
+    var pollMicroseconds: String?
     @Option(help: "trace, debug, info, notice, warning, error or critical. [default: info]")
     var logLevel: String?
     @Option(help: "text or json. [default: text]") var logFormat: String?
@@ -82,7 +84,7 @@ struct AgentCommand: AsyncParsableCommand {
         "--servers", "--dns-servers", "--name", "--data-dir", "--bind", "--http-port", "--dns-port",
         "--advertise", "--datacenter", "--node-meta", "--enable-script-checks",
         "--enable-local-script-checks", "--leave-on-terminate", "--log-level", "--log-format",
-        "--config",
+        "--poll-microseconds", "--config",
     ]
 
     func run() async throws {
@@ -130,6 +132,7 @@ struct AgentInput: Sendable {
             .httpPort: command.httpPort, .dnsPort: command.dnsPort,
             .advertise: command.advertise, .datacenter: command.datacenter,
             .logLevel: command.logLevel, .logFormat: command.logFormat,
+            .pollMicroseconds: command.pollMicroseconds,
             .enableScriptChecks: command.enableScriptChecks ? "true" : nil,
             .enableLocalScriptChecks: command.enableLocalScriptChecks ? "true" : nil,
         ]
@@ -171,6 +174,7 @@ struct AgentInput: Sendable {
         configuration.httpPort = httpPort
         configuration.dnsPort = settings.names.port
         configuration.nameServers = try Self.list(dnsServers, port: ServerAddresses.namePort)
+        configuration.pollMicroseconds = settings.pollMicroseconds
         configuration.datacenter = settings.datacenter
         // A server without one takes the address that it listens on, which is no help here.
         configuration.advertise = resolved.entry(.advertise)?.value.description ?? ""

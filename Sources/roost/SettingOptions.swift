@@ -32,6 +32,8 @@ struct SettingOptions: ParsableArguments {
     var firstIndex: String?
     @Option(parsing: .unconditional, help: Setting.eventLoops.help)
     var eventLoops: String?
+    @Option(parsing: .unconditional, help: Setting.pollMicroseconds.help)
+    var pollMicroseconds: String?
     @Option(parsing: .unconditional, help: Setting.tickMilliseconds.help)
     var tickMilliseconds: String?
     @Option(parsing: .unconditional, help: Setting.minSessionTimeoutMilliseconds.help)
@@ -157,7 +159,7 @@ struct SettingOptions: ParsableArguments {
             .peerPort: peerPort, .cluster: cluster, .join: join, .retryJoin: servers,
             .bootstrapExpect: bootstrapExpect, .advertise: advertise, .datacenter: datacenter,
             .holdLevel: holdLevel, .firstIndex: firstIndex, .eventLoops: eventLoops,
-            .tickMilliseconds: tickMilliseconds,
+            .pollMicroseconds: pollMicroseconds, .tickMilliseconds: tickMilliseconds,
             .minSessionTimeoutMilliseconds: minSessionTimeoutMilliseconds,
             .maxSessionTimeoutMilliseconds: maxSessionTimeoutMilliseconds,
             .fourLetterWords: fourLetterWords, .snapshotLogMegabytes: snapshotLogMegabytes,

@@ -272,6 +272,7 @@ final class ClientConnection: ChannelInboundHandler {
         }
         phase = .passing(exchange)
         exchange.start()
+        if request.isRead { agent.poller.requestSent() }
     }
 
     /// Sends what has come of a long body, as fast as the server takes it.
@@ -289,7 +290,9 @@ final class ClientConnection: ChannelInboundHandler {
     private func received(_ event: ServerExchange.Event) {
         guard let context, case .passing(let exchange) = phase else { return }
         switch event {
-        case .head(_, _, let bytes): context.write(wrapOutboundOut(bytes), promise: nil)
+        case .head(_, _, let bytes):
+            agent.poller.responseBegan()
+            context.write(wrapOutboundOut(bytes), promise: nil)
         case .body(let piece): context.write(wrapOutboundOut(piece.bytes), promise: nil)
         case .pause: context.flush()
         case .writable:

@@ -1,0 +1,36 @@
+/// When a thread polls for its next input before it sleeps. Waking a thread on a halted processor
+/// takes tens of microseconds, which a client that waits for each response pays each time.
+///
+/// It polls only while its waits are short, so a quiet process uses no processor time for it. Times
+/// are monotonic microseconds.
+package struct PollingPolicy {
+    /// Polling that ends so late is paused for a multiple of the delay, up to a maximum.
+    private static let lateMicroseconds: Int64 = 500
+    private static let pauseFactor: Int64 = 50
+    private static let pauseMicrosecondsMax: Int64 = 1_000_000
+
+    private let microsecondsMax: Int64
+    private var wasLastWaitShort = false
+    private var pausedUntil: Int64 = 0
+
+    /// - Parameter microsecondsMax: of polling in one wait; 0: never poll.
+    package init(microsecondsMax: Int64) { self.microsecondsMax = microsecondsMax }
+
+    /// When polling ends for a wait that begins now; nil to sleep at once.
+    package func deadline(now: Int64) -> Int64? {
+        wasLastWaitShort && now >= pausedUntil ? now + microsecondsMax : nil
+    }
+
+    /// A thread that yields to a busy one loses a whole time slice, where a sleeping one would be
+    /// woken at once. So polling that ended late is paused, in proportion to the loss.
+    package mutating func polled(until deadline: Int64, now: Int64) {
+        let late = now - deadline
+        guard late > Self.lateMicroseconds else { return }
+        pausedUntil = now + min(late * Self.pauseFactor, Self.pauseMicrosecondsMax)
+    }
+
+    /// - Parameter microseconds: of polling and sleeping together.
+    package mutating func waited(microseconds: Int64) {
+        wasLastWaitShort = microseconds < microsecondsMax
+    }
+}
