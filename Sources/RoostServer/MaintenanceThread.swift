@@ -37,6 +37,7 @@ final class MaintenanceThread: @unchecked Sendable {
     private var isDiskFull = false
     private var hasSpare = true
     private let spareFailures = LogRateLimiter()
+    private var nextReclaim: Int64 = 0
     private var nextReaderCheck: Int64 = 0
     /// The recorded snapshots when files were last deleted.
     private var pruned: [SnapshotManifest] = []
@@ -84,7 +85,12 @@ final class MaintenanceThread: @unchecked Sendable {
 
     private func adjustSpareSpace() {
         guard let spare = dependencies.spare else { return }
-        do throws(StoreError) { hasSpare = try spare.adjust(stateBytes: stateBytes) } catch {
+        do throws(StoreError) {
+            hasSpare = try spare.adjust(stateBytes: stateBytes)
+            guard isDiskFull, HostClock.monotonic() >= nextReclaim else { return }
+            defer { nextReclaim = HostClock.monotonic() + ServerLimits.reclaimMilliseconds }
+            try spare.reclaim()
+        } catch {
             guard spareFailures.isDue() else { return }
             dependencies.logger.error("failed to keep disk space for deletes: \(error)")
         }

@@ -26,6 +26,8 @@ enum ServerLimits {
     /// writing it anew failed.
     static let shrinkCheckMilliseconds: Int64 = 1_000
     static let shrinkRetryMilliseconds: Int64 = 10_000
+    /// Pause between two requests to a full file system to free the blocks of deleted files.
+    static let reclaimMilliseconds: Int64 = 2_000
     /// How often the maintenance thread runs.
     static let maintenanceMilliseconds: Int64 = 100
     /// Write rate of snapshots, which leaves bandwidth for the log's flushes.

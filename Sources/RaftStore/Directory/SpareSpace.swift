@@ -47,6 +47,14 @@ package struct SpareSpace: Sendable {
         }
     }
 
+    /// Has the blocks of deleted files counted as free. btrfs frees them with its next commit,
+    /// which does not come while nothing is written.
+    package func reclaim() throws(StoreError) {
+        do { try File(directory, .readOnly).syncFileSystem() } catch {
+            guard error.isDiskFull else { throw StoreError(error) }
+        }
+    }
+
     private func grow(from size: Int, to byteCount: Int) throws(DiskError) {
         let file = try File(path, .create)
         for offset in stride(from: size, to: byteCount, by: Self.pieceBytes) {

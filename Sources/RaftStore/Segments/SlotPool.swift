@@ -78,7 +78,7 @@ package final class SlotPool: Sendable {
     /// error: it shows in `sizes`, and the next call retries.
     /// - Parameter hasSpare: false while what is free on the disk is that of `SpareSpace`.
     package func growAhead(hasSpare: Bool = true) throws(StoreError) {
-        if !keepsBlocks { try updateSpace(bytesMax: hasSpare ? .max : settings.noneBytes) }
+        if !keepsBlocks { try updateSpace(hasSpare: hasSpare) }
         guard hasSpare else { return }
         while content.withLock({ content in
             content.free.reduce(0) { $0 + $1.byteCount } < settings.aheadBytesMin
@@ -88,11 +88,12 @@ package final class SlotPool: Sendable {
         }
     }
 
-    private func updateSpace(bytesMax: Int) throws(StoreError) {
+    private func updateSpace(hasSpare: Bool) throws(StoreError) {
         let free: Int
         do { free = try FileSystem.space(at: path).freeBytes } catch { throw StoreError(error) }
         content.withLock {
-            $0.spaceBytes = min(free, bytesMax)
+            // A spare file is room for deletes, also in the moment before it is removed.
+            $0.spaceBytes = hasSpare ? max(free, settings.noneBytes) : min(free, settings.noneBytes)
             $0.sizes.isDiskFull = $0.spaceBytes < settings.leftFreeBytes
         }
     }
