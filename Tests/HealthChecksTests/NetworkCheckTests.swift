@@ -100,7 +100,7 @@ import Testing
         #expect(closed == .critical("read udp \(place): read: connection refused"))
     }
 
-    @Test func `a UDP service that is silent is critical`() async throws {
+    @Test func `a UDP service that is silent passes`() async throws {
         let server = try await datagrams(echoes: false)
         let place = address(server.localAddress?.port ?? 0)
         let found = try await Results.first(
@@ -109,7 +109,7 @@ import Testing
                 $0.timeout = GoDuration(milliseconds: 50)
             }
         )
-        #expect(found == .critical("read udp \(place): i/o timeout"))
+        #expect(found == .passing("UDP connect \(place): Success"))
         try await server.close()
     }
 

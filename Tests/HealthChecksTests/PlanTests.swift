@@ -245,9 +245,9 @@ import Testing
         #expect(udp.outputBytesMax == 4_096)
     }
 
-    @Test func `services of the operating system are not asked`() throws {
+    @Test func `a service of the operating system is a unit of systemd`() throws {
         let plan = try #require(plan { $0.osService = "sshd" })
-        guard case .invalid("not implemented") = plan.action else {
+        guard case .unit("sshd") = plan.action else {
             Issue.record("\(plan.action)")
             return
         }

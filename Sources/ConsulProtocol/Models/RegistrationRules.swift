@@ -69,7 +69,7 @@ extension CheckProbe {
 
     /// Why a valid check of a request is not run here; nil: it is.
     public func refusal(allowsScripts: Bool) -> String? {
-        if !arguments.isEmpty, !allowsScripts {
+        if !arguments.isEmpty, type != "docker", !allowsScripts {
             return "Scripts are disabled on this agent from remote calls; to enable, "
                 + "configure 'enable_script_checks' to true"
         }

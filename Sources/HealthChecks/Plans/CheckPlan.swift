@@ -12,6 +12,8 @@ struct CheckPlan {
         /// gRPC's health service; an empty service is the whole server.
         case health(HostPort, service: ByteString, isSecured: Bool)
         case script([String])
+        /// A unit of systemd.
+        case unit(String)
         /// Nothing can be run, for this reason.
         case invalid(String)
     }
@@ -74,8 +76,7 @@ struct CheckPlan {
             return .health(server, service: service, isSecured: probe.grpcUsesTLS)
         }
         if !probe.containerID.bytes.isEmpty { return nil }
-        // Consul asks Windows for services, and says this everywhere else.
-        if !probe.osService.bytes.isEmpty { throw CheckError("not implemented") }
+        if !probe.osService.bytes.isEmpty { return .unit(probe.osService.text) }
         if !probe.arguments.isEmpty {
             guard settings.allowsScripts else {
                 throw CheckError(

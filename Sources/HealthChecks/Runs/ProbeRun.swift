@@ -94,7 +94,9 @@ extension CheckPlan {
             PingRun(self, context, address, isSecured: isSecured)
         case .health(let address, let service, let isSecured):
             HealthRun(self, context, address, service, isSecured: isSecured)
-        case .script(let command): ScriptRun(self, context, command)
+        case .script(let command): ScriptRun(self, context, command, mayWarn: true)
+        case .unit(let name):
+            ScriptRun(self, context, ["systemctl", "is-active", "--", name], mayWarn: false)
         case .invalid(let reason): InvalidRun(self, context, reason: reason)
         }
     }

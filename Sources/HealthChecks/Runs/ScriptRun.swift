@@ -10,6 +10,7 @@ import NIOPosix
 /// critical. The run ends when the command has ended and all its output was read.
 final class ScriptRun: ProbeRun {
     private let command: [String]
+    private let mayWarn: Bool
     private var process: PipedProcess?
     private var channel: (any Channel)?
     private var output: OutputTail
@@ -17,7 +18,9 @@ final class ScriptRun: ProbeRun {
     private var exit: ChildProcess.End?
     private var hasThread = false
 
-    init(_ plan: CheckPlan, _ context: ProbeContext, _ command: [String]) {
+    /// - Parameter mayWarn: false if exit code 1 is a failure like any other.
+    init(_ plan: CheckPlan, _ context: ProbeContext, _ command: [String], mayWarn: Bool) {
+        self.mayWarn = mayWarn
         self.command = command
         output = OutputTail(bytesMax: plan.outputBytesMax)
         super.init(plan, context)
@@ -117,7 +120,7 @@ final class ScriptRun: ProbeRun {
         let status: CheckStatus =
             switch exit {
             case .exited(0): .passing
-            case .exited(1): .warning
+            case .exited(1) where mayWarn: .warning
             default: .critical
             }
         end(ProbeOutcome(status: status, output: output.captured))

@@ -2,7 +2,8 @@ import Bytes
 import NIOCore
 import NIOPosix
 
-/// Sends an empty datagram, and passes when any datagram comes back.
+/// Sends an empty datagram. As in Consul it passes unless the system reports an error, since many
+/// services never respond.
 final class UDPRun: ProbeRun {
     private let address: HostPort
     private var channel: (any Channel)?
@@ -27,8 +28,10 @@ final class UDPRun: ProbeRun {
     }
 
     override var lateOutcome: ProbeOutcome {
-        .critical("read udp \(address.text): i/o timeout")
+        channel == nil ? .critical("dial udp \(address.text): i/o timeout") : success
     }
+
+    private var success: ProbeOutcome { .passing("UDP connect \(plan.target): Success") }
 
     private func connect(to host: String) {
         guard let socket = try? SocketAddress(ipAddress: host, port: address.port) else {
@@ -47,7 +50,7 @@ final class UDPRun: ProbeRun {
         self.channel = channel
         let exchange = DatagramExchange { error in
             if let error { return self.fail("read", error, "read") }
-            self.end(.passing("UDP connect \(self.plan.target): Success"))
+            self.end(self.success)
         }
         do { try channel.pipeline.syncOperations.addHandler(exchange) } catch {
             fail("dial", error, "connect")
