@@ -227,8 +227,7 @@ let package = Package(
             "DNSServer",
             [
                 "DNSProtocol", "Replica", "StateMachine", "Commands", "Bytes", "ServerMetrics",
-                deque,
-                logging, nioCore,
+                deque, logging, nioCore, nioPosix,
             ]
         ),
         module(
@@ -258,7 +257,7 @@ let package = Package(
                 "ZooKeeperServer", "ZooKeeperProtocol", "ConsulServer", "ConsulProtocol",
                 "DNSServer", "DNSProtocol", "ConsulConfiguration", "PeerTransport",
                 "TransportSecurity",
-                "PeerProtocol", "Disk", "Console",
+                "PeerProtocol", "Disk", "Console", "UnixSockets",
                 "Replica", "RaftStore", "StateMachine", "Watches", "Backup", "HealthChecks",
                 "Raft", "LMDB", "Commands", "Bytes", "ServerMetrics", coreMetrics,
                 logging, nioConcurrency, nioCore,
@@ -267,12 +266,14 @@ let package = Package(
             ],
             exclude: ["Docs.docc"]
         ),
+        module("UnixSockets", [nioCore, nioPosix]),
         // The agent of a machine that runs services.
         module(
             "LocalAgent",
             [
                 "HealthChecks", "ConsulProtocol", "Commands", "Bytes", "Disk", "Console",
-                "ServerMetrics", logging, nioCore, nioPosix, nioSSL, nioTLS,
+                "DNSServer", "ServerMetrics", "UnixSockets", logging, nioCore, nioPosix, nioSSL,
+                nioTLS,
             ]
         ),
         module("Console", ["CSpawn", "Disk"]),
@@ -280,7 +281,7 @@ let package = Package(
             "roost",
             [
                 "RoostServer", "ConsulConfiguration", "LocalAgent", "TransportSecurity", "Backup",
-                "Commands",
+                "Commands", "ConsulProtocol", "DNSServer", "UnixSockets",
                 "RaftStore", "Raft", "Console", "Disk", "Bytes", argumentParser, asyncHTTPClient,
                 coreMetrics, crypto, logging,
                 nioCore, nioHTTP1, nioPosix, nioSSL, swiftASN1, x509,
@@ -439,7 +440,7 @@ let package = Package(
                 "RoostServer", "ConsulServer", "ConsulProtocol", "HealthChecks", "StateMachine",
                 "ConsulConfiguration", "SeededRandom",
                 "Commands", "Bytes", "Replica", "RaftStore", "Raft", "ServerMetrics",
-                "Disk",
+                "Disk", "UnixSockets",
                 "VirtualReplica", coreMetrics, logging, nioCore, tracing, inMemoryTracing,
             ]
         ),

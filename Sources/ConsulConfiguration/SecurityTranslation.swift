@@ -20,7 +20,7 @@ extension SettingTranslation {
             set("peerTls", verifying == nil ? "dial" : "require", from: key)
             secured.append(.nodes)
         }
-        if (keys.integer("ports.https") ?? -1) > 0 {
+        if runsServer, (keys.integer("ports.https") ?? -1) > 0 {
             try require(["cert_file", "key_file"], .https, for: "ports.https")
             if let key = enabled("verify_incoming", .https) {
                 try require(["ca_file"], .https, for: key)

@@ -57,12 +57,16 @@ package struct TranslatedSettings: Equatable, Sendable {
 package struct AgentKeys: Equatable, Sendable {
     /// Hosts of servers, from `retry_join`.
     package let servers: [String]
+    /// `node_id`; "": none.
+    package let nodeID: String
     /// `node_meta`.
     package let metadata: [String: String]
     /// `acl.tokens.agent`.
     package let token: String
     /// The file of authorities that sign the servers' certificates; "": none.
     package let authority: String
+    /// `verify_server_hostname`: the name in the servers' certificates.
+    package let serverName: String?
     /// `enable_script_checks`: also for checks of the HTTP API.
     package let enablesScripts: Bool
     /// `enable_local_script_checks`.
@@ -70,13 +74,14 @@ package struct AgentKeys: Equatable, Sendable {
     /// `leave_on_terminate`.
     package let leavesOnTerminate: Bool
 
-    static let names: Set<String> = ["leave_on_terminate", "node_meta"]
+    static let names: Set<String> = ["leave_on_terminate", "node_id", "node_meta"]
 
     init(_ keys: MergedKeys) {
         servers = keys.texts("retry_join").map { text in
             let isAddress = Address(ByteString(text)) != nil
             return isAddress ? text : HostPort(text)?.host ?? text
         }
+        nodeID = keys.text("node_id") ?? ""
         metadata = Dictionary(
             keys.map("node_meta").map { ($0.name, $0.text) },
             uniquingKeysWith: { _, last in last }
@@ -84,6 +89,10 @@ package struct AgentKeys: Equatable, Sendable {
         token = keys.text("acl.tokens.agent") ?? keys.text("acl.tokens.default") ?? ""
         authority =
             keys.text("tls.internal_rpc.ca_file") ?? keys.text("tls.defaults.ca_file") ?? ""
+        let domain = (keys.text("domain") ?? "consul").split(separator: ".").joined(separator: ".")
+        serverName =
+            keys.flag("tls.internal_rpc.verify_server_hostname") == true
+            ? "server.\(keys.text("datacenter")?.lowercased() ?? "dc1").\(domain)" : nil
         enablesScripts = keys.flag("enable_script_checks") ?? false
         enablesLocalScripts = keys.flag("enable_local_script_checks") ?? enablesScripts
         leavesOnTerminate = keys.flag("leave_on_terminate") ?? true

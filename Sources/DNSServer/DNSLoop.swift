@@ -15,9 +15,9 @@ import StateMachine
 ///
 /// Map: `DNSLoop` is shared by the handlers of one event loop, and used on that loop only;
 /// `Zone` and `Subject` say what a name means, `Resolver` makes the records, `Instance` reads the
-/// catalog, `CatalogCache` caches it; `Recursors` asks other servers, each by a `RecursorExchange`;
-/// `DatagramHandler` and `StreamConnection` are the channel handlers; `DNSSettings` is the
-/// configuration.
+/// catalog, `CatalogCache` caches it; `Recursors` asks other servers, each by a `RecursorExchange`
+/// over a `RecursorSocket`, and `Forwarder` does so for an agent; `DatagramHandler` and
+/// `StreamConnection` are the channel handlers; `DNSSettings` is the configuration.
 package final class DNSLoop {
     private let replica: ReplicaHandle
     let settings: DNSSettings

@@ -1,18 +1,31 @@
 package import Bytes
 package import Commands
 package import ConsulProtocol
+package import DNSServer
 import NIOSSL
+package import UnixSockets
 
 /// All settings of an agent, checked.
 package struct AgentConfiguration: Sendable {
     /// The node's name in the catalog, unique in the cluster.
     package var name: String
+    /// Nil: that of the data directory.
+    package var nodeID: UUIDValue?
     package var dataDirectory: String
     package var bind = "127.0.0.1"
-    /// 0: any free port.
-    package var httpPort = 8_500
+    package var dnsBind = "127.0.0.1"
     /// 0: any free port; nil: off.
+    package var httpPort: Int? = 8_500
     package var dnsPort: Int? = 8_600
+    /// Its recursors and domains are used; nil: all queries go to the servers.
+    package var names: DNSSettings?
+    /// Serves the HTTP API too.
+    package var socket: UnixSocket?
+    package var responseHeaders = ResponseHeaders.none
+    /// Networks from which requests may write; empty: all.
+    package var writers: [AddressRange] = []
+    /// What responses say of clients without rights.
+    package var defaultPolicy = DefaultPolicy.allow
     package var datacenter = "dc1"
     /// HTTP addresses of servers, see `ServerAddresses`. Others are learned from the catalog.
     package var servers: [HostPort]
@@ -70,6 +83,7 @@ package struct AgentConfiguration: Sendable {
     /// Why the agent cannot work with these settings; nil: it can.
     package var objection: String? {
         if name.isEmpty { return "the node has no name" }
+        if httpPort == nil, socket == nil { return "the agent needs an HTTP port or socket" }
         if servers.isEmpty { return "there is no server to ask" }
         let own = servers.first { server in
             let isHere = server.host == bind || Self.loopbacks.contains(server.host)
@@ -132,6 +146,8 @@ package struct ServerSecurity: Sendable {
     let context: NIOSSLContext
     /// The name in the servers' certificates; nil: the host of each address.
     let serverName: String?
+    /// A name that is accepted from a server that is known by its IP address, beside that address.
+    package var roleName: String?
 
     /// - Parameters:
     ///   - authority: path of the CA certificates (PEM); nil: the system's.
@@ -170,10 +186,10 @@ package struct ServerSecurity: Sendable {
         }
     }
 
-    /// The name to verify; nil for an address, which is compared with that of the connection.
+    /// The name to verify. A certificate for the connection's IP address is accepted too.
     func name(of host: String) -> String? {
         if let serverName { return serverName }
         let isAddress = host.contains(":") || host.allSatisfy { $0.isNumber || $0 == "." }
-        return isAddress ? nil : host
+        return isAddress ? roleName : host
     }
 }

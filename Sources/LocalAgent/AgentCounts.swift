@@ -25,6 +25,8 @@ struct AgentCounts {
             .flag("roost.agent.in_catalog", agent.state.isNodeInSync, "The catalog has this node."),
             .counter("roost.agent.requests.passed", passed, "Requests that a server answered."),
             .counter("roost.agent.requests.failed", failed, "Requests that no server answered."),
+            .counter("consul.client.rpc", passed + failed, "Requests for servers."),
+            .counter("consul.client.rpc.failed", failed, "Requests that no server answered."),
             .counter("roost.agent.requests.local", local, "Requests answered by the agent."),
             .counter("roost.agent.names", names, "DNS queries."),
             .counter("roost.agent.names.failed", unansweredNames, "DNS queries without an answer."),

@@ -7,6 +7,7 @@ import Disk
 /// ```
 /// node-id        the node's UUID, as in Consul's data directory
 /// LOCK           held while an agent runs, as by a server in its own directory
+/// owned.json     see `OwnedEntries`
 /// services/, checks/, checks/state/: see `FileChange`
 /// ```
 final class AgentDirectory: Sendable {

@@ -24,6 +24,8 @@ package struct AgentLimits: Sendable {
     /// Time between two comparisons with the catalog, in a cluster of up to `nodesPerInterval`.
     package var syncMilliseconds: Int64 = 60_000
     package var nodesPerInterval = 128
+    /// Changes of `OwnedEntries` after which the catalog is compared at once.
+    package var ownedChangesMax = 256
     /// Pause after a failure: the first, and the longest.
     package var retryMilliseconds: Int64 = 1_000
     package var retryMillisecondsMax: Int64 = 15_000

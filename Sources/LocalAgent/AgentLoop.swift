@@ -1,6 +1,7 @@
 import Bytes
 import Commands
 import ConsulProtocol
+import DNSServer
 import Disk
 import HealthChecks
 import Logging
@@ -22,9 +23,13 @@ final class AgentLoop {
     private(set) lazy var sync = CatalogSync(self)
     private(set) lazy var nameServers = NameServers(self)
     private(set) lazy var nameRelay = NameRelay(self)
+    private(set) lazy var forwarder = configuration.names.flatMap {
+        Forwarder($0, on: eventLoop, logger: logger, random: random)
+    }
     private lazy var heartbeat = Heartbeat(self)
     private lazy var aliases = AliasWatches(self)
     private let files: FileThread
+    private var ownedChangeCount = 0
     private var runner: CheckRunner?
     /// The definitions that the runner and the aliases follow.
     private var followedRevision = -1
@@ -67,7 +72,7 @@ final class AgentLoop {
         let now = { Moment(monotonic: bootMilliseconds(), wall: wallMilliseconds()) }
         self.random = random
         self.now = now
-        httpPort = configuration.httpPort
+        httpPort = configuration.httpPort ?? -1
         began = now().wall
         pool = ServerPool(configuration, on: eventLoop, clock: now, random: random, logger: logger)
         let polled = min(configuration.pollMicroseconds, configuration.limits.pollMicrosecondsMax)
@@ -225,6 +230,8 @@ final class AgentLoop {
     /// Does what a change of the state requires.
     /// - Parameter done: called when the files are written, with the first error.
     func apply(_ changes: [FileChange], done: ((DiskError?) -> Void)? = nil) {
+        // First: after a crash in between, one of the two files still names the entry.
+        let changes = ownedChange() + changes
         if !changes.isEmpty || done != nil {
             let logger = self.logger
             let isAwaited = done != nil
@@ -241,6 +248,17 @@ final class AgentLoop {
         sync.changed()
         resumeReads()
         scheduleDeadline()
+    }
+
+    /// Each deregistration makes the file longer, until a comparison finds its entry gone.
+    private func ownedChange() -> [FileChange] {
+        let changes = state.takeOwnedChange()
+        ownedChangeCount += changes.count
+        if ownedChangeCount >= configuration.limits.ownedChangesMax {
+            ownedChangeCount = 0
+            sync.compare()
+        }
+        return changes
     }
 
     private func followDefinitions() {
@@ -437,5 +455,6 @@ final class AgentLoop {
 enum AgentControl: Sendable {
     case stop
     case leave
-    case reload
+    /// `done` is told why it failed, or nil.
+    case reload(done: @Sendable (String?) -> Void)
 }

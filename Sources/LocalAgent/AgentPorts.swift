@@ -1,14 +1,14 @@
 import NIOCore
 import NIOPosix
+import UnixSockets
 
-/// The ports that programs of this machine connect to.
+/// The ports and the Unix socket that programs of this machine connect to.
 struct AgentPorts: Sendable {
-    private let http: any Channel
-    private let names: (any Channel)?
+    private var channels: [any Channel] = []
     /// By what the log calls them.
-    let addresses: [String: String]
-
-    var httpPort: Int { http.localAddress?.port ?? 0 }
+    private(set) var addresses: [String: String] = [:]
+    /// -1: off.
+    private(set) var httpPort = -1
 
     /// Connections waiting to be accepted; the kernel caps it at net.core.somaxconn.
     private static let backlog: Int32 = 1_024
@@ -21,24 +21,48 @@ struct AgentPorts: Sendable {
         _ agent: NIOLoopBound<AgentLoop>,
         on loop: any EventLoop
     ) async throws -> AgentPorts {
-        let host = configuration.bind
-        let http = try await listen(host, configuration.httpPort, "HTTP", on: loop) { channel in
+        var ports = AgentPorts()
+        let serve: @Sendable (any Channel) throws -> Void = { channel in
             try channel.pipeline.syncOperations.addHandler(ClientConnection(agent.value))
         }
-        var addresses = ["http": "\(host):\(http.localAddress?.port ?? 0)"]
-        guard let port = configuration.dnsPort else {
-            return AgentPorts(http: http, names: nil, addresses: addresses)
+        if let port = configuration.httpPort {
+            let http = try await listen(configuration.bind, port, "HTTP", on: loop, serve)
+            ports.httpPort = http.localAddress?.port ?? port
+            ports.add(http, "http", "\(configuration.bind):\(ports.httpPort)")
         }
-        var attemptsLeft = port == 0 ? freePortAttemptsMax : 1
+        if let port = configuration.dnsPort {
+            try await ports.openNames(configuration.dnsBind, port, agent, on: loop)
+        }
+        guard let socket = configuration.socket else { return ports }
+        do {
+            let channel = try await socket.bind(bootstrap(on: loop, serve), on: loop)
+            ports.add(channel, "http-socket", socket.address)
+        } catch {
+            throw AgentError.listen(what: "HTTP", address: socket.address, reason: error.reason)
+        }
+        return ports
+    }
+
+    private mutating func add(_ channel: any Channel, _ name: String, _ address: String) {
+        channels.append(channel)
+        addresses[name] = address
+    }
+
+    private mutating func openNames(
+        _ host: String,
+        _ port: Int,
+        _ agent: NIOLoopBound<AgentLoop>,
+        on loop: any EventLoop
+    ) async throws {
+        var attemptsLeft = port == 0 ? Self.freePortAttemptsMax : 1
         while true {
-            let streams = try await listen(host, port, "DNS", on: loop) { channel in
+            let streams = try await Self.listen(host, port, "DNS", on: loop) { channel in
                 try channel.pipeline.syncOperations.addHandler(NameStream(agent.value))
             }
             let bound = streams.localAddress?.port ?? port
             do {
-                try await bindDatagrams(host, bound, agent, on: loop)
-                addresses["dns"] = "\(host):\(bound)"
-                return AgentPorts(http: http, names: streams, addresses: addresses)
+                try await Self.bindDatagrams(host, bound, agent, on: loop)
+                return add(streams, "dns", "\(host):\(bound)")
             } catch {
                 try await streams.close()
                 attemptsLeft -= 1
@@ -59,19 +83,26 @@ struct AgentPorts: Sendable {
         on loop: any EventLoop,
         _ initialize: @escaping @Sendable (any Channel) throws -> Void
     ) async throws(AgentError) -> any Channel {
-        let bootstrap = ServerBootstrap(group: loop)
-            .serverChannelOption(.backlog, value: backlog)
+        let bootstrap = bootstrap(on: loop, initialize)
             .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
-            .serverChannelOption(.autoRead, value: false)
             .childChannelOption(.tcpOption(.tcp_nodelay), value: 1)
             .childChannelOption(.socketOption(.so_keepalive), value: 1)
+        do { return try await bootstrap.bind(host: host, port: port).get() } catch {
+            throw .listen(what: what, address: "\(host):\(port)", reason: "\(error)")
+        }
+    }
+
+    private static func bootstrap(
+        on loop: any EventLoop,
+        _ initialize: @escaping @Sendable (any Channel) throws -> Void
+    ) -> ServerBootstrap {
+        ServerBootstrap(group: loop)
+            .serverChannelOption(.backlog, value: backlog)
+            .serverChannelOption(.autoRead, value: false)
             .childChannelOption(.allowRemoteHalfClosure, value: true)
             .childChannelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture { try initialize(channel) }
             }
-        do { return try await bootstrap.bind(host: host, port: port).get() } catch {
-            throw .listen(what: what, address: "\(host):\(port)", reason: "\(error)")
-        }
     }
 
     private static func bindDatagrams(
@@ -91,8 +122,6 @@ struct AgentPorts: Sendable {
     }
 
     func accept() async throws {
-        var channels = [http]
-        if let names { channels.append(names) }
         for channel in channels {
             try await channel.setOption(.autoRead, value: true).get()
             channel.read()

@@ -1,4 +1,5 @@
 import Bytes
+import Commands
 import Console
 import ConsulProtocol
 import Disk
@@ -53,7 +54,7 @@ package struct MachineAgent: Sendable {
         let parts = try await open(directory, files, stored, on: loop) { control.yield($0) }
         for await command in commands {
             switch command {
-            case .reload: await reload(parts)
+            case .reload(let done): done(await reload(parts))
             case .stop where !configuration.leavesOnStop: control.finish()
             case .stop, .leave:
                 await leave(parts)
@@ -74,7 +75,7 @@ package struct MachineAgent: Sendable {
     ) throws(AgentError) {
         do throws(DiskError) {
             try SignalListener.listen([SIGINT, SIGTERM, SIGHUP]) { signal in
-                control.yield(signal == SIGHUP ? .reload : .stop)
+                control.yield(signal == SIGHUP ? .reload { _ in } : .stop)
             }
         } catch { throw .system("\(error)") }
     }
@@ -98,7 +99,7 @@ package struct MachineAgent: Sendable {
         let agent = try await loop.submit {
             let agent = AgentLoop(
                 configuration,
-                nodeID: directory.nodeID,
+                nodeID: configuration.nodeID.map { ByteString($0.text) } ?? directory.nodeID,
                 files,
                 on: loop,
                 logger: logger,
@@ -137,12 +138,15 @@ package struct MachineAgent: Sendable {
 
     // MARK: Commands
 
-    private func reload(_ parts: Parts) async {
+    /// - Returns: why it failed; nil if it did not.
+    private func reload(_ parts: Parts) async -> String? {
         do {
             let new = try reread()
             try await parts.agent.eventLoop.submit { parts.agent.value.adopt(new) }.get()
+            return nil
         } catch {
             logger.error("failed to read the configuration again", metadata: ["error": "\(error)"])
+            return "\(error)"
         }
     }
 

@@ -4,6 +4,7 @@ import NIOCore
 import NIOPosix
 import ServiceLifecycle
 import TransportSecurity
+import UnixSockets
 
 /// Drains the connections of one protocol at shutdown.
 struct ConnectionDrainer: Sendable {
@@ -92,8 +93,10 @@ struct Listener: Service {
     ) async throws(StartupError) -> Socket {
         switch place {
         case .socket(let socket):
-            let channel = try await socket.bind(bootstrap(loops, initialize), on: loops.group)
-            return Socket(name: name, address: socket.address, port: nil, channel: channel)
+            do {
+                let channel = try await socket.bind(bootstrap(loops, initialize), on: loops.group)
+                return Socket(name: name, address: socket.address, port: nil, channel: channel)
+            } catch { throw .state("failed to listen on \(socket.address): \(error.reason)") }
         case .port(let address, let what, let security):
             let (host, port) = (address.host, address.port)
             let bootstrap = tcpBootstrap(loops) { channel in

@@ -197,7 +197,11 @@ def test_the_catalog_is_set_right(agent):
     put(f"{server}/v1/catalog/register", json.dumps(stray).encode())
     # What happens once a minute anyway.
     one.process.send_signal(signal.SIGHUP)
-    eventually(lambda: (listed(one.nodes[0], "web"), listed(one.nodes[0], "stray")) == (["m1"], []), 30)
+    eventually(lambda: listed(one.nodes[0], "web") == ["m1"], 30)
+    # Writes are made in order, so a removal would have come before this one.
+    client.agent.service.register("later", port=80)
+    eventually(lambda: listed(one.nodes[0], "later") == ["m1"])
+    assert listed(one.nodes[0], "stray") == ["m1"], "it is not the agent's"
 
 
 def test_a_deregistered_node_registers_itself_again(agent):

@@ -80,7 +80,7 @@ import Testing
         #expect(state.dueWrites() == [.node])
     }
 
-    @Test mutating func `what is unknown here is removed, but not what is the servers'`() throws {
+    @Test mutating func `an earlier agent's entries are removed, but not the servers'`() throws {
         let consul = Self.web.replacing("web", with: "consul")
         let old = Self.web.replacing("web", with: "old")
         let check = Self.check("passing").replacing("web", with: "old")
@@ -89,8 +89,44 @@ import Testing
         #expect(state.dueWrites() == [.removedService("old"), .removedCheck("stray")])
     }
 
+    @Test mutating func `what others have registered stays`() throws {
+        state.compare(with: CatalogRows(), own: .own)
+        state.settleAll()
+        state.compare(with: try rows([Self.web], [Self.check("passing")]), own: .own)
+        #expect(state.dueWrites().isEmpty)
+    }
+
+    @Test mutating func `a deregistered service is owned until the catalog lacks it`() throws {
+        state.compare(with: CatalogRows(), own: .own)
+        registerWeb()
+        state.settleAll()
+        _ = state.deregisterService("web", now: .after(0))
+        let contents = try #require(state.takeOwnedChange().first?.contents)
+        #expect(state.takeOwnedChange().isEmpty)
+
+        var stored = StoredState()
+        stored.owned = OwnedEntries(try parse(String(decoding: contents, as: UTF8.self)))
+        var restarted = LocalState.sample()
+        _ = restarted.restore(stored, [], [], now: .after(0))
+        restarted.compare(with: try rows([Self.web], [Self.check("passing")]), own: .own)
+        #expect(restarted.dueWrites() == [.removedService("web")])
+        restarted.settleAll()
+        restarted.compare(with: try rows([], []), own: .own)
+        #expect(restarted.owned == OwnedEntries())
+    }
+
+    @Test mutating func `a service that comes back without its check loses it`() throws {
+        state.compare(with: CatalogRows(), own: .own)
+        registerWeb()
+        _ = state.deregisterService("web", now: .after(0))
+        _ = state.register(.named("web"), now: .after(0))
+        state.compare(with: try rows([Self.web], [Self.check("passing")]), own: .own)
+        #expect(state.dueWrites() == [.removedCheck("c")])
+    }
+
     @Test mutating func `an output that is not due yet is no difference`() throws {
         registerWeb()
+        _ = state.renew("c", .critical, "first", now: .after(0))
         state.settleAll()
         _ = state.renew("c", .critical, "new", now: .after(0))
         state.compare(with: try rows([Self.web], [Self.check("critical")]), own: .own)

@@ -51,6 +51,13 @@ import Testing
         #expect(state.dueWrites() == [.check("c")])
     }
 
+    @Test mutating func `why a new check fails is due in the catalog at once`() {
+        _ = state.register(.ttl("c"), now: .after(0))
+        state.settleAll()
+        _ = state.renew("c", .critical, "refused", now: .after(0))
+        #expect(state.dueWrites() == [.check("c")])
+    }
+
     @Test mutating func `a service that stays critical is deregistered with its checks`() {
         let check = LocalCheck.ttl("c", of: "web", deregisterAfter: 60_000)
         _ = state.register(.named("web"), [check], now: .after(0))

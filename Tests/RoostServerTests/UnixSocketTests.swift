@@ -1,5 +1,6 @@
 import Foundation
 import Testing
+import UnixSockets
 
 @testable import RoostServer
 

@@ -68,7 +68,7 @@ extension KeyGroup {
         KeyGroup(.setting("enableLocalScriptChecks"), flag: "enable_local_script_checks"),
         KeyGroup(
             .setting("validateKeys", .inverted),
-            flag: "disable_http_unprintable_char_filter"
+            flag: "disable_http_unprintable_char_filter disable_kv_key_validation"
         ),
         KeyGroup(
             .combined,
@@ -122,7 +122,7 @@ extension KeyGroup {
                 telemetry.prometheus_retention_time version version_metadata version_prerelease
                 """,
             flag: """
-                acl.enable_key_list_policy acl.enable_token_persistence acl_enforce_version_8
+                acl.enable_key_list_policy acl_enforce_version_8
                 disable_anonymous_signature disable_coordinates disable_host_node_id
                 disable_keyring_file disable_remote_exec disable_update_check dns_config.allow_stale
                 dns_config.use_cache enable_central_service_config enable_debug
@@ -264,9 +264,14 @@ extension KeyGroup {
             number: "limits.request_limits.read_rate limits.request_limits.write_rate"
         ),
         KeyGroup(
-            .absent("the node's entry in the catalog has only its name and address"),
-            text: "locality.region locality.zone node_id",
+            .absent("not written to this node's entry in the catalog"),
+            text: "locality.region locality.zone",
             map: "node_meta tagged_addresses"
+        ),
+        KeyGroup(.absent("a server's node ID is that of its data directory"), text: "node_id"),
+        KeyGroup(
+            .absent("tokens that are set by the API last until a restart"),
+            flag: "acl.enable_token_persistence"
         ),
         KeyGroup(.absent("no PID file is written"), text: "pid_file"),
         KeyGroup(.absent("send SIGHUP after a change"), flag: "auto_reload_config"),

@@ -118,9 +118,7 @@ public struct ResponseHead: Equatable, Sendable {
             out.append("\r\n")
         }
         writeSorted(&out, bodyBytes, defaultPolicy)
-        if !headers.isEmpty {
-            out.append(content == .raw ? headers.linesBesideRaw : headers.lines)
-        }
+        if !headers.isEmpty { out.append(headers.lines(isRaw: content == .raw)) }
         out.append("Date: ")
         out.append(date)
         if content != .raw {

@@ -3,10 +3,13 @@ import Bytes
 /// Headers that the configuration adds to every response (`http_config.response_headers`).
 public struct ResponseHeaders: Equatable, Sendable {
     /// Complete lines, in the order given.
-    let lines: [UInt8]
+    private let lines: [UInt8]
     /// The same without those that a response to `?raw` sets itself, so that a browser runs no
     /// script from a value.
-    let linesBesideRaw: [UInt8]
+    private let linesBesideRaw: [UInt8]
+
+    /// In lower case.
+    private let names: Set<String>
 
     public static let none = ResponseHeaders()
 
@@ -25,6 +28,7 @@ public struct ResponseHeaders: Equatable, Sendable {
     private init() {
         lines = []
         linesBesideRaw = []
+        names = []
     }
 
     /// - Throws: what is expected instead of a header that cannot be sent.
@@ -43,6 +47,7 @@ public struct ResponseHeaders: Equatable, Sendable {
         guard lines.count <= Self.bytesMax else {
             throw DecodeError("at most \(Self.bytesMax) bytes of headers")
         }
+        self.names = names
         self.lines = lines
         self.linesBesideRaw = linesBesideRaw
     }
@@ -69,6 +74,15 @@ public struct ResponseHeaders: Equatable, Sendable {
     }
 
     public var isEmpty: Bool { lines.isEmpty }
+
+    /// The lines to add to a response.
+    public func lines(isRaw: Bool) -> [UInt8] { isRaw ? linesBesideRaw : lines }
+
+    /// Whether `lines` has a header of this name.
+    public func has(_ name: String, isRaw: Bool) -> Bool {
+        let key = name.lowercased()
+        return names.contains(key) && !(isRaw && Self.namesOfRaw.contains(key))
+    }
 
     /// Adds the headers to a complete response.
     public func added(to response: String) -> String {

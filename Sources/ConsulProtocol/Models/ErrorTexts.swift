@@ -29,6 +29,27 @@ public enum ErrorTexts {
     public static let permissionDenied = "Permission denied"
     public static let unknownToken = "ACL not found"
 
+    /// Of `allow_write_http_from`.
+    public static let restricted = "Access is restricted"
+
+    /// The body of a 404 for a path that is not served.
+    public static func unknownPath(isOfAPI: Bool) -> String {
+        let reason =
+            isOfAPI
+            ? "not a recognized HTTP API endpoint"
+            : "if attempting to use the HTTP API, ensure the path starts with '/v1/'"
+        return "Invalid URL path: \(reason)\n"
+    }
+
+    /// The accessor ID that a text of `denied` names; nil for other texts.
+    public static func deniedAccessor(in text: String) -> ByteString? {
+        if text.hasPrefix("\(permissionDenied): anonymous token ") {
+            return TokenDefinition.anonymous
+        }
+        guard text.hasPrefix("\(permissionDenied): token with AccessorID '") else { return nil }
+        return text.split(separator: "'").dropFirst().first.map { ByteString(String($0)) }
+    }
+
     /// The error of a token without a right, as since Consul 1.12 (acl/errors.go).
     /// - Parameter accessor: the token's accessor ID; nil if the client has sent no token.
     public static func denied(_ accessor: ByteString?, lacks right: AccessRight) -> String {

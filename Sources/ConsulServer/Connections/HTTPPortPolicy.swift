@@ -41,7 +41,7 @@ package final class HTTPPortPolicy: Sendable {
             !request.parameters.isMalformed,
             !writers.contains(where: { $0.contains(request.client) })
         else { return nil }
-        return .text(403, "Access is restricted")
+        return .text(403, ErrorTexts.restricted)
     }
 
     /// - Parameter now: monotonic milliseconds.

@@ -11,11 +11,7 @@ enum StatusHandler {
         var response = Response.text(200, "Consul Agent")
         if !request.suffix.isEmpty {
             let isOfAPI = "/\(request.suffixName)".contains("/v1/")
-            let reason =
-                isOfAPI
-                ? "not a recognized HTTP API endpoint"
-                : "if attempting to use the HTTP API, ensure the path starts with '/v1/'"
-            response = .text(404, "Invalid URL path: \(reason)\n")
+            response = .text(404, ErrorTexts.unknownPath(isOfAPI: isOfAPI))
         }
         response.head.varies = false
         return response

@@ -29,9 +29,8 @@ struct CatalogRows: Equatable {
     }
 }
 
-/// Compares the local state with the catalog, as Consul's agent does (agent/local/state.go): what
-/// differs is written, and what is unknown here is removed. The servers' own service and check are
-/// not the agent's.
+/// Compares the local state with the catalog: what differs is written, and what the agent has
+/// registered earlier is removed. Unlike Consul's agent, it leaves what others registered.
 ///
 /// The rows may be a little old. Then something is written or removed once more, which changes
 /// nothing.
@@ -46,15 +45,38 @@ extension LocalState {
             && liveness?.status == .passing
         for id in services.keys { compare(service: id, with: rows.services[id]) }
         for id in checks.keys { compare(check: id, with: rows.checks[id]) }
-        if isIncomplete { return }
-        for id in rows.services.keys where services[id] == nil && id != Self.serverService {
+        if !isIncomplete { removeLeftovers(in: rows) }
+    }
+
+    private mutating func removeLeftovers(in rows: CatalogRows) {
+        let earlier = owned ?? Self.inherited(rows)
+        var left = OwnedEntries(
+            services: Set(services.filter(\.value.isConfigured).keys),
+            checks: Set(checks.filter(\.value.isConfigured).keys)
+        )
+        for id in earlier.services where services[id] == nil && rows.services[id] != nil {
             removedServices[id] = removedServices[id] ?? ""
         }
-        for (id, check) in rows.checks where checks[id] == nil && id != CheckDefinition.ofAgent {
+        for id in earlier.checks where checks[id] == nil {
+            guard let check = rows.checks[id] else { continue }
+            left.checks.insert(id)
             // It goes with its service.
             if removedServices[check.serviceID] != nil { continue }
             removedChecks[id] = removedChecks[id] ?? ""
         }
+        left.services.formUnion(removedServices.keys)
+        left.checks.formUnion(removedChecks.keys)
+        if left != owned { owned = left }
+    }
+
+    /// Where an agent of this name has run with another data directory, all that the node has is
+    /// taken for that agent's: nobody would check it any more.
+    private static func inherited(_ rows: CatalogRows) -> OwnedEntries {
+        guard rows.checks[CheckDefinition.ofAgent] != nil else { return OwnedEntries() }
+        return OwnedEntries(
+            services: Set(rows.services.keys).subtracting([serverService]),
+            checks: Set(rows.checks.keys).subtracting([CheckDefinition.ofAgent])
+        )
     }
 
     /// Other programs may add addresses or metadata of the node, which stay.

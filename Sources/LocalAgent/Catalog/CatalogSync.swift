@@ -119,6 +119,7 @@ final class CatalogSync {
             counts.comparisons += 1
             wasRefused = false
             agent.state.compare(with: rows, own: agent.node)
+            agent.apply([])
             writeNext()
         }
     }

@@ -1,4 +1,5 @@
 import Bytes
+import DNSServer
 import Logging
 import NIOCore
 
@@ -55,6 +56,7 @@ final class NameRelay {
             pending.count < limits.pendingNamesMax
         else { return }
         agent.counts.names += 1
+        if forward(envelope.data, after: nil, of: envelope.remoteAddress) { return }
         var id = UInt16(truncatingIfNeeded: agent.random())
         while pending[id] != nil { id &+= 1 }
         pending[id] = Pending(
@@ -85,7 +87,18 @@ final class NameRelay {
     private func fail(_ id: UInt16) {
         guard let entry = pending.removeValue(forKey: id) else { return }
         agent.counts.unansweredNames += 1
-        front?.send(NameQuestion.failure(of: entry.query), to: entry.client)
+        respond(NameQuestion.failure(of: entry.query), to: entry)
+    }
+
+    /// False if the query is not for recursors.
+    private func forward(
+        _ query: ByteBuffer,
+        after response: ByteBuffer?,
+        of client: SocketAddress
+    ) -> Bool {
+        agent.forwarder?.forward(query, after: response, by: .datagram) { [weak self] in
+            self?.front?.send($0, to: client)
+        } ?? false
     }
 
     private func back(to server: SocketAddress) -> DatagramPort? {
@@ -122,6 +135,11 @@ final class NameRelay {
         }
         var message = envelope.data
         message.setInteger(entry.question.id, at: message.readerIndex)
+        respond(message, to: entry)
+    }
+
+    private func respond(_ message: ByteBuffer, to entry: Pending) {
+        if forward(entry.query, after: message, of: entry.client) { return }
         front?.send(message, to: entry.client)
     }
 

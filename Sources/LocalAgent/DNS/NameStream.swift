@@ -1,3 +1,4 @@
+import DNSServer
 import NIOCore
 import NIOPosix
 
@@ -88,7 +89,18 @@ final class NameStream: ChannelInboundHandler {
         agent.counts.names += 1
         query = (message, question)
         asked = []
-        ask()
+        if !forward(after: nil) { ask() }
+    }
+
+    /// False if the query is not for recursors.
+    private func forward(after response: ByteBuffer?) -> Bool {
+        guard let query, let forwarder = agent.forwarder else { return false }
+        // Nothing more is expected of a server.
+        asked = []
+        timeout?.cancel()
+        return forwarder.forward(query.message, after: response, by: .stream) { [weak self] in
+            self?.respond($0)
+        }
     }
 
     private func ask() {
@@ -158,7 +170,7 @@ final class NameStream: ChannelInboundHandler {
             if upstream?.server == server { upstream = nil }
             return failed(server)
         }
-        guard let query, let response = NameQuestion(message),
+        guard let query, !asked.isEmpty, let response = NameQuestion(message),
             response.answers(query.question, id: query.question.id)
         else { return }
         servers.responded(server)
@@ -166,6 +178,10 @@ final class NameStream: ChannelInboundHandler {
     }
 
     private func answer(_ message: ByteBuffer) {
+        if !forward(after: message) { respond(message) }
+    }
+
+    private func respond(_ message: ByteBuffer) {
         query = nil
         var framed = ByteBuffer()
         framed.writeMessage(message)

@@ -1,4 +1,5 @@
 import Bytes
+import Commands
 import ConsulProtocol
 import NIOCore
 
@@ -28,6 +29,7 @@ final class ClientConnection: ChannelInboundHandler {
     /// Whether no further request follows: the client has closed its side, or the agent stops.
     private var isLast = false
     private var isPretty = false
+    private var mayWrite = true
     /// When the request that is being received began, or the client stopped to read; monotonic.
     private var receivingSince: Int64?
     private var stalledSince: Int64?
@@ -42,6 +44,12 @@ final class ClientConnection: ChannelInboundHandler {
 
     func handlerAdded(context: ChannelHandlerContext) {
         self.context = context
+        let writers = agent.configuration.writers
+        // A Unix socket has no address: its permissions decide.
+        if !writers.isEmpty, context.localAddress?.pathname == nil {
+            let client = ClientAddress(text: context.remoteAddress?.ipAddress, port: nil)
+            mayWrite = writers.contains { $0.contains(client) }
+        }
         if !agent.admit(self) { context.close(promise: nil) }
     }
 
@@ -151,6 +159,9 @@ final class ClientConnection: ChannelInboundHandler {
     private func begin(_ request: ClientRequest) {
         receivingSince = nil
         head = request.head
+        guard mayWrite || request.isRead else {
+            return respond(.text(403, ErrorTexts.restricted), closes: !request.isWhole)
+        }
         switch Destination(of: request) {
         case .server: pass(request)
         case .router(let response): respond(response, closes: !request.isWhole)
@@ -183,8 +194,8 @@ final class ClientConnection: ChannelInboundHandler {
     }
 
     private func perform(_ request: AgentRequest, if decision: TokenRights.Decision) {
-        if case .refused(let text) = decision { return respond(.text(403, text)) }
-        perform(request)
+        guard case .refused(let text) = decision else { return perform(request) }
+        respond(RouteRights.refusal(of: request, text, agent.state))
     }
 
     private func perform(_ request: AgentRequest) {
@@ -198,9 +209,7 @@ final class ClientConnection: ChannelInboundHandler {
         case .leave:
             respond(.empty(200))
             agent.control(.leave)
-        case .reload:
-            respond(.empty(200))
-            agent.control(.reload)
+        case .reload: reload()
         case .setToken(let secret, let isAgents):
             agent.setToken(secret, isAgents: isAgents)
             respond(.empty(200))
@@ -238,6 +247,18 @@ final class ClientConnection: ChannelInboundHandler {
         guard let (number, timeout) = waitingRead.take() else { return }
         agent.stopWaiting(number)
         timeout.cancel()
+    }
+
+    private func reload() {
+        let connection = NIOLoopBound(self, eventLoop: agent.eventLoop)
+        agent.control(
+            .reload { failure in
+                connection.eventLoop.execute {
+                    connection.value.respond(failure.map { .text(500, $0) } ?? .empty(200))
+                    connection.value.process()
+                }
+            }
+        )
     }
 
     private func join(_ address: HostPort) {
@@ -290,9 +311,11 @@ final class ClientConnection: ChannelInboundHandler {
     private func received(_ event: ServerExchange.Event) {
         guard let context, case .passing(let exchange) = phase else { return }
         switch event {
-        case .head(_, _, let bytes):
+        case .head(let fields, _, let bytes):
             agent.poller.responseBegan()
-            context.write(wrapOutboundOut(bytes), promise: nil)
+            let headers = agent.configuration.responseHeaders
+            let head = headers.isEmpty ? bytes : fields.adding(headers)
+            context.write(wrapOutboundOut(head), promise: nil)
         case .body(let piece): context.write(wrapOutboundOut(piece.bytes), promise: nil)
         case .pause: context.flush()
         case .writable:
@@ -320,7 +343,7 @@ final class ClientConnection: ChannelInboundHandler {
     }
 
     private func refuse(_ text: String) {
-        write(text)
+        write(agent.configuration.responseHeaders.added(to: text))
         finish(closes: true)
     }
 
@@ -336,7 +359,13 @@ final class ClientConnection: ChannelInboundHandler {
         response.head.connection =
             !isKeptAlive ? .close : response.head.isVersion10 ? .keepSaid : .keep
         var writer = ByteWriter(reserving: 512 + response.body.count)
-        response.head.write(to: &writer, bodyBytes: response.body.count, date: agent.date)
+        response.head.write(
+            to: &writer,
+            bodyBytes: response.body.count,
+            date: agent.date,
+            headers: agent.configuration.responseHeaders,
+            defaultPolicy: agent.configuration.defaultPolicy
+        )
         if head?.method != "HEAD" { writer.append(response.body) }
         context.write(wrapOutboundOut(ByteBuffer(bytes: writer.bytes)), promise: nil)
         finish(closes: !isKeptAlive)

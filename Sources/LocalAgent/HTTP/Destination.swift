@@ -35,7 +35,10 @@ enum Destination {
         case .needsSlash:
             let location = RequestTarget.location(path + [UInt8(ascii: "/")], query.rawSpan)
             self = .router(Self.moved(to: location, head.method))
-        case .none: self = .router(.unrouted(404))
+        case .none:
+            var response = AgentResponse.text(404, ErrorTexts.unknownPath(isOfAPI: true))
+            response.head.varies = false
+            self = .router(response)
         }
     }
 

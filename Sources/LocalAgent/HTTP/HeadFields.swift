@@ -1,4 +1,5 @@
 import Bytes
+import ConsulProtocol
 import NIOCore
 
 /// The lines of a message's head, by their places in its bytes: what is passed on stays as it is.
@@ -57,6 +58,19 @@ struct HeadFields {
     func value(_ name: String) -> String? {
         guard let field = fields.first(where: { has($0, named: name) }) else { return nil }
         return String(decoding: bytes[field.value], as: UTF8.self)
+    }
+
+    /// A response's head with these headers in place of those of the same names.
+    func adding(_ headers: ResponseHeaders) -> ByteBuffer {
+        let isRaw = value("content-security-policy") == "sandbox"
+        var head = ByteBuffer(bytes: bytes[firstLine])
+        head.writeBytes(headers.lines(isRaw: isRaw))
+        for field in fields {
+            let name = String(decoding: bytes[field.name], as: UTF8.self)
+            if !headers.has(name, isRaw: isRaw) { head.writeBytes(bytes[field.line]) }
+        }
+        head.writeString("\r\n")
+        return head
     }
 }
 

@@ -141,6 +141,7 @@ final class ServerConnection: ChannelInboundHandler {
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
+        if opened != nil { return fail(.system("TLS handshake failed: \(error)")) }
         pool?.logger.debug(
             "connection to server failed",
             metadata: ["server": "\(server.text)", "error": "\(error)"]

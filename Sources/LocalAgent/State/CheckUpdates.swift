@@ -18,7 +18,8 @@ extension LocalState {
         return update(id, status, output, now: now)
     }
 
-    /// Records a result. A new status is due in the catalog at once, a new output alone later.
+    /// Records a result. A new status or a first output is due in the catalog at once, another
+    /// output later.
     mutating func update(
         _ id: ByteString,
         _ status: CheckStatus,
@@ -38,6 +39,7 @@ extension LocalState {
         guard var check = checks[id] else { return [] }
         let hadStatus = check.definition.status == status
         let hadOutput = check.definition.output == output
+        let isFirstOutput = check.definition.output.bytes.isEmpty && !hadOutput
         if hadStatus, hadOutput {
             guard check.needsStoring(now: now) else { return [] }
         } else {
@@ -47,7 +49,7 @@ extension LocalState {
         }
         if status != .critical { check.criticalSince = nil }
         if status == .critical, check.criticalSince == nil { check.criticalSince = now.monotonic }
-        if !hadStatus || !hadOutput && limits.outputMilliseconds == 0 {
+        if !hadStatus || isFirstOutput || !hadOutput && limits.outputMilliseconds == 0 {
             check.isInSync = false
             check.outputDueAt = nil
         } else if !hadOutput, check.outputDueAt == nil {

@@ -61,6 +61,8 @@ struct FileChange: Equatable, Sendable {
         self.init(path: Self.path(Self.checkFolder, check.definition.id), contents: json.bytes)
     }
 
+    init(_ owned: OwnedEntries) { self.init(path: OwnedEntries.path, contents: owned.contents) }
+
     init(_ memory: CheckMemory) {
         var json = JSONWriter()
         json.beginObject()

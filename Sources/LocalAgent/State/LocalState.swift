@@ -55,6 +55,9 @@ struct LocalState {
     /// What the catalog may still have, with the token to remove it.
     var removedServices: [ByteString: ByteString] = [:]
     var removedChecks: [ByteString: ByteString] = [:]
+    /// Nil until the first comparison, if no earlier process has stored them.
+    var owned: OwnedEntries? { didSet { isOwnedStored = false } }
+    private var isOwnedStored = true
     /// Whether the catalog has the node itself, alive.
     var isNodeInSync = false
     /// Whether a stored file could not be read. What the catalog has beyond this state may then be
@@ -81,6 +84,13 @@ struct LocalState {
     mutating func nextRevision() -> Int {
         revision += 1
         return revision
+    }
+
+    /// The file of `owned`, once after each change.
+    mutating func takeOwnedChange() -> [FileChange] {
+        guard !isOwnedStored, let owned else { return [] }
+        isOwnedStored = true
+        return [FileChange(owned)]
     }
 
     /// Sorted by ID.
@@ -114,6 +124,7 @@ struct LocalState {
         }
         services[id] = service
         removedServices[id] = nil
+        if service.isConfigured { owned?.services.insert(id) }
         var changes: [FileChange] = [
             service.isConfigured ? .removed(service: id) : FileChange(service)
         ]
@@ -147,11 +158,13 @@ struct LocalState {
     mutating func deregisterService(_ id: ByteString, now: Moment) -> [FileChange] {
         guard let service = services.removeValue(forKey: id) else { return [] }
         removedServices[id] = service.token
+        owned?.services.insert(id)
         definitionsRevision += 1
         var changes = [FileChange.removed(service: id)]
         for check in checks(ofService: id) {
             // The catalog removes them with the service.
             checks[check.definition.id] = nil
+            owned?.checks.insert(check.definition.id)
             changes += FileChange.removed(check: check.definition.id)
         }
         return changes + refreshAliases(now: now)
@@ -190,6 +203,7 @@ struct LocalState {
         check.storedUntil = memory.expires
         checks[id] = check
         removedChecks[id] = nil
+        if check.isConfigured { owned?.checks.insert(id) }
         definitionsRevision += 1
         let changes = check.isConfigured ? FileChange.removed(check: id) : [FileChange(check)]
         return changes + [FileChange(memory)] + refreshAliases(now: now)
@@ -198,6 +212,7 @@ struct LocalState {
     mutating func deregisterCheck(_ id: ByteString, now: Moment) -> [FileChange] {
         guard let check = checks.removeValue(forKey: id) else { return [] }
         removedChecks[id] = check.token
+        owned?.checks.insert(id)
         definitionsRevision += 1
         return FileChange.removed(check: id) + refreshAliases(now: now)
     }
@@ -213,6 +228,7 @@ struct LocalState {
     ) -> [FileChange] {
         isIncomplete = !stored.damaged.isEmpty
         memories = stored.memories
+        owned = stored.owned
         for service in stored.services { _ = register(service, now: now) }
         var changes: [FileChange] = []
         for check in stored.checks where hasService(of: check) {

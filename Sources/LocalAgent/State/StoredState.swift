@@ -8,6 +8,7 @@ struct StoredState {
     var services: [LocalService] = []
     var checks: [LocalCheck] = []
     var memories: [ByteString: CheckMemory] = [:]
+    var owned: OwnedEntries?
     /// Files that are not as they were written. They are left where they are.
     var damaged: [DamagedFile] = []
     /// Renames files that have another program's names.
@@ -34,7 +35,19 @@ struct StoredState {
                 }
             }
         }
+        state.readOwned(directory)
         return state
+    }
+
+    private mutating func readOwned(_ directory: String) {
+        let path = "\(directory)/\(OwnedEntries.path)"
+        guard FileSystem.exists(path) else { return }
+        do throws(DecodeError) {
+            guard let found = OwnedEntries(try Self.parse(path)) else {
+                throw DecodeError("it has no IDs")
+            }
+            owned = found
+        } catch { damaged.append(DamagedFile(path: OwnedEntries.path, reason: error.text)) }
     }
 
     private static func names(in folder: String) throws(DiskError) -> [String] {

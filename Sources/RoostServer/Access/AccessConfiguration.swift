@@ -14,7 +14,7 @@ package struct AccessConfiguration: Sendable {
     package var zooKeeperConnectionsPerAddressMax: Int
     package var zooKeeperRequestBytesMax: Int
     package var httpConnectionsPerAddressMax: Int
-    var http: HTTPConfiguration
+    package var http: HTTPConfiguration
     package var validatesKeys: Bool
 
     init(reading settings: SettingReader) throws(ConfigurationError) {

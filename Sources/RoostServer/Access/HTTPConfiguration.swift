@@ -1,14 +1,15 @@
-import ConsulProtocol
+package import ConsulProtocol
 import ConsulServer
+package import UnixSockets
 
 /// Settings of the connections to Consul's HTTP API.
-struct HTTPConfiguration: Sendable {
+package struct HTTPConfiguration: Sendable {
     /// Sent with every response (`http_config.response_headers`).
-    var responseHeaders = ResponseHeaders.none
+    package var responseHeaders = ResponseHeaders.none
     /// Networks from which requests may write (`http_config.allow_write_http_from`); empty: all.
-    var writers: [AddressRange] = []
+    package var writers: [AddressRange] = []
     /// Serves the API beside the ports; nil: none.
-    var socket: UnixSocket?
+    package var socket: UnixSocket?
 
     var policy: HTTPPortPolicy {
         HTTPPortPolicy(responseHeaders: responseHeaders, writers: writers)

@@ -1,14 +1,18 @@
-import DNSServer
-import NIOCore
+package import NIOCore
 import NIOPosix
 
 /// Opens sockets to recursors. The kernel chooses a random port for each, and drops datagrams that
 /// are not the recursor's.
-struct RecursorSocket {
-    let loop: any EventLoop
-    let settings: DNSSettings
+package struct RecursorSocket {
+    private let loop: any EventLoop
+    private let settings: DNSSettings
 
-    func connect(
+    package init(loop: any EventLoop, settings: DNSSettings) {
+        self.loop = loop
+        self.settings = settings
+    }
+
+    package func connect(
         to address: SocketAddress,
         by transport: DNSLoop.Transport
     ) -> EventLoopFuture<any Channel> {

@@ -1,15 +1,18 @@
 import Foundation
 import Glibc
-import NIOCore
-import NIOPosix
+package import NIOCore
+package import NIOPosix
 
-/// A Unix socket for clients of this machine, and who may connect to it (`unix_sockets`).
-struct UnixSocket: Equatable, Sendable {
+/// A Unix socket for clients of this machine, and who may connect to it (`unix_sockets`). It
+/// never takes the place of a socket on which another process listens.
+///
+/// Map: `UnixSocket` is all of the module, for servers and agents.
+package struct UnixSocket: Equatable, Sendable {
     let path: String
-    /// Names or numbers; empty: those of the server.
-    var user = ""
-    var group = ""
-    var permissions = 0o600
+    /// Names or numbers; empty: those of the process.
+    package var user = ""
+    package var group = ""
+    package var permissions = 0o600
 
     private static let scheme = "unix://"
     /// What `SocketAddress` accepts.
@@ -17,20 +20,24 @@ struct UnixSocket: Equatable, Sendable {
 
     /// - Parameter address: unix://PATH as in `addresses.http`, or the path alone. Nil if the path
     ///   is empty or too long.
-    init?(address: String) {
+    package init?(address: String) {
         let isURL = address.hasPrefix(Self.scheme)
         path = isURL ? String(address.dropFirst(Self.scheme.count)) : address
         guard (1...Self.pathBytesMax).contains(path.utf8.count) else { return nil }
     }
 
     /// Reads permissions as chmod does, such as 660; nil if the text is no such number.
-    static func permissions(_ text: String) -> Int? {
+    package static func permissions(_ text: String) -> Int? {
         guard let bits = Int(text, radix: 8), (0...0o777).contains(bits) else { return nil }
         return bits
     }
 
     /// As CONSUL_HTTP_ADDR names it.
-    var address: String { Self.scheme + path }
+    package var address: String { Self.scheme + path }
+
+    package struct ListenError: Error {
+        package let reason: String
+    }
 
     private enum Failure: Error, CustomStringConvertible {
         case inUse
@@ -46,10 +53,10 @@ struct UnixSocket: Equatable, Sendable {
 
     /// Listens on the socket, in place of one that a dead process has left. The file is removed
     /// when the channel closes.
-    func bind(
+    package func bind(
         _ bootstrap: ServerBootstrap,
         on group: any EventLoopGroup
-    ) async throws(StartupError) -> any Channel {
+    ) async throws(ListenError) -> any Channel {
         do {
             let isAbandoned = try await isAbandoned(group)
             let channel = try await open(bootstrap, replacesFile: isAbandoned)
@@ -59,7 +66,7 @@ struct UnixSocket: Equatable, Sendable {
             }
             return channel
         } catch {
-            throw .state("failed to listen on \(address): \(Self.reason(error))")
+            throw ListenError(reason: Self.reason(error))
         }
     }
 
@@ -85,8 +92,8 @@ struct UnixSocket: Equatable, Sendable {
         throw Failure.inUse
     }
 
-    /// A socket accepts connections as soon as it has a name. Until `setAccess` only the server's
-    /// user can connect; all files of the server are private, so the mask changes no other.
+    /// A socket accepts connections as soon as it has a name. Until `setAccess` only the process'
+    /// user can connect; all its files are private, so the mask changes no other.
     private func open(
         _ bootstrap: ServerBootstrap,
         replacesFile: Bool
@@ -99,7 +106,7 @@ struct UnixSocket: Equatable, Sendable {
         ).get()
     }
 
-    /// Sets the permissions last, so that they never count for the server's own group.
+    /// Sets the permissions last, so that they never count for the process' own group.
     private func setAccess() throws {
         let files = FileManager.default
         let owners: [(String, id: FileAttributeKey, name: FileAttributeKey)] = [

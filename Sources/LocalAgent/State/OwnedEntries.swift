@@ -1,0 +1,36 @@
+import Bytes
+import ConsulProtocol
+
+/// IDs that the agent has put into the catalog and that no file of their own stands for: those of
+/// the configuration, and those that were deregistered. It removes no others from the catalog.
+///
+/// ```
+/// owned.json   {"Services":["ID",...],"Checks":["ID",...]}
+/// ```
+struct OwnedEntries: Equatable {
+    var services: Set<ByteString> = []
+    var checks: Set<ByteString> = []
+
+    static let path = "owned.json"
+}
+
+extension OwnedEntries {
+    init?(_ json: JSONValue) {
+        guard case .array(let services)? = json["Services"],
+            case .array(let checks)? = json["Checks"]
+        else { return nil }
+        self.services = Set(services.compactMap(\.text))
+        self.checks = Set(checks.compactMap(\.text))
+    }
+
+    var contents: [UInt8] {
+        var json = JSONWriter()
+        json.beginObject()
+        json.name("Services")
+        json.texts(services.sorted())
+        json.name("Checks")
+        json.texts(checks.sorted())
+        json.endObject()
+        return json.bytes
+    }
+}
