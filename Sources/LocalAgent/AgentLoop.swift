@@ -30,6 +30,8 @@ final class AgentLoop {
     private lazy var aliases = AliasWatches(self)
     private let files: FileThread
     private var ownedChangeCount = 0
+    /// Whether durable changes were made since the last `whenStored`.
+    private var hasNewFiles = false
     private var runner: CheckRunner?
     /// The definitions that the runner and the aliases follow.
     private var followedRevision = -1
@@ -232,6 +234,7 @@ final class AgentLoop {
     func apply(_ changes: [FileChange], done: ((DiskError?) -> Void)? = nil) {
         // First: after a crash in between, one of the two files still names the entry.
         let changes = ownedChange() + changes
+        hasNewFiles = hasNewFiles || changes.contains(where: \.isDurable)
         if !changes.isEmpty || done != nil {
             let logger = self.logger
             let isAwaited = done != nil
@@ -248,6 +251,19 @@ final class AgentLoop {
         sync.changed()
         resumeReads()
         scheduleDeadline()
+    }
+
+    /// Calls `body` when the disk has the changes so far, or has not taken them in time. An entry
+    /// that reached the catalog before its file would, after a crash, look like another's.
+    func whenStored(_ body: @escaping () -> Void) {
+        guard hasNewFiles else { return body() }
+        hasNewFiles = false
+        var due: (() -> Void)? = body
+        let timeout = pool.after(configuration.limits.requestMilliseconds) { due.take()?() }
+        apply([]) { _ in
+            timeout.cancel()
+            due.take()?()
+        }
     }
 
     /// Each deregistration makes the file longer, until a comparison finds its entry gone.

@@ -1,7 +1,9 @@
 """An agent with the files of a Consul client: each key is served, or named in a warning."""
 
+import fcntl
 import json
 import os
+import signal
 import socketserver
 import subprocess
 import threading
@@ -158,6 +160,22 @@ def test_after_a_stop_it_removes_only_its_own_services(launch, configured):
     register(agent, "later")
     eventually(lambda: listed(server, "later") == ["m1"])
     assert listed(server, "other") == ["m1"]
+
+
+def test_a_service_that_was_not_stored_does_not_stay_listed(launch, configured, request):
+    server = launch()
+    agent = configured(server).start()
+    # A lease makes the agent wait for this file, as on a disk that hangs. SIGURG, which tells of it, is ignored.
+    file = os.open(agent.directory / "data/services/web.json.tmp", os.O_RDONLY | os.O_CREAT)
+    request.addfinalizer(lambda: os.close(file))
+    fcntl.fcntl(file, fcntl.F_SETSIG, signal.SIGURG)
+    fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_RDLCK)
+    threading.Thread(target=ask, args=(agent, "PUT", "/v1/agent/service/register", {"Name": "web"}), daemon=True).start()
+    eventually(lambda: "web" in ask(agent, "GET", "/v1/agent/services")[1])
+    agent.kill()
+    register(agent.start(), "later")
+    eventually(lambda: listed(server, "later") == ["m1"])
+    assert listed(server, "web") == []
 
 
 def test_a_token_without_rights_is_told_what_a_server_tells_it(configured, tmp_path, request):

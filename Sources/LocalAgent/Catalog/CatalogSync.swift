@@ -154,6 +154,11 @@ final class CatalogSync {
         guard !isStopped else { return }
         guard let write = agent.state.nextWrite(agent.node) else { return finished() }
         isBusy = true
+        agent.whenStored { [weak self] in self?.send(write) }
+    }
+
+    private func send(_ write: CatalogWrite) {
+        guard !isStopped else { return }
         var request = agent.request("PUT", write.path)
         request.body = write.body
         request.token = agent.token(of: write)
