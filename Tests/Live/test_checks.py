@@ -119,23 +119,12 @@ def test_a_port_is_open_or_not(consul, name):
 
 
 @pytest.mark.roost_only
-def test_a_datagram_is_answered_or_not(consul, name):
+def test_a_datagram_is_taken_or_refused(consul, name):
     with socket.socket(type=socket.SOCK_DGRAM) as service:
         service.bind(("127.0.0.1", 0))
-        port = service.getsockname()[1]
-        silent = threading.Event()
-
-        def echo():
-            with contextlib.suppress(OSError):
-                while True:
-                    data, client = service.recvfrom(1024)
-                    if not silent.is_set():
-                        service.sendto(data or b"here", client)
-        threading.Thread(target=echo, daemon=True).start()
-        register(consul, name, {"UDP": f"127.0.0.1:{port}", "Interval": "1s", "Timeout": "1s"})
+        register(consul, name, {"UDP": f"127.0.0.1:{service.getsockname()[1]}", "Interval": "1s", "Timeout": "1s"})
         becomes(consul, name, "passing")
-        silent.set()
-        becomes(consul, name, "critical")
+    assert "connection refused" in becomes(consul, name, "critical")["Output"]
 
 
 def test_an_alias_is_as_healthy_as_its_service(consul, name):
