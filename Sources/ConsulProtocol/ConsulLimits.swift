@@ -78,6 +78,8 @@ public struct ConsulLimits: Sendable {
     public var deregisterAfterMillisecondsMin: Int64 = 60_000
     /// How often a server checks that it is in the catalog; once a minute in Consul.
     public var registrationMilliseconds: Int64 = 30_000
+    /// How long registrations wait for a new cluster to raise its level and list its servers.
+    public static let startWaitMilliseconds: Int64 = 2_000
 
     public init() {}
 }

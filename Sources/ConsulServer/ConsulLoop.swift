@@ -29,8 +29,7 @@ package final class ConsulLoop {
     var unmeasured: [RequestTiming] = []
     /// The cluster's status when the newest snapshot was opened.
     private(set) var status: ReplicaStatus
-    /// When a request began to wait for the cluster's next level; monotonic milliseconds.
-    private var levelAwaitedAt: Int64?
+    private var startWait = StartWait()
     /// The term in which this leader is known to have applied all earlier entries.
     var servingTerm: UInt64?
     private(set) var isRetiring = false
@@ -107,14 +106,9 @@ package final class ConsulLoop {
         status = replica.status
     }
 
-    /// Whether a request should wait for the cluster's next level. A leader raises it in a moment
-    /// once all servers can follow, as in a cluster that has just started. If it does not, requests
-    /// are told so at once for some time.
-    func awaitsLevel() -> Bool {
-        let now = replica.clock.monotonic()
-        if let began = levelAwaitedAt, now - began < 60_000 { return now - began < 2_000 }
-        levelAwaitedAt = now
-        return true
+    /// Whether a request may wait for a new cluster's first moments to pass; see `StartWait`.
+    func mayAwaitStart() -> Bool {
+        startWait.allows(knowsLeader: status.knowsLeader, now: replica.clock.monotonic())
     }
 
     /// The other servers.

@@ -78,6 +78,12 @@ extension Consensus {
         )
     }
 
+    /// Whether neither a setting nor a connected peer keeps the level down.
+    var raisesLevel: Bool {
+        let levelMax = levelControl.levelMax
+        return limits.raisesLevel && levelControl.peers.values.allSatisfy { $0.contains(levelMax) }
+    }
+
     /// Raises the level as soon as every member can apply the next one.
     mutating func raiseLevelIfDue() throws(ReplicaError) {
         guard limits.raisesLevel, levelControl.isDue else { return }

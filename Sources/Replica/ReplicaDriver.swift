@@ -33,6 +33,7 @@ package struct ReplicaDriver: ~Copyable {
         self.loops = loops
         self.sharedStatus = sharedStatus
         self.tickMilliseconds = tickMilliseconds
+        publishLevelOutlook()
     }
 
     /// Processes all inputs, and a tick if it is due.
@@ -83,6 +84,7 @@ package struct ReplicaDriver: ~Copyable {
                 surroundings.levelChanged(level)
             }
             sharedStatus.update { $0.applied = report.applied.rawValue }
+        case .reached, .unreached: publishLevelOutlook()
         case .removed(let peer): publishRemoval(by: peer, surroundings)
         case .stop:
             isStopping = true
@@ -153,6 +155,11 @@ package struct ReplicaDriver: ~Copyable {
         surroundings.leadershipChanged(change, of: consensus)
         let address = surroundings.address(of: change.leader)
         sharedStatus.update { $0.update(change, leaderAddress: address) }
+    }
+
+    private func publishLevelOutlook() {
+        let raisesLevel = consensus.raisesLevel
+        sharedStatus.update { $0.raisesLevel = raisesLevel }
     }
 
     private func publishServers(_ surroundings: some ReplicaSurroundings) {

@@ -26,6 +26,8 @@ package struct ReplicaStatus: Sendable {
     package var applied: UInt64 = 0
     /// The cluster's level; lags for a moment after it was raised.
     package var level = ClusterLevel.one
+    /// Whether the level rises by itself, as far as this node knows its peers.
+    package var raisesLevel = false
     package var commit: UInt64 = 0
     /// Set if this node's state is corrupt; it serves no clients then.
     package var divergence: Divergence?
@@ -69,6 +71,9 @@ package struct ReplicaStatus: Sendable {
     package func isRecent(now: @autoclosure () -> Int64) -> Bool {
         isAlone || !isHandingOver && now() - asOf < ReplicaLimits.leaderWordMilliseconds
     }
+
+    /// Whether the level is about to rise, as in a cluster that has just begun.
+    package var isLevelDue: Bool { raisesLevel && level < .newest }
 
     package var isLeader: Bool { role == .leader }
     package var knowsLeader: Bool { leader != nil }

@@ -10,6 +10,7 @@ import ServiceLifecycle
 /// each reload, and deregisters those that they no longer define.
 struct ConfiguredServices: Service {
     private let replica: ReplicaClient
+    private let status: SharedStatus
     private let consul: ConsulLoops
     private let loop: any EventLoop
     private let definitions: AsyncStream<ConsulDefinitions>
@@ -22,6 +23,7 @@ struct ConfiguredServices: Service {
         logger: Logger
     ) {
         replica = engine.replicaClient
+        status = engine.sharedStatus
         self.consul = consul
         loop = engine.loops.contexts[0].loop
         self.definitions = definitions
@@ -29,17 +31,18 @@ struct ConfiguredServices: Service {
     }
 
     func run() async {
+        var task: Task<Void, Never>?
+        // Not awaited at shutdown: it may wait for a leader that does not respond.
+        defer { task?.cancel() }
         for await definitions in definitions.cancelOnGracefulShutdown() {
             let wanted = FileDefinitions(
                 services: definitions.services.map(\.body),
                 checks: definitions.checks.map(\.body)
             )
-            // Not awaited at shutdown: it may wait for a leader that does not respond.
-            let task = Task { await register(wanted) }
-            await withTaskCancellationOrGracefulShutdownHandler {
-                await task.value
-            } onCancelOrGracefulShutdown: {
-                task.cancel()
+            task?.cancel()
+            task = Task { [earlier = task] in
+                await earlier?.value
+                await register(wanted)
             }
         }
     }
@@ -56,7 +59,8 @@ struct ConfiguredServices: Service {
                 }.get()
                 for command in difference.commands { try await apply(command) }
                 if !difference.isPartial { return }
-                throw AdminError(409, "checks other than TTL wait until all servers are upgraded")
+                try await awaitLevel()
+                continue
             } catch {
                 if !isReported, !Task.isCancelled {
                     logger.info(
@@ -69,6 +73,21 @@ struct ConfiguredServices: Service {
             // A cancellation ends the pause early.
             try? await Task.sleep(for: .milliseconds(ServerLimits.joinRetryMilliseconds))
         }
+    }
+
+    private func awaitLevel() async throws {
+        var isReported = false
+        repeat {
+            try await Task.sleep(for: .milliseconds(ServerLimits.levelPollMilliseconds))
+            guard !isReported, status.current.level < .two, !status.current.isLevelDue else {
+                continue
+            }
+            isReported = true
+            logger.info(
+                "services of the configuration are not registered yet",
+                metadata: ["reason": "checks other than TTL wait until all servers are upgraded"]
+            )
+        } while status.current.level < .two
     }
 
     private func apply(_ command: [UInt8]) async throws {

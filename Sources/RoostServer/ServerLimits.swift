@@ -54,6 +54,8 @@ enum ServerLimits {
     static let readsPerTurnMax: UInt = 4
     /// Pause between attempts to bootstrap or to join a cluster.
     static let joinRetryMilliseconds = 200
+    /// How often the services of configuration files look whether the cluster's level has risen.
+    static let levelPollMilliseconds = 50
     /// A free port must be free for TCP and UDP.
     static let freePortAttemptsMax = 16
     /// Timeout of membership changes and leadership transfers, and the polling interval.

@@ -91,23 +91,12 @@ import VirtualReplica
     /// Servers of the last version would drop how the check is run.
     @Test func `until all servers are upgraded, only TTL checks are taken`() throws {
         let (node, client) = try node(atLevel: .one)
+        defer { withExtendedLifetime(node) {} }
         let check = "{\"Name\":\"c\",\"TCP\":\"127.0.0.1:1\",\"Interval\":\"10s\"}"
-        // A new cluster's level may rise in a moment.
-        try client.request("PUT", "/v1/agent/check/register", check)
-        #expect(try client.received() == "")
-        try node.replica.advance(milliseconds: 2_000)
-        let response = TestAnswer(try client.received())
+        let response = try client.ask("PUT", "/v1/agent/check/register", check)
         #expect(response.status == 500)
         #expect(response.body.contains("all servers are upgraded"))
         let ttl = "{\"Name\":\"c\",\"TTL\":\"10s\"}"
         #expect(try client.ask("PUT", "/v1/agent/check/register", ttl).status == 200)
-    }
-
-    @Test func `a check that comes while the level rises waits for it`() throws {
-        let (node, client) = try node(atLevel: .one)
-        let check = "{\"Name\":\"c\",\"TCP\":\"127.0.0.1:1\",\"Interval\":\"10s\"}"
-        try client.request("PUT", "/v1/agent/check/register", check)
-        try node.raiseLevel()
-        #expect(TestAnswer(try client.received()).status == 200)
     }
 }

@@ -11,6 +11,7 @@ import time
 
 import pytest
 
+from cluster import Cluster
 from servers import eventually, free_port
 
 
@@ -217,6 +218,29 @@ def test_a_service_outlives_the_server_that_registered_it(cluster, page, kind):
         assert len(instances(server, "web")) == 1
     put(next(turns), "/v1/agent/service/deregister/web-1")
     eventually(lambda: instances(others[0], "web") == [], what="the service is gone")
+
+
+@pytest.mark.roost_only
+def test_the_first_registrations_of_a_cluster_are_whole(tmp_path):
+    """They arrive before there is a leader, a level above 1, or another server in the catalog."""
+    three = Cluster(tmp_path)
+    machines = ["127.0.0.21", "127.0.0.22"]
+    try:
+        for node in three.nodes:
+            node.spawn()
+        for machine in machines:
+            body = {"Name": "web", "Address": machine, "Check": {"TTL": "1h"}}
+            eventually(lambda: ask(three.nodes[0], "PUT", "/v1/agent/service/register", body, machine)[0] == 200,
+                       what="a registration is taken", pause=0.001)
+        for node in three.nodes:
+            node.wait_until_serving()
+            put(node, "/v1/agent/check/pass/service:web", source=machines[0])
+        listed = json.loads(ask(three.nodes[0], "GET", "/v1/health/service/web?consistent")[1])
+        health = {i["Service"]["Address"]: i["Checks"][-1]["Status"] for i in listed}
+        assert health == {machines[0]: "passing", machines[1]: "critical"}
+    finally:
+        print(three.log())
+        three.discard()
 
 
 @pytest.mark.roost_only

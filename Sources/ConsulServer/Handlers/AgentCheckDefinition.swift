@@ -6,11 +6,7 @@ import Replica
 /// Checks in registrations: which of them a server takes, and what the catalog keeps.
 enum AgentCheckDefinition {
     /// The response to checks that this server cannot run, or not yet; nil: it can.
-    static func objection(
-        to checks: [CheckBody],
-        _ request: Request,
-        _ loop: ConsulLoop
-    ) -> HandlerAction? {
+    static func objection(to checks: [CheckBody], _ loop: ConsulLoop) -> HandlerAction? {
         for check in checks {
             if let text = check.probe.refusal(allowsScripts: loop.settings.allowsScripts) {
                 return .respond(.text(500, text))
@@ -19,7 +15,6 @@ enum AgentCheckDefinition {
         guard checks.contains(where: \.probe.isRun), loop.replica.status.level < .two else {
             return nil
         }
-        if loop.awaitsLevel() { return .wait(request, .consistent) }
         let text = "Only TTL checks can be registered until all servers are upgraded"
         return .respond(.text(500, "\(text); see roost members"))
     }

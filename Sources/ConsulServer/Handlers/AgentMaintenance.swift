@@ -17,6 +17,7 @@ enum AgentMaintenance {
         case .success(let value): enable = value
         case .failure(let error): return .respond(.text(400, error.text))
         }
+        if let step = ReadStep.wait(request, loop, for: .leader) { return step }
         let id = request.suffixName
         guard let service = try AgentPlacement.service(id, request, loop) else {
             let quoted = Strconv.quoted(id.text)
@@ -39,6 +40,7 @@ enum AgentMaintenance {
         case .success(let value): enable = value
         case .failure(let error): return .respond(.text(400, error.text))
         }
+        if let step = ReadStep.wait(request, loop, for: .leader) { return step }
         let check = CheckDefinition(
             node: AgentHandler.nodeName(loop),
             id: nodeCheck,

@@ -121,6 +121,20 @@ enum AgentPlacement {
         }
     }
 
+    /// Whether the ID is taken here, while a server that could have the service is not in the
+    /// catalog yet: a registration might replace another machine's service.
+    static func lacksServers(for id: ByteString, _ loop: ConsulLoop) throws(StateError) -> Bool {
+        guard loop.status.servers.count > 1 else { return false }
+        return try loop.replica.read { view throws(StateError) -> Bool in
+            guard try view.service(node: loop.place.node, id: id) != nil else { return false }
+            for server in loop.otherPlaces
+            where try view.check(node: server.node, id: CheckDefinition.ofAgent) == nil {
+                return true
+            }
+            return false
+        }
+    }
+
     /// The machine's service with this ID at another server. Behind a proxy that hides the clients'
     /// addresses, only the services' own addresses tell machines apart.
     private static func find(

@@ -16,8 +16,11 @@ enum AgentRegistration {
         }
         if let objection = body.objection { return refused(objection) }
         if let step = ReadStep.wait(request, loop, for: .leader) { return step }
-        if let objection = AgentCheckDefinition.objection(to: body.checks, request, loop) {
+        if let objection = AgentCheckDefinition.objection(to: body.checks, loop) {
             return objection
+        }
+        if try AgentPlacement.lacksServers(for: body.definition().id, loop), loop.mayAwaitStart() {
+            return .wait(request, .consistent)
         }
         return .propose(try register(body, request, loop), .agentWrite)
     }
@@ -84,9 +87,7 @@ enum AgentRegistration {
         }
         if let objection = body.objection { return refused(objection) }
         if let step = ReadStep.wait(request, loop, for: .leader) { return step }
-        if let objection = AgentCheckDefinition.objection(to: [body], request, loop) {
-            return objection
-        }
+        if let objection = AgentCheckDefinition.objection(to: [body], loop) { return objection }
         if body.id.bytes.isEmpty { body.id = body.name }
         if !body.serviceID.bytes.isEmpty {
             guard let service = try AgentPlacement.service(body.serviceID, request, loop) else {

@@ -19,8 +19,8 @@ package struct FileDefinitions: Sendable {
     package struct Difference: Sendable {
         /// Commands, to be applied in their order. Repeated ones change nothing.
         package var commands: [[UInt8]] = []
-        /// Whether more has to follow: the state could not be read, or some checks can only be
-        /// registered when all servers are upgraded.
+        /// Whether more has to follow: the state could not be read, or it is at the first level,
+        /// which keeps neither the mark nor other checks than TTL.
         package var isPartial = false
 
         package init(isPartial: Bool = false) { self.isPartial = isPartial }
@@ -64,7 +64,7 @@ package struct FileDefinitions: Sendable {
         for var command in wanted {
             command.service?.isFromFile = true
             for position in command.checks.indices { command.checks[position].isFromFile = true }
-            if header.level < .two, command.checks.contains(where: { $0.probe != nil }) {
+            if header.level < .two {
                 difference.isPartial = true
                 command.checks.removeAll { $0.probe != nil }
             }

@@ -8,6 +8,9 @@ enum Dispatch {
         if let reason = loop.status.notServingReason, !request.endpoint.isAboutNode {
             return .respond(.text(500, reason))
         }
+        if loop.status.isLevelDue, request.endpoint.takesDefinitions, loop.mayAwaitStart() {
+            return .wait(request, .consistent)
+        }
         return loop.settings.tokens.isEnabled
             ? TokenGate.step(request, on: loop) : permitted(request, on: loop)
     }

@@ -39,6 +39,16 @@ enum Endpoint: UInt8, CaseIterable {
         }
     }
 
+    /// Whether it writes definitions, which have no optional fields at the cluster's first level.
+    var takesDefinitions: Bool {
+        switch self {
+        case .agentServiceRegister, .agentCheckRegister, .agentForceLeave, .catalogRegister,
+            .sessionCreate, .transaction:
+            true
+        default: false
+        }
+    }
+
     /// Lists that ignore `?filter=`, as in Consul.
     var listsUnfiltered: Bool {
         switch self {
