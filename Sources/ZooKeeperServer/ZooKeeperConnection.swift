@@ -92,6 +92,7 @@ final class ZooKeeperConnection {
     }
 
     func writabilityChanged(isWritable: Bool) {
+        output.isWritable = isWritable
         checkBacklog()
         guard isWritable, state.isStalled else { return }
         withSnapshot { resume() }
@@ -236,7 +237,7 @@ final class ZooKeeperConnection {
 
     private func sendReplies() {
         guard let context, unsentBytes > 0 else { return }
-        var bytes = output.takeReplies(isChannelFull: !context.channel.isWritable)
+        var bytes = output.takeReplies()
         context.writeAndFlush(NIOAny(bytes), promise: nil)
         loop.giveBack(&bytes)
     }
@@ -244,13 +245,13 @@ final class ZooKeeperConnection {
     /// No more requests are read from a client that does not take its responses.
     func hasRoomForResponses() -> Bool {
         if unsentBytes >= limits.unsentBytesMax { sendReplies() }
-        return context?.channel.isWritable ?? false
+        return context != nil && output.isWritable
     }
 
     /// Drops a client that takes nothing of what was sent, or that events pile up for.
     private func checkBacklog() {
+        if output.isWritable { return output.channelHasRoom() }
         guard let channel = context?.channel else { return }
-        if channel.isWritable { return output.channelHasRoom() }
         // A channel without the option is a test's, which holds nothing back.
         let unsent = try? channel.syncOptions?.getOption(.bufferedWritableBytes)
         if case .close = output.check(unsentBytes: unsent, at: loop.now, limits) {

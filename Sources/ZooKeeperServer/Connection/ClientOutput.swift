@@ -4,11 +4,13 @@ import NIOCore
 struct ClientOutput {
     /// Replies and events that are not handed to the channel yet.
     var replies = ReplyBuffer()
+    /// As the channel last reported; asking it for each request costs more.
+    var isWritable = true
     private var backlog = Backlog()
 
-    mutating func takeReplies(isChannelFull: Bool) -> ByteBuffer {
+    mutating func takeReplies() -> ByteBuffer {
         let bytes = replies.drain()
-        backlog.add(bytes.readableBytes, isFull: isChannelFull)
+        backlog.add(bytes.readableBytes, isFull: !isWritable)
         return bytes
     }
 
