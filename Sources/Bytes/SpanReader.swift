@@ -65,6 +65,7 @@ public struct SpanReader: ~Escapable {
 
     /// The next `count` bytes, as a slice of the input.
     @inlinable
+    @inline(__always)
     @_lifetime(copy self)
     @_lifetime(self: copy self)
     public mutating func bytes(_ count: Int) throws(BytesError) -> RawSpan {
@@ -79,6 +80,7 @@ public struct SpanReader: ~Escapable {
 
     /// A byte string, preceded by its varint length.
     @inlinable
+    @inline(__always)
     @_lifetime(copy self)
     @_lifetime(self: copy self)
     public mutating func varBytes() throws(BytesError) -> RawSpan {

@@ -109,13 +109,11 @@ final class Instance {
     private struct Host {
         let node: NodeDefinition
         let metadata: [ByteString]
-        let checks: [CheckDefinition]
 
         init?(_ name: ByteString, _ view: borrowing StateView) throws(StateError) {
             guard let node = try view.node(name)?.definition else { return nil }
             self.node = node
             metadata = (node.metadata ?? []).map(MetadataText.text)
-            checks = try view.checks(node: name).map(\.definition)
         }
     }
 
@@ -128,13 +126,14 @@ final class Instance {
     ) throws(StateError) -> All {
         let records = try view.services(named: service)
         var all = All(rowCount: records.count)
+        let checksByNode = try view.checks(concerning: records)
         var host: Host?
         // The records are sorted by node.
         for record in records {
             if host?.node.name != record.node { host = try Host(record.node, view) }
-            guard let host else { continue }
+            guard let host, let checks = checksByNode[record.node] else { continue }
             let definition = record.definition
-            let health = health(of: definition, on: host, &all.isSteady)
+            let health = health(of: definition, checks, &all.isSteady)
             if health == .critical || health == .warning && settings.isPassingOnly { continue }
             let weight =
                 health == .warning ? definition.weightWarning : definition.weightPassing
@@ -154,13 +153,12 @@ final class Instance {
 
     private static func health(
         of service: ServiceDefinition,
-        on host: Host,
+        _ checks: NodeChecks,
         _ isSteady: inout Bool
     ) -> CheckStatus {
         var health = CheckStatus.passing
-        for check in host.checks {
+        for check in (checks.ofNode + checks.of(service: service.id)).lazy.map(\.definition) {
             let owner = check.serviceID
-            guard owner.bytes.isEmpty || owner.equalsIgnoringCase(service.id) else { continue }
             if !owner.bytes.isEmpty, !check.serviceName.equalsIgnoringCase(service.name) {
                 isSteady = false
             }

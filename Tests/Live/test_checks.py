@@ -263,3 +263,23 @@ def test_machines_with_one_id_are_two(cluster):
     while time.monotonic() < end:
         assert addresses() == machines[:1]
         time.sleep(0.3)
+
+
+@pytest.mark.roost_only
+def test_many_services_leave_a_dead_server(cluster):
+    """Each one's checks were looked for among all of its node, twice, while the leader served nobody."""
+    three = cluster(3)
+    dead, leader = three.followers()[0], three.leader()
+    count = 1_500
+    with contextlib.closing(http.client.HTTPConnection(dead.http.removeprefix("http://"), timeout=15)) as connection:
+        for number in range(count):
+            body = {"Name": "web", "ID": f"web-{number}", "Check": {"TTL": "1h", "Status": "passing"}}
+            connection.request("PUT", "/v1/agent/service/register", json.dumps(body))
+            reply = connection.getresponse()
+            assert (reply.status, reply.read()) == (200, b"")
+    dead.kill()
+
+    def have_moved():
+        seen = instances(leader, "web") or []
+        return len(seen) == count and all(node != dead.name and is_passing for node, is_passing in seen)
+    eventually(have_moved, 60, "all are passing on other servers", pause=0.5)

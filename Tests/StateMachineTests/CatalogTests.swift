@@ -35,6 +35,24 @@ import Testing
         #expect(node.definition.metadata == nil && node.createIndex == 1 && node.modifyIndex == 3)
     }
 
+    @Test(arguments: [["WEB"], ["web", "Db"], ["web", "db", "none"]] as [[ByteString]])
+    func `a node's checks are grouped by service, whatever the case`(ids: [ByteString]) throws {
+        let state = try StateFixture()
+        try state.register("n1", checks: [state.check("m")])
+        for id in ["Web", "db", "web2", "wab"] {
+            let service = ByteString(id)
+            let checks = ["a", "z"].map { state.check(ByteString($0 + id), service: service) }
+            try state.register("n1", service: state.web(service), checks: checks)
+        }
+        try state.register("n10", checks: [state.check("other")])
+        let checks = try state.read { try $0.checks(node: "N1", services: ids) }
+        #expect(checks.ofNode.map(\.definition.id) == ["m"])
+        #expect(checks.of(service: "wEb").map(\.definition.id) == ["aWeb", "zWeb"])
+        #expect(checks.concerning(service: "web").map(\.definition.id) == ["aWeb", "m", "zWeb"])
+        #expect(checks.of(service: "db").count == (ids.count > 1 ? 2 : 0))
+        #expect(checks.of(service: "wab").isEmpty && checks.of(service: "web2").isEmpty)
+    }
+
     @Test func `a node registered under a known id is renamed`() throws {
         let state = try StateFixture()
         try state.register("old", id: uuid, service: state.web())

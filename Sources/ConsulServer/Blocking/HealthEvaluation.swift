@@ -50,14 +50,17 @@ enum HealthEvaluation {
         var list = FilteredList(query, Schemas.serviceHealth)
         var index = try view.serviceIndex(name, withChecks: true)
         let services = try view.services(named: name)
+        let checksByNode = try view.checks(concerning: services.filter(selection.admits))
         for service in query.sorted(services, by: { $0.node }) {
             guard let node = try view.node(service.node) else { continue }
             index = max(index, node.modifyIndex)
-            guard selection.admits(service), selection.admits(node) else { continue }
-            let all = try view.checks(node: service.node, service: service.definition.id)
-            let ofNode = all.filter { $0.definition.serviceID.bytes.isEmpty }
-            for check in ofNode { index = max(index, check.modifyIndex) }
-            let checks = ofNode + all.filter { !$0.definition.serviceID.bytes.isEmpty }
+            guard selection.admits(service), selection.admits(node),
+                let all = checksByNode[service.node]
+            else { continue }
+            var checks = all.ofNode
+            for check in checks { index = max(index, check.modifyIndex) }
+            let id = service.definition.id
+            if !id.bytes.isEmpty { checks += all.of(service: id) }
             if passingOnly, checks.contains(where: { $0.definition.status != .passing }) {
                 continue
             }

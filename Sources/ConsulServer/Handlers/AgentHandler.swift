@@ -56,17 +56,21 @@ enum AgentHandler {
         return all.filter { $0.definition.id != ownService }
     }
 
+    /// The checks of this server's node, without that of the server itself.
     static func localChecks(_ loop: ConsulLoop) throws(StateError) -> [CheckRecord] {
-        try checks(ofNode: nodeName(loop), loop)
-    }
-
-    /// The checks of a server's node, without that of the server itself.
-    static func checks(
-        ofNode node: ByteString,
-        _ loop: ConsulLoop
-    ) throws(StateError) -> [CheckRecord] {
+        let node = nodeName(loop)
         let all = try loop.replica.read { view throws(StateError) in try view.checks(node: node) }
         return all.filter { $0.definition.id != ownCheck }
+    }
+
+    static func checks(
+        of services: [ByteString],
+        on node: ByteString,
+        _ loop: ConsulLoop
+    ) throws(StateError) -> NodeChecks {
+        try loop.replica.read { view throws(StateError) in
+            try view.checks(node: node, services: services)
+        }
     }
 
     static func filter(

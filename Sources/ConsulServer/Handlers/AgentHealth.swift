@@ -34,12 +34,8 @@ enum AgentHealth {
             return notFound(id, request)
         }
         var json = JSONWriter()
-        let status = write(
-            found,
-            try AgentHandler.checks(ofNode: found.node, loop),
-            loop,
-            &json
-        )
+        let checks = try AgentHandler.checks(of: [id], on: found.node, loop)
+        let status = write(found, checks, loop, &json)
         return respond(json.bytes, status.code, status.name, text: status.name, request)
     }
 
@@ -68,7 +64,8 @@ enum AgentHealth {
         if request.suffix.isEmpty { return .text(500, "Bad request: Missing service Name") }
         let name = request.suffixName
         let services = try AgentHandler.localServices(loop).filter { $0.definition.name == name }
-        let checks = try AgentHandler.localChecks(loop)
+        let ids = services.map(\.definition.id)
+        let checks = try AgentHandler.checks(of: ids, on: loop.place.node, loop)
         var worst = Status.passing
         var json = JSONWriter()
         json.beginArray()
@@ -104,13 +101,16 @@ enum AgentHealth {
 
     private static func write(
         _ service: ServiceRecord,
-        _ all: [CheckRecord],
+        _ all: NodeChecks,
         _ loop: ConsulLoop,
         _ json: inout JSONWriter
     ) -> Status {
-        let checks = all.filter {
-            $0.definition.serviceID.bytes.isEmpty
-                || $0.definition.serviceID == service.definition.id
+        let id = service.definition.id
+        // The catalog compares IDs without regard to case, the agent does not.
+        let checks = all.concerning(service: id).filter { record in
+            let check = record.definition
+            return check.id != AgentHandler.ownCheck
+                && (check.serviceID.bytes.isEmpty || check.serviceID == id)
         }
         let status = checks.map { self.status($0.definition) }.max() ?? .passing
         json.beginObject()

@@ -47,7 +47,8 @@ enum AgentRegistration {
         }
         var removed: [ByteString] = []
         if replacesChecks(request) {
-            removed = try AgentHandler.checks(ofNode: target.oldNode, loop).map(\.definition)
+            removed = try AgentHandler.checks(of: [service.id], on: target.oldNode, loop)
+                .of(service: service.id).map(\.definition)
                 .filter { old in
                     old.serviceID == service.id && !checks.contains { $0.id == old.id }
                 }

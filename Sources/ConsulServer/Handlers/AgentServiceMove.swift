@@ -12,6 +12,15 @@ package enum ServiceMove {
         to new: ServerPlace,
         _ view: borrowing StateView
     ) throws(StateError) -> [TransactionOperation] {
+        operations(service, try view.checks(of: service).map(\.definition), from: old, to: new)
+    }
+
+    private static func operations(
+        _ service: ServiceRecord,
+        _ checks: [CheckDefinition],
+        from old: ServerPlace,
+        to new: ServerPlace
+    ) -> [TransactionOperation] {
         var moved = service.definition
         moved.machine = new.kept(old.machine(keptAs: moved.machine))
         var operations: [TransactionOperation] = [
@@ -23,18 +32,10 @@ package enum ServiceMove {
             ),
             .service(.setIfUnchanged, node: new.node, moved, index: 0),
         ]
-        for check in try checks(of: service, view) {
+        for check in checks {
             operations.append(.check(.setIfUnchanged, check.moved(from: old, to: new), index: 0))
         }
         return operations
-    }
-
-    private static func checks(
-        of service: ServiceRecord,
-        _ view: borrowing StateView
-    ) throws(StateError) -> [CheckDefinition] {
-        try view.checks(node: service.node).map(\.definition)
-            .filter { $0.serviceID.equalsIgnoringCase(service.definition.id) }
     }
 
     /// Whether a server is alive, as the leader sees it.
@@ -71,14 +72,17 @@ package enum ServiceMove {
     ) throws(StateError) -> [[TransactionOperation]] {
         let isMachineAlive = others.contains { $0.machine == dead.machine }
         var moves: [[TransactionOperation]] = []
-        for service in try view.services(node: dead.node) {
+        let services = try view.services(node: dead.node)
+        let all = try view.checks(node: dead.node, services: services.map(\.definition.id))
+        for service in services {
             let id = service.definition.id
+            let checks = all.of(service: id).map(\.definition)
             guard id != AgentHandler.ownService,
                 isMachineAlive || service.definition.machine != nil,
-                try !checks(of: service, view).contains(where: \.looksAtMachine),
+                !checks.contains(where: \.looksAtMachine),
                 let new = try free(for: id, among: others, view)
             else { continue }
-            moves.append(try operations(service, from: dead, to: new, view))
+            moves.append(operations(service, checks, from: dead, to: new))
         }
         return moves
     }

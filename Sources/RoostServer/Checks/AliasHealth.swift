@@ -9,15 +9,16 @@ extension CheckResult {
     /// of that service's node (Consul's checks/alias.go).
     /// - Parameters:
     ///   - id: the alias check, which does not count.
-    ///   - own: the alias check's node, where the service is unless another node is named.
+    ///   - node: where the service is.
+    ///   - checks: of that node, with those of the service.
     init(
         ofAlias id: ByteString,
         _ alias: CheckProbe,
-        on own: ByteString,
+        on node: ByteString,
+        _ checks: NodeChecks,
         _ view: borrowing StateView
     ) throws(StateError) {
         let isLocal = alias.aliasNode.bytes.isEmpty
-        let node = isLocal ? own : alias.aliasNode
         let service = alias.aliasService
         if !service.bytes.isEmpty, try view.service(node: node, id: service) == nil {
             let text = "Service \(service) could not be found on node \(alias.aliasNode)"
@@ -26,7 +27,7 @@ extension CheckResult {
         }
         var status = CheckStatus.passing
         var output: ByteString = "No checks found."
-        for check in try view.checks(node: node).map(\.definition) {
+        for check in checks.concerning(service: service).map(\.definition) {
             let concerns = check.serviceID.bytes.isEmpty || check.serviceID == service
             // An agent does not know the check of itself.
             let isLeftOut = isLocal && (check.id == id || check.id == CheckDefinition.ofAgent)

@@ -142,11 +142,17 @@ final class CheckFollower: LoopClient {
     /// Alias checks follow from the catalog alone.
     private func deriveAliases(_ view: borrowing StateView) throws(StateError) {
         var wanted: Set<Topic> = [.nodeChecks(node)]
-        for (id, entry) in followed where entry.isAlias {
-            let alias = entry.probe
-            let target = alias.aliasNode.bytes.isEmpty ? node : alias.aliasNode
+        let byTarget = Dictionary(grouping: followed.filter(\.value.isAlias)) { _, entry in
+            entry.probe.aliasNode.bytes.isEmpty ? node : entry.probe.aliasNode
+        }
+        for (target, aliases) in byTarget {
             wanted.formUnion([.nodeChecks(target), .node(target)])
-            followed[id]?.result = try CheckResult(ofAlias: id, alias, on: node, view)
+            let services = aliases.map(\.value.probe.aliasService)
+            let checks = try view.checks(node: target, services: services)
+            for (id, entry) in aliases {
+                let result = try CheckResult(ofAlias: id, entry.probe, on: target, checks, view)
+                followed[id]?.result = result
+            }
         }
         for topic in wanted.subtracting(topics) {
             replica.topics.subscribe(Self.topicID, to: topic)

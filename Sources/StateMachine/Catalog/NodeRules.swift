@@ -80,8 +80,10 @@ extension ApplyTransaction {
     /// Removes a node with its services, checks and sessions.
     mutating func removeNode(_ name: ByteString) throws(StateError) {
         guard let node = try view.node(name) else { return }
-        for service in try view.services(node: name) {
-            try removeService(node: name, id: service.definition.id)
+        let services = try view.services(node: name)
+        let checks = try view.checks(node: name, services: services.map(\.definition.id))
+        for service in services {
+            try remove(service, node: name, checks: checks.of(service: service.definition.id))
         }
         for check in try view.checks(node: name) {
             try removeCheck(node: name, id: check.definition.id)

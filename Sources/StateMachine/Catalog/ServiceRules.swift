@@ -35,11 +35,17 @@ extension ApplyTransaction {
     /// Removes a service and its checks.
     mutating func removeService(node: ByteString, id: ByteString) throws(StateError) {
         guard let service = try view.service(node: node, id: id) else { return }
-        for check in try view.checks(node: node)
-        where check.definition.serviceID.equalsIgnoringCase(id) {
-            try removeCheck(node: node, id: check.definition.id)
-        }
-        let key = CatalogKey(CatalogKey.service, node, id)
+        try remove(service, node: node, checks: try view.checks(of: service))
+    }
+
+    /// - Parameter checks: all of the service's.
+    mutating func remove(
+        _ service: ServiceRecord,
+        node: ByteString,
+        checks: [CheckRecord]
+    ) throws(StateError) {
+        for check in checks { try removeCheck(node: node, id: check.definition.id) }
+        let key = CatalogKey(CatalogKey.service, node, service.definition.id)
         try delete(key.span, in: tables.catalog)
         try removeInstance(service)
         summary.indexes.services = entry.index

@@ -57,24 +57,6 @@ extension StateView {
         return try rows(under: key, in: tables.catalog)
     }
 
-    /// The checks of a node, and those of one of its services.
-    public func checks(
-        node: ByteString,
-        service id: ByteString
-    ) throws(StateError) -> [CheckRecord] {
-        let prefix = CatalogKey(CatalogKey.check, node)
-        var checks: [CheckRecord] = []
-        try scan(prefix.span, in: tables.catalog) { _, row throws(StateError) in
-            let isWanted: Bool
-            do throws(BytesError) { isWanted = try CheckRecord.concerns(id, row: row) } catch {
-                throw .damaged(table: CheckRecord.table, detail: "\(error)")
-            }
-            if isWanted { checks.append(try Self.decoded(row)) }
-            return true
-        }
-        return checks
-    }
-
     /// The checks of a service's instances, sorted by node and ID.
     public func checks(service name: ByteString) throws(StateError) -> [CheckRecord] {
         let prefix = CatalogKey(CatalogKey.checkService, name)

@@ -120,22 +120,15 @@ extension CheckRecord: CatalogRow {
 }
 
 extension CheckRecord {
-    /// Whether a row is a check of its node, or of this service. Reads no more of it: a node with
-    /// many services is asked for the health of one.
-    static func concerns(_ service: ByteString, row: RawSpan) throws(BytesError) -> Bool {
+    /// The service of a row; empty for a check of the node. Reads no more of it: a node with many
+    /// services is asked for the health of one.
+    @_lifetime(copy row)
+    static func serviceID(in row: RawSpan) throws(BytesError) -> RawSpan {
         var reader = SpanReader(row)
         for _ in 0..<3 { _ = try reader.varint() }
         // Node, ID, name, status, notes and output.
         for _ in 0..<6 { _ = try reader.varBytes() }
-        let id = try reader.varBytes()
-        if id.byteCount == 0 { return true }
-        guard id.byteCount == service.bytes.count else { return false }
-        var letters = SpanReader(id)
-        for expected in service.bytes {
-            let letter: UInt8 = try letters.integer()
-            if letter.lowercased != expected.lowercased { return false }
-        }
-        return true
+        return try reader.varBytes()
     }
 }
 
