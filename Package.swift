@@ -452,8 +452,8 @@ let package = Package(
         tests(
             "LocalAgentTests",
             [
-                "LocalAgent", "ConsulProtocol", "Commands", "Bytes", "Disk", logging, nioCore,
-                nioEmbedded, nioPosix,
+                "LocalAgent", "ConsulProtocol", "Commands", "Bytes", "Disk", "SeededRandom",
+                logging, nioCore, nioEmbedded, nioPosix,
             ]
         ),
         tests(

@@ -38,9 +38,10 @@ package final class CheckRunner: Sendable {
         entry.execute { schedule.value = CheckSchedule(entry, settings, logger, report) }
     }
 
-    /// Runs these checks and no others. Those that ran before go on, unless their probe changed.
-    package func run(_ checks: [RunnableCheck]) {
-        entry.execute { [schedule] in schedule.value?.run(checks) }
+    /// Ends some checks, and runs these beside the others. One that ran before goes on, unless its
+    /// probe changed.
+    package func run(_ checks: [RunnableCheck], ending ids: [ByteString] = []) {
+        entry.execute { [schedule] in schedule.value?.run(checks, ending: ids) }
     }
 
     /// Ends all runs, and the runner for good.

@@ -14,8 +14,12 @@ struct AgentCounts {
     func metrics(_ agent: AgentLoop) -> [Metric] {
         let sync = agent.sync.counts
         return [
-            .gauge("roost.agent.services", UInt64(agent.state.services.count), "Local services."),
-            .gauge("roost.agent.checks", UInt64(agent.state.checks.count), "Local checks."),
+            .gauge(
+                "roost.agent.services",
+                UInt64(agent.state.services.all.count),
+                "Local services."
+            ),
+            .gauge("roost.agent.checks", UInt64(agent.state.checks.all.count), "Local checks."),
             .gauge("roost.agent.clients", UInt64(agent.clientCount), "Open client connections."),
             .gauge(
                 "roost.agent.server_connections",

@@ -33,8 +33,6 @@ final class AgentLoop {
     /// Whether durable changes were made since the last `whenStored`.
     private var hasNewFiles = false
     private var runner: CheckRunner?
-    /// The definitions that the runner and the aliases follow.
-    private var followedRevision = -1
     private var deadline: (time: Int64, timer: Scheduled<Void>)?
     private var sweep: Scheduled<Void>?
     private var clients: [ObjectIdentifier: ClientConnection] = [:]
@@ -278,11 +276,11 @@ final class AgentLoop {
     }
 
     private func followDefinitions() {
-        guard followedRevision != state.definitionsRevision else { return }
-        followedRevision = state.definitionsRevision
-        let probes = state.sortedChecks.filter { !["ttl", "alias", ""].contains($0.probe.type) }
-        runner?.run(
-            probes.map { check in
+        let ids = state.takeRedefinedChecks()
+        guard !ids.isEmpty else { return }
+        let probes = ids.compactMap { state.checks[$0] }
+            .filter { !["ttl", "alias", ""].contains($0.probe.type) }
+            .map { check in
                 RunnableCheck(
                     id: check.definition.id,
                     probe: check.probe,
@@ -290,11 +288,8 @@ final class AgentLoop {
                     output: check.definition.output
                 )
             }
-        )
-        let node = state.node
-        aliases.follow(
-            state.sortedChecks.filter { $0.probe.type == "alias" && !$0.isAlias(on: node) }
-        )
+        runner?.run(probes, ending: Array(ids.subtracting(probes.map(\.id))))
+        aliases.follow(state.checks.remoteAliases)
     }
 
     /// A check has a result.

@@ -20,6 +20,8 @@ package final class ReplicaHandle {
     package private(set) var deliveredAt: Int64 = 0
     /// Called once per batch with the blocking queries to evaluate again; may read the state.
     package var onTopics: (([BlockingQueryID]) -> Void)?
+    /// Called for each check that changed while a topic is subscribed; must not use this handle.
+    package var onCheck: ((_ node: ByteString, _ id: ByteString) -> Void)?
 
     /// The last entry whose events were delivered, which is the newest that a snapshot shows. 0
     /// until the first batch after the start.
@@ -284,6 +286,7 @@ package final class ReplicaHandle {
     private func collectWakes(_ change: Change, zxid: UInt64) {
         guard case .znode(let znode) = change else {
             topics.collect(change, into: &woken)
+            if case .check(let node, _, let id, _) = change { onCheck?(node, id) }
             return
         }
         guard watches.count > 0 else { return }

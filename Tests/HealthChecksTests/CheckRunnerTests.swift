@@ -73,7 +73,7 @@ import Testing
         try await server.stop()
     }
 
-    @Test func `a slow service delays no other, and checks that are left out end`() async throws {
+    @Test func `a slow service delays no other, and ended checks report nothing`() async throws {
         let server = try await LocalServer { [fine] request in
             .open(request.hasPrefix("GET /slow") ? "" : fine)
         }
@@ -82,7 +82,7 @@ import Testing
         results.runner.run(slow + [check("quick", http(server, "/quick"))])
         #expect(try await results.next().id == "quick")
         await wait(for: 60, at: server)
-        results.runner.run([check("next", http(server, "/next"))])
+        results.runner.run([check("next", http(server, "/next"))], ending: slow.map(\.id))
         #expect(try await results.next().id == "next")
         try await results.runner.stop()
         try await server.stop()

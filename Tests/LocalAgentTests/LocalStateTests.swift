@@ -12,8 +12,8 @@ import Testing
     @Test mutating func `a TTL check expires with its last output, once`() throws {
         _ = state.register(.named("web"), [.ttl("c", of: "web")], now: .after(0))
         #expect(state.renew("c", .passing, "fine", now: .after(1_000)) != nil)
-        #expect(state.nextDeadline == Moment.after(11_000).monotonic)
         #expect(state.advance(to: .after(10_999)).changes.isEmpty)
+        #expect(state.nextDeadline == Moment.after(11_000).monotonic)
         _ = state.advance(to: .after(11_000))
         let check = try #require(state.checks["c"]).definition
         #expect(check.status == .critical)
@@ -65,7 +65,7 @@ import Testing
         #expect(state.advance(to: .after(10_000)).reaped.isEmpty)
         let reaped = state.advance(to: .after(60_000)).reaped
         #expect(reaped == [LocalState.Advance.Reaped(service: "web", check: "c")])
-        #expect(state.services.isEmpty && state.checks.isEmpty)
+        #expect(state.services.all.isEmpty && state.checks.all.isEmpty)
         #expect(state.dueWrites() == [.removedService("web")])
     }
 
@@ -81,9 +81,9 @@ import Testing
         let checks = [LocalCheck.ttl("a", of: "web"), .ttl("b", of: "web")]
         _ = state.register(.named("web"), checks, now: .after(0))
         _ = state.register(.named("web"), [checks[0]], now: .after(0))
-        #expect(state.checks.keys.sorted() == ["a", "b"])
+        #expect(state.checks.all.keys.sorted() == ["a", "b"])
         _ = state.register(.named("web"), [checks[0]], replacesChecks: true, now: .after(0))
-        #expect(state.checks.keys.sorted() == ["a"])
+        #expect(state.checks.all.keys.sorted() == ["a"])
     }
 
     @Test mutating func `an alias has the worst status of its service and of the node`() throws {
@@ -106,9 +106,9 @@ import Testing
         configured.isConfigured = true
         _ = state.register(.named("api"), now: .after(0))
         _ = state.configure([configured], [], now: .after(0))
-        #expect(state.services.keys.sorted() == ["api", "web"])
+        #expect(state.services.all.keys.sorted() == ["api", "web"])
         _ = state.configure([], [], now: .after(0))
-        #expect(state.services.keys.sorted() == ["api"])
+        #expect(state.services.all.keys.sorted() == ["api"])
     }
 }
 

@@ -105,7 +105,7 @@ import Testing
     func `invalid requests are refused`(_ target: String, _ body: String, _ status: Int) throws {
         var tests = RouteTests()
         #expect(try tests.response("PUT", target, body).head.status == status)
-        #expect(tests.state.services.isEmpty && tests.state.checks.isEmpty)
+        #expect(tests.state.services.all.isEmpty && tests.state.checks.all.isEmpty)
     }
 
     @Test func `paths are matched as by a server`() {

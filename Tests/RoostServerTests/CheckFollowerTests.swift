@@ -21,6 +21,7 @@ import VirtualReplica
     /// What the runner was given, each time.
     private final class Given {
         var sets: [[RunnableCheck]] = []
+        var ended: [[ByteString]] = []
         var ids: [[ByteString]] { sets.map { $0.map(\.id) } }
     }
 
@@ -39,7 +40,10 @@ import VirtualReplica
             on: replica.eventLoop,
             node: "n1",
             logger: Logger(label: "test"),
-            run: { given.sets.append($0) }
+            run: { checks, ended in
+                given.sets.append(checks)
+                given.ended.append(ended)
+            }
         )
         try propose(RaiseLevel(to: .two).encode(CommandHeader()))
         follower.begin()
@@ -98,8 +102,38 @@ import VirtualReplica
         try registerPage("b", path: "/other")
         try propose(Deregister(node: "n1", checkID: "a").encode(CommandHeader()))
         try register("elsewhere", on: "n2") { $0.tcp = "127.0.0.1:1" }
-        #expect(given.ids == [["a"], ["a", "b"], ["a", "b"], ["b"]])
-        #expect(given.sets.last?.first?.probe.http == "http://127.0.0.1:1/other")
+        #expect(given.ids == [["a"], ["b"], ["b"], []])
+        #expect(given.ended == [[], [], ["b"], ["a"]])
+        #expect(given.sets[2].first?.probe.http == "http://127.0.0.1:1/other")
+    }
+
+    @Test func `a check that is registered again in another case is one`() throws {
+        try registerPage("web")
+        try registerPage("WEB")
+        follower.handle(CheckResult(status: .passing, output: "fine"), of: "WEB")
+        try replica.settle()
+        #expect(try check("web")?.status == .passing)
+        try propose(Deregister(node: "N1").encode(CommandHeader()))
+        #expect(given.ids == [["web"], ["WEB"], []])
+        #expect(given.ended == [[], ["web"], ["WEB"]])
+    }
+
+    @Test func `a state that replaces this one is read whole`() throws {
+        try registerPage("a")
+        let other = path + "/other"
+        try FileManager.default.createDirectory(atPath: other, withIntermediateDirectories: true)
+        let entry = Register(node: NodeDefinition(name: "n1")).encode(CommandHeader())
+        try replica.replaceState(directory: other, with: [entry])
+        #expect(given.ended == [[], ["a"]])
+    }
+
+    @Test func `aliases that quote each other come to rest`() throws {
+        for id in ["a", "b"] as [ByteString] { try register(id) { $0.aliasNode = "n1" } }
+        for _ in 0..<30 { try replica.settle() }
+        let index = replica.index
+        try replica.settle()
+        #expect(replica.index == index)
+        #expect(try check("a")?.output.bytes.count == ConsulLimits().checkOutputBytesMax)
     }
 
     @Test func `a result is written once`() throws {
@@ -136,7 +170,7 @@ import VirtualReplica
     @Test func `an alias has the worst status of its service and its node`() throws {
         try register("s", service: "db", .passing)
         try register("alias", service: "web") { $0.aliasService = "db" }
-        #expect(given.ids == [[]])
+        #expect(given.ids == [])
         #expect(try check("alias")?.status == .passing)
         #expect(try check("alias")?.output == "All checks passing.")
         try register("s", service: "db", .warning)

@@ -18,7 +18,6 @@ final class CheckSchedule {
     private var freeNumbers: [Int] = []
     /// When a running check must end, and when a resting one starts.
     private var timers = TimerQueue()
-    private var updates: UInt64 = 0
 
     private var wake: Scheduled<Void>?
     private var wakesAt = Int64.max
@@ -34,17 +33,14 @@ final class CheckSchedule {
         /// Unless `isRunning`, a run that ended and was busy then.
         var run: ProbeRun?
         var isRunning = false
-        /// The last update of the whole set that contained it.
-        var update: UInt64
 
-        init(_ check: RunnableCheck, _ number: Int, _ plan: CheckPlan, update: UInt64) {
+        init(_ check: RunnableCheck, _ number: Int, _ plan: CheckPlan) {
             id = check.id
             self.number = number
             probe = check.probe
             self.plan = plan
             thresholds = StatusThresholds(check.probe)
             gate = ReportGate(known: check.known)
-            self.update = update
         }
     }
 
@@ -62,10 +58,9 @@ final class CheckSchedule {
 
     // MARK: The set
 
-    func run(_ wanted: [RunnableCheck]) {
-        updates += 1
+    func run(_ wanted: [RunnableCheck], ending ids: [ByteString]) {
+        for id in ids { if let old = check(id) { remove(old) } }
         for check in wanted { keep(check) }
-        for case let check? in checks where check.update != updates { remove(check) }
         sleep()
     }
 
@@ -74,10 +69,11 @@ final class CheckSchedule {
         wake?.cancel()
     }
 
+    private func check(_ id: ByteString) -> ScheduledCheck? { numbers[id].flatMap { checks[$0] } }
+
     private func keep(_ wanted: RunnableCheck) {
-        if let old = numbers[wanted.id].flatMap({ checks[$0] }) {
+        if let old = check(wanted.id) {
             if old.probe == wanted.probe {
-                old.update = updates
                 old.gate.known = wanted.known
                 return
             }
@@ -87,7 +83,7 @@ final class CheckSchedule {
         warnOfInterval(wanted, plan)
         let number = freeNumbers.popLast() ?? checks.count
         if number == checks.count { checks.append(nil) }
-        checks[number] = ScheduledCheck(wanted, number, plan, update: updates)
+        checks[number] = ScheduledCheck(wanted, number, plan)
         numbers[wanted.id] = number
         // Checks that are registered together are spread over their interval.
         timers.set(number, to: now + settings.random(plan.intervalMilliseconds))

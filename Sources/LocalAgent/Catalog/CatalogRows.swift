@@ -43,16 +43,16 @@ extension LocalState {
         isNodeInSync =
             rows.node.map { Self.isSame($0, own) } ?? false
             && liveness?.status == .passing
-        for id in services.keys { compare(service: id, with: rows.services[id]) }
-        for id in checks.keys { compare(check: id, with: rows.checks[id]) }
+        for id in services.all.keys { compare(service: id, with: rows.services[id]) }
+        for id in checks.all.keys { compare(check: id, with: rows.checks[id]) }
         if !isIncomplete { removeLeftovers(in: rows) }
     }
 
     private mutating func removeLeftovers(in rows: CatalogRows) {
         let earlier = owned ?? Self.inherited(rows)
         var left = OwnedEntries(
-            services: Set(services.filter(\.value.isConfigured).keys),
-            checks: Set(checks.filter(\.value.isConfigured).keys)
+            services: Set(services.all.filter(\.value.isConfigured).keys),
+            checks: Set(checks.all.filter(\.value.isConfigured).keys)
         )
         for id in earlier.services where services[id] == nil && rows.services[id] != nil {
             removedServices[id] = removedServices[id] ?? ""

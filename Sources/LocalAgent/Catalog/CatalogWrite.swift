@@ -48,14 +48,8 @@ extension LocalState {
         if let id = removedChecks.keys.min() {
             return removal(.removedCheck(id), "CheckID", id, removedChecks[id])
         }
-        if let service = services.values.filter({ !$0.isInSync })
-            .min(by: { $0.definition.id < $1.definition.id })
-        {
-            return write(service, own)
-        }
-        let check = checks.values.filter { !$0.isInSync }
-            .min { $0.definition.id < $1.definition.id }
-        return check.map { write($0, own) }
+        if let service = services.firstUnsynced { return write(service, own) }
+        return checks.firstUnsynced.map { write($0, own) }
     }
 
     private func write(_ own: NodeDefinition) -> CatalogWrite {
@@ -83,7 +77,7 @@ extension LocalState {
     /// A service takes along those of its checks that are written with the same token.
     private func write(_ service: LocalService, _ own: NodeDefinition) -> CatalogWrite {
         let id = service.definition.id
-        let due = checks(ofService: id).filter { !$0.isInSync && $0.token == service.token }
+        let due = checks.of(service: id).filter { !$0.isInSync && $0.token == service.token }
         let body = RegistrationBody(
             node: own,
             service: service.definition,

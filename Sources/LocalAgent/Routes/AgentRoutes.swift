@@ -81,7 +81,7 @@ enum AgentRoutes {
         _ state: LocalState,
         _ facts: AgentFacts
     ) -> AgentResponse {
-        let elements = state.sortedChecks.map { check in
+        let elements = state.checks.sorted.map { check in
             var json = JSONWriter()
             json.localCheck(check)
             return ListElement(id: check.definition.id, json: json.bytes)

@@ -108,9 +108,7 @@ enum HealthRoutes {
         _ facts: AgentFacts,
         _ json: inout JSONWriter
     ) -> Status {
-        let checks = state.sortedChecks.map(\.definition).filter {
-            $0.serviceID.bytes.isEmpty || $0.serviceID == service.id
-        }
+        let checks = state.checks.concerning(service: service.id).map(\.definition)
         let status = checks.map { Status($0) }.max() ?? .passing
         json.beginObject()
         json.member("AggregatedStatus", ByteString("\(status)"))

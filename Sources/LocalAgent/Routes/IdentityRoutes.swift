@@ -100,13 +100,15 @@ enum IdentityRoutes {
         _ facts: AgentFacts,
         _ json: inout JSONWriter
     ) {
-        let ttls = state.checks.values.count { $0.definition.ttlMilliseconds > 0 }
+        let ttls = state.checks.all.values.count { $0.definition.ttlMilliseconds > 0 }
         let tables: [(String, [(String, String)])] = [
             (
                 "agent",
                 [
-                    ("check_monitors", "\(state.checks.count - ttls)"), ("check_ttls", "\(ttls)"),
-                    ("checks", "\(state.checks.count)"), ("services", "\(state.services.count)"),
+                    ("check_monitors", "\(state.checks.all.count - ttls)"),
+                    ("check_ttls", "\(ttls)"),
+                    ("checks", "\(state.checks.all.count)"),
+                    ("services", "\(state.services.all.count)"),
                 ]
             ),
             (

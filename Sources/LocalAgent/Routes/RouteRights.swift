@@ -19,7 +19,8 @@ enum RouteRights {
         }
         var response = AgentResponse.json(Array("{}".utf8))
         // As in Consul, a client without a token does not learn that there is more.
-        let isEmpty = request.route == .services ? state.services.isEmpty : state.checks.isEmpty
+        let isEmpty =
+            request.route == .services ? state.services.all.isEmpty : state.checks.all.isEmpty
         response.head.isFiltered = !isEmpty && accessor != TokenDefinition.anonymous
         return response
     }

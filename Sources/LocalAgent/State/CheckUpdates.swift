@@ -78,22 +78,14 @@ extension LocalState {
         }
     }
 
-    /// When `advance` has something to do next; monotonic, nil: never.
-    var nextDeadline: Int64? {
-        var first = Int64.max
-        for check in checks.values {
-            first = min(first, check.expiresAt ?? .max, check.outputDueAt ?? .max)
-            guard let time = check.reapingAt, time < first else { continue }
-            if services[check.definition.serviceID] != nil { first = time }
-        }
-        return first == .max ? nil : first
-    }
+    /// `advance` has nothing to do before; monotonic, nil: never.
+    var nextDeadline: Int64? { checks.deadline }
 
     /// Expires TTL checks, makes outputs due, and deregisters services that stay critical.
     mutating func advance(to now: Moment) -> Advance {
         var result = Advance()
         forgivePause(now)
-        for check in sortedChecks {
+        for check in checks.due(at: now.monotonic) {
             let id = check.definition.id
             if let time = check.outputDueAt, time <= now.monotonic {
                 checks[id]?.outputDueAt = nil
@@ -106,7 +98,7 @@ extension LocalState {
             }
         }
         result.changes += refreshAliases(now: now)
-        for check in sortedChecks {
+        for check in checks.due(at: now.monotonic) {
             guard let time = check.reapingAt, time <= now.monotonic,
                 services[check.definition.serviceID] != nil
             else { continue }
@@ -117,16 +109,17 @@ extension LocalState {
             result.reaped.append(reaped)
             result.changes += deregisterService(reaped.service, now: now)
         }
+        checks.renewDeadline()
         return result
     }
 
     /// An agent that was paused could not hear its clients, so their checks get the time back, up
     /// to a whole TTL.
     private mutating func forgivePause(_ now: Moment) {
-        guard let first = checks.values.lazy.compactMap(\.expiresAt).min() else { return }
+        guard let first = checks.all.values.lazy.compactMap(\.expiresAt).min() else { return }
         let late = now.monotonic - first
         guard late > limits.pauseMilliseconds else { return }
-        for (id, check) in checks {
+        for (id, check) in checks.all {
             guard let time = check.expiresAt else { continue }
             let granted = min(late, check.definition.ttlMilliseconds)
             checks[id]?.expiresAt = max(time, now.monotonic + granted)
@@ -145,20 +138,20 @@ extension LocalState {
     /// Gives alias checks the status of what they stand for, if that is on this node. An alias of
     /// an alias follows in a second pass; longer chains are not followed.
     mutating func refreshAliases(now: Moment) -> [FileChange] {
-        // Most machines have none, and each heartbeat of a check asks.
-        guard checks.values.contains(where: { $0.isAlias(on: node) }) else { return [] }
-        let aliases = sortedChecks.filter { $0.isAlias(on: node) }
         var changes: [FileChange] = []
         for _ in 0..<2 {
-            for alias in aliases where checks[alias.definition.id] != nil {
+            for alias in checks.takeOutdatedAliases() {
                 let service = alias.probe.aliasService
                 let result = AliasedHealth(
                     of: service,
                     on: node,
                     exists: service.bytes.isEmpty || services[service] != nil,
-                    sortedChecks.map(\.definition).filter { $0.id != alias.definition.id }
+                    checks.concerning(service: service).map(\.definition)
+                        .filter { $0.id != alias.definition.id }
                 )
-                changes += record(alias.definition.id, result.status, result.output, now: now)
+                // Aliases of a node quote each other, and would grow with each pass.
+                let output = Array(result.output.bytes.prefix(limits.http.checkOutputBytesMax))
+                changes += record(alias.definition.id, result.status, ByteString(output), now: now)
             }
         }
         return changes
@@ -202,6 +195,12 @@ extension LocalCheck {
             return false
         }
         return probe.type == "alias" && (probe.aliasNode.bytes.isEmpty || probe.aliasNode == node)
+    }
+
+    /// When `advance` has something to do for it.
+    var deadline: Int64? {
+        let first = min(expiresAt ?? .max, outputDueAt ?? .max, reapingAt ?? .max)
+        return first == .max ? nil : first
     }
 
     /// When its service is deregistered, if it stays critical.

@@ -11,7 +11,7 @@ struct Moment: Equatable, Sendable {
 }
 
 /// A service of this machine.
-struct LocalService: Equatable {
+struct LocalService: LocalEntry, Equatable {
     var definition: ServiceDefinition
     /// The secret that its catalog entries are written with; "": the agent's default.
     var token: ByteString = ""
@@ -24,7 +24,7 @@ struct LocalService: Equatable {
 }
 
 /// A health check of this machine.
-struct LocalCheck: Equatable {
+struct LocalCheck: LocalEntry, Equatable {
     /// Its status and output are the current ones.
     var definition: CheckDefinition
     var probe: CheckProbe
@@ -50,8 +50,8 @@ struct LocalState {
     let boot: String
     let random: () -> UInt64
 
-    var services: [ByteString: LocalService] = [:]
-    var checks: [ByteString: LocalCheck] = [:]
+    var services = EntryTable<LocalService>()
+    var checks: CheckTable
     /// What the catalog may still have, with the token to remove it.
     var removedServices: [ByteString: ByteString] = [:]
     var removedChecks: [ByteString: ByteString] = [:]
@@ -63,8 +63,8 @@ struct LocalState {
     /// Whether a stored file could not be read. What the catalog has beyond this state may then be
     /// right, and is left alone.
     var isIncomplete = false
-    /// Grows when checks come, go or are defined anew, and not with their results.
-    private(set) var definitionsRevision = 0
+    /// Checks that came, went or were defined anew since `takeRedefinedChecks`.
+    private var redefinedChecks: Set<ByteString> = []
     private var revision = 0
     /// Results from before the agent's start, until their checks are there.
     private var memories: [ByteString: CheckMemory] = [:]
@@ -79,6 +79,7 @@ struct LocalState {
         self.limits = limits
         self.boot = boot
         self.random = random
+        checks = CheckTable(node: node)
     }
 
     mutating func nextRevision() -> Int {
@@ -93,19 +94,13 @@ struct LocalState {
         return [FileChange(owned)]
     }
 
-    /// Sorted by ID.
-    var sortedServices: [LocalService] {
-        services.values.sorted { $0.definition.id < $1.definition.id }
+    mutating func takeRedefinedChecks() -> Set<ByteString> {
+        defer { redefinedChecks = [] }
+        return redefinedChecks
     }
 
     /// Sorted by ID.
-    var sortedChecks: [LocalCheck] {
-        checks.values.sorted { $0.definition.id < $1.definition.id }
-    }
-
-    func checks(ofService id: ByteString) -> [LocalCheck] {
-        sortedChecks.filter { $0.definition.serviceID == id }
-    }
+    var sortedServices: [LocalService] { services.sorted(services.all.keys) }
 
     // MARK: Services
 
@@ -123,6 +118,7 @@ struct LocalState {
             service.isInSync = old.isInSync
         }
         services[id] = service
+        checks.touch(id)
         removedServices[id] = nil
         if service.isConfigured { owned?.services.insert(id) }
         var changes: [FileChange] = [
@@ -130,7 +126,7 @@ struct LocalState {
         ]
         if replacesChecks {
             let kept = Set(given.map(\.definition.id))
-            for check in checks(ofService: id) where !kept.contains(check.definition.id) {
+            for check in checks.of(service: id) where !kept.contains(check.definition.id) {
                 changes += deregisterCheck(check.definition.id, now: now)
             }
         }
@@ -141,7 +137,7 @@ struct LocalState {
 
     /// A check repeats the name and the tags of its service.
     private mutating func describeChecks(of service: ServiceDefinition) {
-        for var check in checks(ofService: service.id) {
+        for var check in checks.of(service: service.id) {
             let isSame =
                 check.definition.serviceName == service.name
                 && check.definition.serviceTags ?? [] == service.tags ?? []
@@ -156,14 +152,16 @@ struct LocalState {
 
     /// Removes a service with its checks. Nothing happens if there is none.
     mutating func deregisterService(_ id: ByteString, now: Moment) -> [FileChange] {
-        guard let service = services.removeValue(forKey: id) else { return [] }
+        guard let service = services[id] else { return [] }
+        services[id] = nil
         removedServices[id] = service.token
         owned?.services.insert(id)
-        definitionsRevision += 1
+        checks.touch(id)
         var changes = [FileChange.removed(service: id)]
-        for check in checks(ofService: id) {
+        for check in checks.of(service: id) {
             // The catalog removes them with the service.
             checks[check.definition.id] = nil
+            redefinedChecks.insert(check.definition.id)
             owned?.checks.insert(check.definition.id)
             changes += FileChange.removed(check: check.definition.id)
         }
@@ -204,16 +202,18 @@ struct LocalState {
         checks[id] = check
         removedChecks[id] = nil
         if check.isConfigured { owned?.checks.insert(id) }
-        definitionsRevision += 1
+        redefinedChecks.insert(id)
+        if check.isAlias(on: node) { checks.touch(check.probe.aliasService) }
         let changes = check.isConfigured ? FileChange.removed(check: id) : [FileChange(check)]
         return changes + [FileChange(memory)] + refreshAliases(now: now)
     }
 
     mutating func deregisterCheck(_ id: ByteString, now: Moment) -> [FileChange] {
-        guard let check = checks.removeValue(forKey: id) else { return [] }
+        guard let check = checks[id] else { return [] }
+        checks[id] = nil
         removedChecks[id] = check.token
         owned?.checks.insert(id)
-        definitionsRevision += 1
+        redefinedChecks.insert(id)
         return FileChange.removed(check: id) + refreshAliases(now: now)
     }
 
@@ -255,7 +255,7 @@ struct LocalState {
             changes += deregisterService(service.definition.id, now: now)
         }
         let checkIDs = Set(newChecks.map(\.definition.id))
-        for check in sortedChecks
+        for check in checks.sorted
         where check.isConfigured && !checkIDs.contains(check.definition.id) {
             changes += deregisterCheck(check.definition.id, now: now)
         }

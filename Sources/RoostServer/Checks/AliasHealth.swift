@@ -41,6 +41,8 @@ extension CheckResult {
             output = ByteString("Aliased check \(name) failing: \(check.output)")
             if status == .critical { break }
         }
-        self.init(status: status, output: output)
+        // Aliases of a node quote each other, and would grow with each write.
+        let cut = output.bytes.prefix(ConsulLimits().checkOutputBytesMax)
+        self.init(status: status, output: ByteString(Array(cut)))
     }
 }

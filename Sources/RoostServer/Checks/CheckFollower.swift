@@ -10,45 +10,49 @@ import Watches
 
 /// Follows the checks of this server's catalog node: has them run, and writes their results.
 ///
-/// After each change the catalog is compared with the last results, so one that was lost on the way
-/// is written again. Belongs to one event loop.
+/// Each check that changes in the catalog is compared with its last result, so one that was lost on
+/// the way is written again. Belongs to one event loop.
 final class CheckFollower: LoopClient {
     /// Blocking queries are numbered from 0.
     private static let topicID = BlockingQueryID(rawValue: .max)
     private static let retryMilliseconds: Int64 = 1_000
 
     private struct Followed {
+        let id: ByteString
         /// As the catalog has it.
         let definition: ByteString
         let probe: CheckProbe
         var result: CheckResult?
         /// Whether the result is on its way to the catalog.
         var isProposed = false
-
-        var isAlias: Bool { probe.type == "alias" }
     }
 
     private let replica: ReplicaHandle
     private let loop: any EventLoop
     private let node: ByteString
     private let logger: Logger
-    private let run: ([RunnableCheck]) -> Void
+    private let run: (_ checks: [RunnableCheck], _ ended: [ByteString]) -> Void
     private var slot: ClientSlot?
+    /// These and the next two by ID in lower case, as the catalog compares them.
     private var followed: [ByteString: Followed] = [:]
+    private var aliases: Set<ByteString> = []
+    /// To be read again.
+    private var changed: Set<ByteString> = []
+    /// `ReplicaHandle.stateGeneration` of the last reading; another state is read whole.
+    private var generation: UInt64?
     private var topics: Set<Topic> = []
     /// The checks whose results are on their way, by the tags of their proposals.
     private var proposed: [UInt32: ByteString] = [:]
     private var lastTag: UInt32 = 0
     private var retry: Scheduled<Void>?
 
-    /// - Parameter run: gets all checks that have to be run, whenever one is added, changed or
-    ///   removed.
+    /// - Parameter run: gets the checks that were added or changed, and those that were removed.
     init(
         _ replica: ReplicaHandle,
         on loop: any EventLoop,
         node: ByteString,
         logger: Logger,
-        run: @escaping ([RunnableCheck]) -> Void
+        run: @escaping (_ checks: [RunnableCheck], _ ended: [ByteString]) -> Void
     ) {
         self.replica = replica
         self.loop = loop
@@ -67,6 +71,10 @@ final class CheckFollower: LoopClient {
             guard let self, woken.last == Self.topicID else { return }
             if let slot { replica.wantsFlush(slot) }
         }
+        replica.onCheck = { [weak self] node, id in
+            guard let self, slot != nil, node.equalsIgnoringCase(self.node) else { return }
+            changed.insert(id.lowercased)
+        }
         refresh()
     }
 
@@ -78,52 +86,73 @@ final class CheckFollower: LoopClient {
 
     // MARK: The catalog
 
-    /// Reads the node's checks, and writes the results that the catalog lacks.
+    /// Reads the checks that changed, and writes the results that the catalog lacks.
     private func refresh() {
-        guard slot != nil, replica.status.notServingReason == nil else { return }
+        guard slot != nil else { return }
+        guard replica.status.notServingReason == nil else { return tryAgain() }
         do {
             try replica.begin()
             defer { replica.end() }
-            let checks = try replica.read { view throws(StateError) -> [CheckDefinition] in
-                let checks = try view.checks(node: node).map(\.definition)
-                follow(checks)
-                try deriveAliases(view)
-                return checks
-            }
+            let checks = try replica.read { view throws(StateError) in try readChanged(view) }
+            (changed, generation) = ([], replica.stateGeneration)
             for check in checks { write(check) }
         } catch {
             logger.error("failed to read the catalog", metadata: ["error": "\(error)"])
+            tryAgain()
         }
     }
 
+    /// - Returns: the checks that changed, or whose results did.
+    private func readChanged(_ view: borrowing StateView) throws(StateError) -> [CheckDefinition] {
+        if generation != replica.stateGeneration {
+            changed.formUnion(followed.keys)
+            changed.formUnion(try view.checks(node: node).map(\.definition.id.lowercased))
+        }
+        var checks = try read(changed, view)
+        follow(checks)
+        checks += try read(try deriveAliases(view).subtracting(changed), view)
+        return checks
+    }
+
+    private func read(
+        _ ids: Set<ByteString>,
+        _ view: borrowing StateView
+    ) throws(StateError) -> [CheckDefinition] {
+        var checks: [CheckDefinition] = []
+        for id in ids.sorted() {
+            if let record = try view.check(node: node, id: id) { checks.append(record.definition) }
+        }
+        return checks
+    }
+
+    /// - Parameter checks: those of `changed` that exist.
     private func follow(_ checks: [CheckDefinition]) {
-        var new: [ByteString: Followed] = [:]
-        var runnable: [RunnableCheck] = []
-        var isSame = true
+        var outdated = changed
+        var new: [(check: CheckDefinition, entry: Followed)] = []
         for check in checks {
             guard let definition = check.probe else { continue }
-            var entry = followed[check.id]
-            if entry?.definition != definition {
-                entry = probe(definition, of: check).map {
-                    Followed(definition: definition, probe: $0)
-                }
-                isSame = false
+            let old = followed[check.id.lowercased]
+            if old?.definition == definition, old?.id == check.id {
+                outdated.remove(check.id.lowercased)
+            } else if let probe = probe(definition, of: check) {
+                new.append((check, Followed(id: check.id, definition: definition, probe: probe)))
             }
-            guard let entry else { continue }
-            new[check.id] = entry
-            if entry.isAlias { continue }
+        }
+        aliases.subtract(outdated)
+        let ended = outdated.sorted().compactMap { followed.removeValue(forKey: $0)?.id }
+        var runnable: [RunnableCheck] = []
+        for (check, entry) in new {
+            followed[check.id.lowercased] = entry
+            if entry.probe.type == "alias" {
+                aliases.insert(check.id.lowercased)
+                continue
+            }
+            let (id, status, output) = (check.id, check.status, check.output)
             runnable.append(
-                RunnableCheck(
-                    id: check.id,
-                    probe: entry.probe,
-                    status: check.status,
-                    output: check.output
-                )
+                RunnableCheck(id: id, probe: entry.probe, status: status, output: output)
             )
         }
-        isSame = isSame && new.count == followed.count
-        followed = new
-        if !isSame { run(runnable) }
+        if !runnable.isEmpty || !ended.isEmpty { run(runnable, ended) }
     }
 
     /// Nil if it does not decode, as one that a newer version wrote.
@@ -140,18 +169,27 @@ final class CheckFollower: LoopClient {
     }
 
     /// Alias checks follow from the catalog alone.
-    private func deriveAliases(_ view: borrowing StateView) throws(StateError) {
+    /// - Returns: those with a new result.
+    private func deriveAliases(_ view: borrowing StateView) throws(StateError) -> Set<ByteString> {
         var wanted: Set<Topic> = [.nodeChecks(node)]
-        let byTarget = Dictionary(grouping: followed.filter(\.value.isAlias)) { _, entry in
+        var renewed: Set<ByteString> = []
+        let byTarget = Dictionary(grouping: aliases.compactMap { followed[$0] }) { entry in
             entry.probe.aliasNode.bytes.isEmpty ? node : entry.probe.aliasNode
         }
-        for (target, aliases) in byTarget {
+        for (target, entries) in byTarget {
             wanted.formUnion([.nodeChecks(target), .node(target)])
-            let services = aliases.map(\.value.probe.aliasService)
-            let checks = try view.checks(node: target, services: services)
-            for (id, entry) in aliases {
-                let result = try CheckResult(ofAlias: id, entry.probe, on: target, checks, view)
-                followed[id]?.result = result
+            let checks = try view.checks(node: target, services: entries.map(\.probe.aliasService))
+            for entry in entries {
+                let result = try CheckResult(
+                    ofAlias: entry.id,
+                    entry.probe,
+                    on: target,
+                    checks,
+                    view
+                )
+                guard result != entry.result else { continue }
+                followed[entry.id.lowercased]?.result = result
+                renewed.insert(entry.id.lowercased)
             }
         }
         for topic in wanted.subtracting(topics) {
@@ -161,14 +199,15 @@ final class CheckFollower: LoopClient {
             replica.topics.unsubscribe(Self.topicID, from: topic)
         }
         topics = wanted
+        return renewed
     }
 
     // MARK: Results
 
     /// The runner has a result.
     func handle(_ result: CheckResult, of id: ByteString) {
-        guard slot != nil, followed[id] != nil else { return }
-        followed[id]?.result = result
+        guard slot != nil, followed[id.lowercased]?.id == id else { return }
+        followed[id.lowercased]?.result = result
         do {
             try replica.begin()
             defer { replica.end() }
@@ -183,13 +222,14 @@ final class CheckFollower: LoopClient {
 
     /// Writes a check's last result, if the catalog has another.
     private func write(_ check: CheckDefinition) {
-        guard let slot, let entry = followed[check.id], !entry.isProposed,
+        let key = check.id.lowercased
+        guard let slot, let entry = followed[key], !entry.isProposed,
             let result = entry.result,
             result.status != check.status || result.output != check.output
         else { return }
         lastTag &+= 1
-        proposed[lastTag] = check.id
-        followed[check.id]?.isProposed = true
+        proposed[lastTag] = key
+        followed[key]?.isProposed = true
         let command = UpdateCheck(
             node: check.node,
             checkID: check.id,
@@ -204,6 +244,7 @@ final class CheckFollower: LoopClient {
     func completed(tag: UInt32, _ completion: Completion) {
         guard let id = proposed.removeValue(forKey: tag) else { return }
         followed[id]?.isProposed = false
+        changed.insert(id)
         switch completion {
         // There may be a later result.
         case .applied, .barrier: if let slot { replica.wantsFlush(slot) }

@@ -49,7 +49,7 @@ final class ServerChecks: Sendable {
             on: loop,
             node: node,
             logger: logger,
-            run: { runner.run($0) }
+            run: { runner.run($0, ending: $1) }
         )
         follower.value = new
         new.begin()

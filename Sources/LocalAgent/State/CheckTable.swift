@@ -1,0 +1,99 @@
+import Bytes
+import Commands
+import ConsulProtocol
+
+/// The checks of this machine by their IDs, with indexes by which the work for one check does not
+/// grow with the number of the others.
+struct CheckTable {
+    private let node: ByteString
+    private var entries = EntryTable<LocalCheck>()
+    /// IDs by their service; "": the node.
+    private var byService: [ByteString: Set<ByteString>] = [:]
+    /// IDs of aliases by the service of this node that they stand for; "": the node.
+    private var aliasesByTarget: [ByteString: Set<ByteString>] = [:]
+    /// Services, or "", whose aliases may be out of date.
+    private var changedTargets: Set<ByteString> = []
+    private var remoteAliasIDs: Set<ByteString> = []
+    /// No check has an earlier deadline; monotonic. It is exact after `renewDeadline`, and too
+    /// early once the check that had it is renewed.
+    private(set) var deadline: Int64?
+
+    init(node: ByteString) { self.node = node }
+
+    var all: [ByteString: LocalCheck] { entries.all }
+    var firstUnsynced: LocalCheck? { entries.firstUnsynced }
+
+    subscript(id: ByteString) -> LocalCheck? {
+        get { entries[id] }
+        set {
+            let old = entries[id]
+            entries[id] = newValue
+            if let old { unlist(old) }
+            if let newValue { list(newValue) }
+            guard old?.definition != newValue?.definition else { return }
+            for case let check? in [old, newValue] { touch(check.definition.serviceID) }
+        }
+    }
+
+    private mutating func list(_ check: LocalCheck) {
+        let id = check.definition.id
+        byService[check.definition.serviceID, default: []].insert(id)
+        if check.isAlias(on: node) {
+            aliasesByTarget[check.probe.aliasService, default: []].insert(id)
+        } else if check.probe.type == "alias" {
+            remoteAliasIDs.insert(id)
+        }
+        if let time = check.deadline { deadline = min(deadline ?? .max, time) }
+    }
+
+    private mutating func unlist(_ check: LocalCheck) {
+        let id = check.definition.id
+        Self.remove(id, under: check.definition.serviceID, from: &byService)
+        Self.remove(id, under: check.probe.aliasService, from: &aliasesByTarget)
+        remoteAliasIDs.remove(id)
+    }
+
+    private static func remove(
+        _ id: ByteString,
+        under key: ByteString,
+        from index: inout [ByteString: Set<ByteString>]
+    ) {
+        index[key]?.remove(id)
+        if index[key]?.isEmpty == true { index[key] = nil }
+    }
+
+    // MARK: Lists, sorted by ID
+
+    var sorted: [LocalCheck] { entries.sorted(all.keys) }
+
+    func of(service id: ByteString) -> [LocalCheck] { entries.sorted(byService[id] ?? []) }
+
+    /// Those that decide a service's health: its own and the node's.
+    func concerning(service id: ByteString) -> [LocalCheck] {
+        entries.sorted((byService[id] ?? []).union(byService[""] ?? []))
+    }
+
+    /// Aliases that stand for something on another node.
+    var remoteAliases: [LocalCheck] { entries.sorted(remoteAliasIDs) }
+
+    /// Those whose deadline has come.
+    func due(at time: Int64) -> [LocalCheck] {
+        entries.sorted(all.lazy.filter { $0.value.deadline ?? .max <= time }.map(\.key))
+    }
+
+    mutating func renewDeadline() { deadline = all.values.lazy.compactMap(\.deadline).min() }
+
+    // MARK: Aliases
+
+    /// Notes that the aliases of a service are out of date; "": all aliases.
+    mutating func touch(_ service: ByteString) {
+        if !aliasesByTarget.isEmpty { changedTargets.insert(service) }
+    }
+
+    /// The aliases on this node whose services or checks have changed since the last call.
+    mutating func takeOutdatedAliases() -> [LocalCheck] {
+        defer { changedTargets = [] }
+        let targets = changedTargets.contains("") ? Set(aliasesByTarget.keys) : changedTargets
+        return entries.sorted(targets.flatMap { aliasesByTarget[$0] ?? [] })
+    }
+}
