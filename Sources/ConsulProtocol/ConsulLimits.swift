@@ -28,6 +28,11 @@ public struct ConsulLimits: Sendable {
     public var waitMaxMilliseconds: Int64 = 600_000
     /// The random addition to a wait is at most its 1/16, as in Consul.
     public var waitJitterDivisor: Int64 = 16
+    /// A blocking query whose evaluation took so long is not evaluated again for `restFactor` times
+    /// as long, up to a maximum.
+    public var restAfterMicroseconds: Int64 = 5_000
+    public var restFactor: Int64 = 9
+    public var restMillisecondsMax: Int64 = 1_000
 
     /// Parts of pipelined requests that may wait per connection. Above it the socket is not read.
     public var pipelinedPartsMax = 64

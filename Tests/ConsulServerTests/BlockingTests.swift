@@ -40,6 +40,55 @@ struct BlockingTests {
         #expect(response.body.contains("\"Value\":\"Mg==\""))
     }
 
+    /// Makes each evaluation seem to take 10 ms, so that its query rests for 90.
+    private func slowDown() { node.replica.microsecondsPerLook = 10_000 }
+
+    private func register(_ service: String) throws {
+        let body = #"{"Node":"a","Address":"10.0.0.9","Service":{"Service":"\#(service)"}}"#
+        #expect(try writer.ask("PUT", "/v1/catalog/register", body).status == 200)
+    }
+
+    @Test("a query that takes long sees the changes of its rest together")
+    func rest() throws {
+        slowDown()
+        let (client, _) = try block("/v1/catalog/services")
+        for name in ["one", "two"] { try register(name) }
+        try node.replica.advance(milliseconds: 89)
+        #expect(try client.received() == "")
+        try node.replica.advance(milliseconds: 1)
+        let response = TestAnswer(try client.received())
+        #expect(response.body.contains("one") && response.body.contains("two"))
+
+        // A client that asks again waits for the query's turn, even with an old index.
+        try register("three")
+        try client.request("GET", "/v1/catalog/services?index=\(response.index)")
+        #expect(try client.received() == "")
+        #expect(try writer.ask("GET", "/v1/catalog/services").body.contains("three"))
+        try node.replica.advance(milliseconds: 90)
+        #expect(TestAnswer(try client.received()).body.contains("three"))
+    }
+
+    @Test("a change after a query's rest is told at once")
+    func rested() throws {
+        slowDown()
+        let (client, _) = try block("/v1/catalog/services")
+        try node.replica.advance(milliseconds: 90)
+        try register("one")
+        #expect(TestAnswer(try client.received()).body.contains("one"))
+    }
+
+    @Test("a client that saw a result which was undone within a rest is told")
+    func undone() throws {
+        slowDown()
+        let (early, _) = try block("/v1/catalog/services")
+        try register("one")
+        let (late, _) = try block("/v1/catalog/services")
+        _ = try writer.ask("PUT", "/v1/catalog/deregister", #"{"Node":"a"}"#)
+        try node.replica.advance(milliseconds: 90)
+        #expect(TestAnswer(try late.received()).body == #"{"consul":[]}"#)
+        #expect(try early.received() == "")
+    }
+
     @Test("a deletion wakes the key and its prefixes")
     func deletion() throws {
         _ = try writer.ask("PUT", "/v1/kv/p/a", "1")

@@ -8,14 +8,15 @@ import Watches
 /// A client waits until the result's index exceeds its own, or until its timeout. A change wakes
 /// the queries that it concerns. Each is evaluated once, and encoded once for all clients that
 /// accept the plain form. As in Consul since 1.12, a query keeps waiting while it still finds
-/// nothing; a query of the catalog also while its result is the same.
+/// nothing; a query of the catalog also while its result is the same. One that takes long is
+/// evaluated less often; see `QueryRests`.
 final class BlockingQueries {
     /// One query and its clients.
     private struct Entry {
         var query: StateQuery
         var waiters: [ConsulConnection] = []
-        /// The result that the clients have seen.
-        var known: QueryResult.Content
+        /// The result that the clients have seen; nil until the first evaluation.
+        var known: QueryResult.Content?
     }
 
     private var entries: [Entry?] = []
@@ -25,6 +26,9 @@ final class BlockingQueries {
     private var parked: [ConsulConnection] = []
     private var deadlines: [Int64] = []
     private var nextDeadline = Int64.max
+    private var rests = QueryRests()
+    /// Queries to evaluate when their rests end.
+    private var postponed: Set<BlockingQueryID> = []
     private var timer: Scheduled<Void>?
 
     var count: Int { byQuery.count }
@@ -36,29 +40,59 @@ final class BlockingQueries {
         var waiterIndex: Int
         var parkedIndex: Int
         var minIndex: UInt64
+        /// Whether the query was evaluated since the client asked.
+        var isEvaluated: Bool
+    }
+
+    // MARK: Evaluating
+
+    /// The result for a client that may wait; nil if it has to wait for the query's turn.
+    func evaluateUnlessResting(_ query: StateQuery, on loop: ConsulLoop) -> QueryResult? {
+        if rests.end(of: query, now: loop.replica.clock.monotonic()) != nil { return nil }
+        if !postponed.isEmpty, let id = byQuery[query], postponed.contains(id) { return nil }
+        return evaluate(query, on: loop)
+    }
+
+    private func evaluate(_ query: StateQuery, on loop: ConsulLoop) -> QueryResult {
+        // One key takes long only if the thread was interrupted, and locks wait for it.
+        if case .key = query.subject { return Evaluator.evaluate(query, on: loop) }
+        let clock = loop.replica.clock
+        let began = clock.microseconds()
+        let result = Evaluator.evaluate(query, on: loop)
+        let took = clock.microseconds() - began
+        rests.evaluated(query, microseconds: took, now: clock.monotonic(), loop.limits)
+        return result
+    }
+
+    private func postpone(_ id: BlockingQueryID, until end: Int64, on loop: ConsulLoop) {
+        postponed.insert(id)
+        if end < nextDeadline { schedule(end, on: loop) }
     }
 
     // MARK: Waiting
 
     /// Makes a client wait for a result whose index exceeds `minIndex`.
-    /// - Parameter latest: the current result, which was not new enough.
+    /// - Parameter latest: the current result, which was not new enough; nil: the query rests.
     /// - Returns: false if there are too many queries.
     func wait(
         _ connection: ConsulConnection,
         for query: StateQuery,
         above minIndex: UInt64,
         milliseconds: Int64,
-        latest: QueryResult,
+        latest: QueryResult?,
         on loop: ConsulLoop
     ) -> Bool {
         guard let id = identifier(of: query, latest: latest, on: loop) else { return false }
-        let deadline = loop.replica.clock.monotonic() + milliseconds
+        let now = loop.replica.clock.monotonic()
+        let deadline = now + milliseconds
+        if latest == nil { postpone(id, until: rests.end(of: query, now: now) ?? now, on: loop) }
         guard var entry = removeEntry(id) else { return false }
         connection.queryPosition = Position(
             query: id,
             waiterIndex: entry.waiters.count,
             parkedIndex: parked.count,
-            minIndex: minIndex
+            minIndex: minIndex,
+            isEvaluated: latest != nil
         )
         entry.waiters.append(connection)
         entries[Int(id.rawValue)] = entry
@@ -77,17 +111,14 @@ final class BlockingQueries {
 
     private func identifier(
         of query: StateQuery,
-        latest: QueryResult,
+        latest: QueryResult?,
         on loop: ConsulLoop
     ) -> BlockingQueryID? {
         if let id = byQuery[query] { return id }
         guard byQuery.count < loop.limits.queriesMax else { return nil }
         let id = free.popLast() ?? BlockingQueryID(rawValue: UInt32(entries.count))
         if Int(id.rawValue) == entries.count { entries.append(nil) }
-        entries[Int(id.rawValue)] = Entry(
-            query: query,
-            known: latest.content
-        )
+        entries[Int(id.rawValue)] = Entry(query: query, known: latest?.content)
         byQuery[query] = id
         for topic in query.topics { loop.replica.topics.subscribe(id, to: topic) }
         return id
@@ -119,6 +150,7 @@ final class BlockingQueries {
         guard let entry = removeEntry(id) else { return }
         for topic in entry.query.topics { loop.replica.topics.unsubscribe(id, from: topic) }
         byQuery[entry.query] = nil
+        postponed.remove(id)
         free.append(id)
     }
 
@@ -135,19 +167,16 @@ final class BlockingQueries {
         guard Int(id.rawValue) < entries.count, let entry = entries[Int(id.rawValue)] else {
             return
         }
+        if let end = rests.end(of: entry.query, now: loop.replica.clock.monotonic()) {
+            return postpone(id, until: end, on: loop)
+        }
+        if !postponed.isEmpty { postponed.remove(id) }
         loop.counts.evaluations += 1
-        let evaluation = Evaluator.evaluate(entry.query, on: loop)
-        let isSame = evaluation.content.isKnown(from: entry.known)
+        let evaluation = evaluate(entry.query, on: loop)
+        let isSame = entry.known.map { evaluation.content.isKnown(from: $0) } ?? false
         entries[Int(id.rawValue)]?.known = evaluation.content
-        if isSame && evaluation.response.head.status < 500 {
-            return raise(id, to: evaluation.index)
-        }
-        var ready: [ConsulConnection] = []
-        for waiter in entry.waiters {
-            guard let position = waiter.queryPosition else { continue }
-            let isError = evaluation.response.head.status >= 500
-            if isError || evaluation.index > position.minIndex { ready.append(waiter) }
-        }
+        let ready = entry.waiters.filter { isNew(evaluation, isSame: isSame, to: $0) }
+        guard !ready.isEmpty else { return }
         let shared = SharedResponse(evaluation.response, loop)
         for waiter in ready { remove(waiter, on: loop) }
         loop.replica.counts.answeredQueries &+= UInt64(ready.count)
@@ -155,12 +184,16 @@ final class BlockingQueries {
         for waiter in ready { waiter.unblock(shared, at: time) }
     }
 
-    /// The result is the same at a higher index, so clients below that index have seen it.
-    private func raise(_ id: BlockingQueryID, to index: UInt64) {
-        for waiter in entries[Int(id.rawValue)]?.waiters ?? [] {
-            guard let position = waiter.queryPosition, position.minIndex < index else { continue }
-            waiter.queryPosition?.minIndex = index
-        }
+    /// Whether a client gets this result. Otherwise it counts as seen by the client.
+    /// - Parameter isSame: it equals the one before, whatever its index.
+    private func isNew(_ result: QueryResult, isSame: Bool, to waiter: ConsulConnection) -> Bool {
+        guard var position = waiter.queryPosition else { return false }
+        if result.response.head.status >= 500 { return true }
+        if result.index > position.minIndex, !(isSame && position.isEvaluated) { return true }
+        position.minIndex = max(position.minIndex, result.index)
+        position.isEvaluated = true
+        waiter.queryPosition = position
+        return false
     }
 
     // MARK: Time
@@ -176,7 +209,8 @@ final class BlockingQueries {
         }
     }
 
-    /// Responds to clients whose timeout has passed, with the current result.
+    /// Responds to clients whose timeout has passed, with the current result, and evaluates the
+    /// queries whose rests have ended.
     private func timeOut(on loop: ConsulLoop) {
         timer = nil
         nextDeadline = .max
@@ -192,6 +226,9 @@ final class BlockingQueries {
         }
         if earliest != .max { schedule(earliest, on: loop) }
         if !due.isEmpty { respond(due, on: loop) }
+        guard !postponed.isEmpty, loop.beginReading() else { return }
+        defer { loop.replica.end() }
+        wake(postponed.sorted(), on: loop)
     }
 
     /// Responds to all clients with the current result.

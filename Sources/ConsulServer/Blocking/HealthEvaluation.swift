@@ -33,8 +33,8 @@ enum HealthEvaluation {
         _ query: StateQuery,
         _ view: borrowing StateView
     ) throws(StateError) -> QueryResult {
-        let all = try admitted(try view.allChecks(), selection, view)
-        let checks = state == "any" ? all : all.filter { $0.definition.status.text == state }
+        let all = try state == "any" ? view.allChecks() : view.allChecks(status: CheckStatus(state))
+        let checks = try admitted(all, selection, view)
         let index = try selection.index(view.summary.indexes.checks, view)
         return QueryResult(response: list(checks, query), index: index)
     }

@@ -308,9 +308,11 @@ final class ConsulConnection: ChannelDuplexHandler, LoopClient {
     }
 
     private func evaluate(_ query: StateQuery, _ options: ReadOptions) {
-        let result = Evaluator.evaluate(query, on: loop)
-        let isNew = options.index == 0 || max(1, result.index) > options.index
-        if isNew || result.response.head.status >= 500 { return respond(result.response) }
+        if options.index == 0 { return respond(Evaluator.evaluate(query, on: loop).response) }
+        let result = loop.queries.evaluateUnlessResting(query, on: loop)
+        if let result, result.index > options.index || result.response.head.status >= 500 {
+            return respond(result.response)
+        }
         let jitterMax = UInt64(max(1, options.waitMilliseconds / loop.limits.waitJitterDivisor))
         timing.kind = .waiting
         if !timing.isTraced { trace = RequestTraceInfo() }
@@ -322,7 +324,8 @@ final class ConsulConnection: ChannelDuplexHandler, LoopClient {
             latest: result,
             on: loop
         )
-        if isWaiting { phase.block() } else { respond(result.response) }
+        if isWaiting { return phase.block() }
+        respond((result ?? Evaluator.evaluate(query, on: loop)).response)
     }
 
     /// The trace info of a request, unless the connection is at a later one.

@@ -68,6 +68,22 @@ extension StateView {
         return try rows(under: key, in: tables.catalog)
     }
 
+    /// Decodes no others: of a large catalog few are critical.
+    public func allChecks(status: CheckStatus) throws(StateError) -> [CheckRecord] {
+        let prefix = CatalogKey(CatalogKey.check)
+        let wanted = status.text.bytes
+        var checks: [CheckRecord] = []
+        try scan(prefix.span, in: tables.catalog) { _, row throws(StateError) in
+            let found: RawSpan
+            do throws(BytesError) { found = try CheckRecord.status(in: row) } catch {
+                throw .damaged(table: CheckRecord.table, detail: "\(error)")
+            }
+            if found.hasSameBytes(as: wanted.rawSpan) { checks.append(try Self.decoded(row)) }
+            return true
+        }
+        return checks
+    }
+
     public func consulSession(_ id: ByteString) throws(StateError) -> SessionRecord? {
         if id.bytes.isEmpty { return nil }
         let key = CatalogKey(CatalogKey.session, id)

@@ -123,11 +123,17 @@ extension CheckRecord {
     /// The service of a row; empty for a check of the node. Reads no more of it: a node with many
     /// services is asked for the health of one.
     @_lifetime(copy row)
-    static func serviceID(in row: RawSpan) throws(BytesError) -> RawSpan {
+    static func serviceID(in row: RawSpan) throws(BytesError) -> RawSpan { try text(6, in: row) }
+
+    @_lifetime(copy row)
+    static func status(in row: RawSpan) throws(BytesError) -> RawSpan { try text(3, in: row) }
+
+    /// - Parameter place: among node, ID, name, status, notes, output and service.
+    @_lifetime(copy row)
+    private static func text(_ place: Int, in row: RawSpan) throws(BytesError) -> RawSpan {
         var reader = SpanReader(row)
         for _ in 0..<3 { _ = try reader.varint() }
-        // Node, ID, name, status, notes and output.
-        for _ in 0..<6 { _ = try reader.varBytes() }
+        for _ in 0..<place { _ = try reader.varBytes() }
         return try reader.varBytes()
     }
 }

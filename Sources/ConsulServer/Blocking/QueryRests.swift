@@ -1,0 +1,29 @@
+import ConsulProtocol
+
+/// Keeps blocking queries that take long from using up their event loop. A client that watches a
+/// large catalog would have it read whole after each change, while the loop's other clients wait.
+/// So such a query rests for a multiple of the time that it took, and changes meanwhile are seen
+/// together.
+struct QueryRests {
+    /// Monotonic milliseconds. Few: each stands for a long evaluation within the longest rest.
+    private var ends: [StateQuery: Int64] = [:]
+
+    /// When the query may be evaluated again; nil: now.
+    func end(of query: StateQuery, now: @autoclosure () -> Int64) -> Int64? {
+        guard !ends.isEmpty, let end = ends[query], end > now() else { return nil }
+        return end
+    }
+
+    mutating func evaluated(
+        _ query: StateQuery,
+        microseconds: Int64,
+        now: @autoclosure () -> Int64,
+        _ limits: ConsulLimits
+    ) {
+        guard microseconds >= limits.restAfterMicroseconds else { return }
+        let now = now()
+        ends = ends.filter { $0.value > now }
+        ends[query] =
+            now + min(microseconds * limits.restFactor / 1_000, limits.restMillisecondsMax)
+    }
+}
