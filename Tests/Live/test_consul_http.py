@@ -3,6 +3,7 @@
 import base64
 import gzip
 import json
+import re
 import threading
 import time
 
@@ -32,6 +33,11 @@ class Api:
     def index(self, path):
         return int(self.get(path).headers["X-Consul-Index"])
 
+    def query_count(self):
+        """None from the real Consul, whose metrics in this format are off."""
+        found = re.search(r"^consul_rpc_query (\d+)$", self.get("agent/metrics?format=prometheus").text, re.M)
+        return int(found[1]) if found else None
+
     def session(self, **options):
         return self.put("session/create", options or {"LockDelay": "0s"}).json()["ID"]
 
@@ -42,7 +48,8 @@ def api(consul):
 
 
 class Blocked:
-    """A blocking query on its own thread."""
+    """A blocking query on its own thread. Roost has it when this returns: an unrelated change
+    may raise the index, and a query that arrived after it would rightly return at once."""
 
     def __init__(self, api, path, index, wait="30s"):
         self.reply, self.took = None, None
@@ -54,7 +61,10 @@ class Blocked:
             self.reply = api.get(url)
             self.took = time.monotonic() - started
         self.thread = threading.Thread(target=ask, daemon=True)
+        before = api.query_count()
         self.thread.start()
+        if before is not None:
+            eventually(lambda: api.query_count() > before, what="the query has arrived", pause=0.005)
 
     def sleeps(self, seconds=0.3):
         self.thread.join(seconds)
