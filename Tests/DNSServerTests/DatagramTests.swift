@@ -17,7 +17,8 @@ struct DatagramTests {
 
     /// - Parameter unsent: datagrams that the kernel did not accept.
     private func serve(unsent: Int) throws {
-        let handler = DatagramHandler(unsentBytes: { _ in unsent }, findLoop: { node.loop })
+        let loop = node.loop
+        let handler = DatagramHandler(unsentBytes: { _ in unsent }, findLoop: { loop })
         try channel.pipeline.syncOperations.addHandler(handler)
     }
 

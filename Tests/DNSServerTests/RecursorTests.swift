@@ -56,7 +56,9 @@ struct RecursorTests {
 
     private static func client(of node: TestNode) throws -> EmbeddedChannel {
         let channel = EmbeddedChannel(loop: node.replica.eventLoop)
-        let handler = DatagramHandler(unsentBytes: { _ in 0 }, findLoop: { node.loop })
+        // The channel outlives the test; the node must not, since it removes its directory.
+        let loop = node.loop
+        let handler = DatagramHandler(unsentBytes: { _ in 0 }, findLoop: { loop })
         try channel.pipeline.syncOperations.addHandler(handler)
         return channel
     }
