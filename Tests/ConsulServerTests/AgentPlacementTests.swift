@@ -76,6 +76,35 @@ import VirtualReplica
         #expect(try places() == ["n2"])
     }
 
+    /// By the follower's own state there is no maintenance to end.
+    @Test(
+        arguments: [
+            ("maintenance", "_node_maintenance", ""),
+            ("service/maintenance/web", "_service_maintenance:web", "web"),
+        ] as [(String, ByteString, ByteString)]
+    )
+    func `maintenance ends though this server has not applied its beginning`(
+        path: String,
+        check: ByteString,
+        service: ByteString
+    ) throws {
+        let client = try node.connect()
+        let web = #"{"Name":"web"}"#
+        #expect(try client.ask("PUT", "/v1/agent/service/register", web).status == 200)
+        node.replica.sharedStatus.update { status in
+            status.role = .follower
+            status.leader = NodeID(2)
+        }
+        node.replica.isPaused = true
+        var beginning = Register(node: NodeDefinition(name: "n1"), skipNodeUpdate: true)
+        beginning.checks = [CheckDefinition(node: "n1", id: check, serviceID: service)]
+        try client.request("PUT", "/v1/agent/\(path)?enable=false")
+        try propose(beginning)
+        try node.replica.resume()
+        #expect(TestAnswer(try client.received()).status == 200)
+        #expect(try client.ask("GET", "/v1/health/state/critical").body == "[]")
+    }
+
     @Test func `another machine's service is not found`() throws {
         try registerElsewhere()
         for address in ["10.0.0.8", "127.0.0.1"] {

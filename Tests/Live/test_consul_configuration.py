@@ -9,7 +9,7 @@ import urllib.request
 
 import pytest
 
-from cluster import members
+from cluster import members, roost
 from servers import PEERS_HOME, REPOSITORY, Server, consul_serves, eventually, free_port, http_get
 
 pytestmark = pytest.mark.roost_only
@@ -166,6 +166,28 @@ def test_services_of_the_files_come_and_go_with_them(tmp_path, started):
     server.stop()
     server.start()
     eventually(lambda: services() == set(), what="the definition is gone")
+
+
+def test_checks_of_the_files_follow_when_a_held_level_rises(tmp_path, started):
+    server = Configured(tmp_path / "n1", "n1", ["--hold-level=true"], main=usual(tmp_path) + "bootstrap_expect = 1")
+    started(server)
+    server.write("web.hcl", f"""
+        service {{ name = "web" check {{ id = "port" tcp = "127.0.0.1:{server.ports['http']}" interval = "100ms" }} }}""")
+    server.start()
+
+    def listed(kind):
+        return json.loads(http_get(f"{server.http}/v1/agent/{kind}")[1])
+
+    eventually(lambda: "wait until all servers are upgraded" in server.log(), what="the log says what waits")
+    assert set(listed("services")) == {"web"} and listed("checks") == {}
+    code, text = roost(server, "raft", "level", "--raise")
+    assert code == 0, text
+    eventually(lambda: listed("checks").get("port", {}).get("Status") == "passing", what="the check runs")
+
+    # Only a service that is marked as a file's goes with its file.
+    (server.folder / "web.hcl").unlink()
+    assert http_put(f"{server.http}/v1/agent/reload")[0] == 200
+    eventually(lambda: listed("services") == {}, what="the definition is gone")
 
 
 @pytest.mark.parametrize("text, named", [
