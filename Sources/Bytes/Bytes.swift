@@ -49,6 +49,12 @@ public struct ByteString: Hashable, Comparable, Sendable {
             && zip(bytes, other.bytes).allSatisfy { $0.lowercased == $1.lowercased }
     }
 
+    /// All bytes at once; an array feeds them one by one.
+    public func hash(into hasher: inout Hasher) {
+        hasher.combine(bytes.count)
+        unsafe bytes.withUnsafeBytes { unsafe hasher.combine(bytes: $0) }
+    }
+
     public static func < (left: ByteString, right: ByteString) -> Bool {
         left.bytes.lexicographicallyPrecedes(right.bytes)
     }

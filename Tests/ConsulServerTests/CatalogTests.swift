@@ -23,6 +23,21 @@ struct CatalogTests {
         }
     }
 
+    @Test("the list of services has the tags of all instances, however alike they are")
+    func tags() throws {
+        let instances = [
+            ("web", #"["a","b"]"#), ("web", #"["a","d"]"#), ("web", #"["a","b","e"]"#),
+            ("web", #"["ab"]"#), ("Web", #"["c"]"#), ("db", "null"), ("api", #"["c"]"#),
+        ]
+        for (number, (name, tags)) in instances.enumerated() {
+            let body = #"{"ID":"i\#(number)","Name":"\#(name)","Tags":\#(tags)}"#
+            #expect(try client.ask("PUT", "/v1/agent/service/register", body).status == 200)
+        }
+        let expected =
+            #"{"Web":["c"],"api":["c"],"consul":[],"db":[],"web":["a","ab","b","c","d","e"]}"#
+        #expect(try client.ask("GET", "/v1/catalog/services").body == expected)
+    }
+
     /// Prometheus asked for some services, but received and scraped all of them.
     @Test(
         "the list of services takes a filter, as since Consul 1.14",

@@ -70,6 +70,17 @@ extension ServiceDefinition: Definition {
         proxy = try reader.byteArray()
         connect = try reader.byteArray()
     }
+
+    /// The name and the tags of an encoded definition, undecoded.
+    @_lifetime(copy encoded)
+    package static func nameAndTags(in encoded: RawSpan) throws(BytesError) -> RawSpan {
+        var reader = SpanReader(encoded)
+        for _ in 0..<2 { _ = try reader.varBytes() }
+        let start = reader.offset
+        _ = try reader.varBytes()
+        for _ in 0..<(try reader.optionalCount() ?? 0) { _ = try reader.varBytes() }
+        return encoded.extracting(start..<reader.offset)
+    }
 }
 
 extension CheckDefinition: Definition {

@@ -29,7 +29,7 @@ enum CatalogEvaluation {
         let looksAtNodes = !selection.nodeMetadata.isEmpty || !query.filter.isEmpty
         let list = FilteredList(query, Schemas.catalogService)
         var nodes: [ByteString: NodeRecord] = [:]
-        for service in try view.allServices() {
+        for service in try looksAtNodes ? view.allServices() : view.servicesWithDistinctTags() {
             if looksAtNodes {
                 if nodes[service.node] == nil { nodes[service.node] = try view.node(service.node) }
                 guard let node = nodes[service.node], selection.admits(node) else { continue }

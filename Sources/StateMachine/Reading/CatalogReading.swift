@@ -46,6 +46,25 @@ extension StateView {
         return try rows(under: key, in: tables.catalog)
     }
 
+    /// Of instances with equal names and tags only the first. Decodes no others: most are alike.
+    public func servicesWithDistinctTags() throws(StateError) -> [ServiceRecord] {
+        let prefix = CatalogKey(CatalogKey.service)
+        var services: [ServiceRecord] = []
+        var seen: Set<ByteString> = []
+        var current = ByteWriter()
+        try scan(prefix.span, in: tables.catalog) { _, row throws(StateError) in
+            current.bytes.removeAll(keepingCapacity: true)
+            do throws(BytesError) { current.append(try ServiceRecord.nameAndTags(in: row)) } catch {
+                throw .damaged(table: ServiceRecord.table, detail: "\(error)")
+            }
+            if seen.insert(ByteString(current.bytes)).inserted {
+                services.append(try Self.decoded(row))
+            }
+            return true
+        }
+        return services
+    }
+
     public func check(node: ByteString, id: ByteString) throws(StateError) -> CheckRecord? {
         let key = CatalogKey(CatalogKey.check, node, id)
         return try row(key, in: tables.catalog)

@@ -95,6 +95,17 @@ extension ServiceRecord: CatalogRow {
     }
 }
 
+extension ServiceRecord {
+    /// Equal for two rows only if their names and tags are.
+    @_lifetime(copy row)
+    static func nameAndTags(in row: RawSpan) throws(BytesError) -> RawSpan {
+        var reader = SpanReader(row)
+        for _ in 0..<2 { _ = try reader.varint() }
+        _ = try reader.varBytes()
+        return try ServiceDefinition.nameAndTags(in: reader.rest())
+    }
+}
+
 extension CheckRecord: CatalogRow {
     static var table: String { "catalog checks" }
 
