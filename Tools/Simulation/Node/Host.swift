@@ -66,6 +66,7 @@ final class Host {
         // An operator repairs a full or failing disk before the start.
         log.failsNextSync = false
         log.isFull = false
+        log.isLow = false
         run.trace("node \(id.rawValue) starts; its log ends at \(log.contents.last.rawValue)")
         do {
             let process = try NodeProcess(host: self, run: run)
@@ -108,6 +109,30 @@ final class Host {
             home.keepState()
         }
         run.network.forget(id, end, in: run)
+    }
+}
+
+/// A machine's log and snapshots at one moment.
+struct DiskCopy {
+    fileprivate let log: SimulatedLog.Contents
+    fileprivate let snapshots: String
+}
+
+extension Host {
+    /// What a power cut would leave now.
+    func copyDisk() -> DiskCopy { DiskCopy(log: log.copy(), snapshots: home.copySnapshots()) }
+
+    /// Puts log and snapshots back; the state is lost.
+    func restore(_ copy: DiskCopy) {
+        restoreLog(copy)
+        home.restoreSnapshots(from: copy.snapshots)
+    }
+
+    /// Puts only the log back; the state is lost.
+    func restoreLog(_ copy: DiskCopy) {
+        precondition(process == nil, "a process runs")
+        log.restore(copy.log)
+        home.loseState()
     }
 }
 

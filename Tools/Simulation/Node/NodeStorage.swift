@@ -81,6 +81,33 @@ final class NodeStorage {
         }
     }
 
+    /// - Returns: a new directory with links to the snapshots' files.
+    func copySnapshots() -> String {
+        do {
+            let path = try makeDirectory()
+            try link(from: "\(directory)/snapshots", to: path)
+            return path
+        } catch { preconditionFailure("the simulator's own directory: \(error)") }
+    }
+
+    /// Replaces the snapshots by those of `copySnapshots`; the state is lost.
+    func restoreSnapshots(from path: String) {
+        loseAll()
+        do { try link(from: path, to: "\(directory)/snapshots") } catch {
+            preconditionFailure("the simulator's own directory: \(error)")
+        }
+    }
+
+    /// Skips an incoming snapshot, which is still written to.
+    private func link(from source: String, to target: String) throws {
+        let files = FileManager.default
+        for name in try files.contentsOfDirectory(atPath: source)
+        where !name.hasPrefix("incoming") {
+            if files.fileExists(atPath: "\(target)/\(name)") { remove("\(target)/\(name)") }
+            try files.linkItem(atPath: "\(source)/\(name)", toPath: "\(target)/\(name)")
+        }
+    }
+
     /// Moves the state to a new path for the next process.
     func keepState() {
         guard let old = current else { return }

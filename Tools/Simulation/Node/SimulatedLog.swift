@@ -28,6 +28,8 @@ final class SimulatedLog: DurableLog {
 
     /// Writes fail for want of space.
     var isFull = false
+    /// The disk is full, but the log has its reserve: writes succeed.
+    var isLow = false
     /// The next sync fails.
     var failsNextSync = false
 
@@ -70,7 +72,10 @@ final class SimulatedLog: DurableLog {
 
     var hardState: HardState { contents.hardState }
     var manifests: [SnapshotManifest] { contents.manifests }
-    var room: Room { isFull ? .none("the simulated disk is full") : .normal }
+    var room: Room {
+        let reason = "the simulated disk is full"
+        return isFull ? .none(reason) : isLow ? .low(reason) : .normal
+    }
     var hasGarbage: Bool { false }
 
     func write(_ write: LogWrite) throws(StoreError) {
@@ -174,6 +179,15 @@ final class SimulatedLog: DurableLog {
     func empty(membership: Membership) {
         contents = Contents()
         contents.memberships = [MembershipRecord(index: .zero, membership: membership)]
+        synced = nil
+        damaged = nil
+    }
+
+    /// What a power cut would leave now.
+    func copy() -> Contents { synced ?? contents }
+
+    func restore(_ copy: Contents) {
+        contents = copy
         synced = nil
         damaged = nil
     }
