@@ -12,6 +12,8 @@
 /// - a transaction can lock a key whose holder's session it ended;
 /// - a check that is critical already says that its TTL expired, and `serfHealth` that the agent
 ///   cannot be reached.
+///
+/// Level 3: the state holds the cluster's ID and a record of every member (`RecordCluster`).
 public struct ClusterLevel: Hashable, Comparable, Sendable, CustomStringConvertible {
     public let number: UInt8
 
@@ -21,9 +23,10 @@ public struct ClusterLevel: Hashable, Comparable, Sendable, CustomStringConverti
 
     public static let one = ClusterLevel(1)
     public static let two = ClusterLevel(2)
+    public static let three = ClusterLevel(3)
 
     public static let oldest = one
-    public static let newest = two
+    public static let newest = three
     /// The levels that this version can apply.
     public static let supported = oldest...newest
 

@@ -30,6 +30,7 @@ public enum Command: Equatable, Sendable {
     case admitMember(AdmitMember)
     case dismissMember(RemoveMember)
     case raiseLevel(RaiseLevel)
+    case recordCluster(RecordCluster)
 
     /// Decodes a whole payload; throws if bytes are left over.
     public static func decode(
@@ -91,6 +92,7 @@ public enum Command: Equatable, Sendable {
         case .admitMember: .admitMember
         case .dismissMember: .dismissMember
         case .raiseLevel: .raiseLevel
+        case .recordCluster: .recordCluster
         }
     }
 
@@ -132,6 +134,7 @@ public enum Command: Equatable, Sendable {
         case .admitMember(let command): command.encode(header)
         case .dismissMember(let command): command.encode(header)
         case .raiseLevel(let command): command.encode(header)
+        case .recordCluster(let command): command.encode(header)
         }
     }
 
@@ -211,6 +214,7 @@ public enum Command: Equatable, Sendable {
         case .admitMember: .admitMember(try AdmitMember(from: &reader))
         case .dismissMember: .dismissMember(try RemoveMember(from: &reader))
         case .raiseLevel: .raiseLevel(try RaiseLevel(from: &reader))
+        case .recordCluster: .recordCluster(try RecordCluster(from: &reader))
         default: throw .badTag(offset: 1, tag: UInt64(kind.rawValue))
         }
     }

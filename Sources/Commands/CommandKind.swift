@@ -35,6 +35,7 @@ public enum CommandKind: UInt8, CaseIterable, Sendable {
     case admitMember = 64
     case dismissMember = 65
     case raiseLevel = 66
+    case recordCluster = 67
 
     /// The kind of an encoded command; nil if the payload is no command.
     public init?(of payload: RawSpan) {
@@ -53,7 +54,8 @@ public enum CommandKind: UInt8, CaseIterable, Sendable {
         // Work grows with a session's ephemerals or locks, a tree, a node's services, old
         // tombstones.
         case .closeSession, .deleteKeyTree, .transaction, .destroyConsulSession, .register,
-            .deregister, .updateCheck, .reapTombstones, .admitMember, .dismissMember:
+            .deregister, .updateCheck, .reapTombstones, .admitMember, .dismissMember,
+            .recordCluster:
             false
         }
     }
@@ -66,7 +68,7 @@ public enum CommandKind: UInt8, CaseIterable, Sendable {
             .deleteContainer, .setKey, .setKeyIfUnchanged, .lockKey, .unlockKey, .deleteKey,
             .deleteKeyTree, .deleteKeyIfUnchanged, .transaction, .createConsulSession,
             .destroyConsulSession, .register, .deregister, .updateCheck, .reapTombstones,
-            .deleteToken, .admitMember, .dismissMember, .raiseLevel:
+            .deleteToken, .admitMember, .dismissMember, .raiseLevel, .recordCluster:
             false
         }
     }

@@ -111,6 +111,10 @@ private struct CommandDescription {
             field("address", command.address)
         case .dismissMember(let command): field("member", command.node)
         case .raiseLevel(let command): field("level", command.level)
+        case .recordCluster(let command):
+            field("cluster", Hexadecimal.text(command.id.bytes))
+            field("level", command.level)
+            field("members", command.members.map { "\($0.name)" }.joined(separator: ","))
         default: addToken(command)
         }
     }

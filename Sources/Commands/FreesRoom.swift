@@ -14,7 +14,7 @@ extension Command {
         case .createSession, .attachSession, .createZnode, .setData, .setACL, .checkVersion,
             .setKey, .setKeyIfUnchanged, .lockKey, .unlockKey, .createConsulSession, .register,
             .updateCheck, .admitMember, .dismissMember, .initializeTokens, .bootstrapTokens,
-            .setToken, .raiseLevel:
+            .setToken, .raiseLevel, .recordCluster:
             return false
         }
     }

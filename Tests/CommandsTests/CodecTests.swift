@@ -116,6 +116,13 @@ import Testing
         .admitMember(AdmitMember(least: 4, name: "n4", address: "h:8300", directoryID: "i")),
         .dismissMember(RemoveMember(node: 4)),
         .raiseLevel(RaiseLevel(to: ClusterLevel(7))),
+        .recordCluster(
+            RecordCluster(
+                level: .three,
+                id: "c",
+                members: [.init(node: 2, name: "n2", address: "h:8300", directoryID: "i")]
+            )
+        ),
         .initializeTokens(InitializeTokens(accessor: "a", secret: "hush")),
         .bootstrapTokens(BootstrapTokens(token: token, resetIndex: 7)),
         .setToken(SetToken(token, isNew: true)),

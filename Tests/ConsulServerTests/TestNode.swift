@@ -46,10 +46,12 @@ final class TestNode {
         try replica.settle()
     }
 
-    /// Raises the cluster's level to 2, as a leader does when all members can follow.
+    /// Raises the cluster's level, as a leader does when all members can follow.
     func raiseLevel() throws {
-        replica.sharedStatus.update { $0.level = .two }
-        try replica.leaderProposes(RaiseLevel(to: .two).encode(CommandHeader()))
+        replica.sharedStatus.update { $0.level = .newest }
+        for level in [ClusterLevel.two, .three] {
+            try replica.leaderProposes(RaiseLevel(to: level).encode(CommandHeader()))
+        }
     }
 
     func connect(from address: String = "127.0.0.1") throws -> TestClient {

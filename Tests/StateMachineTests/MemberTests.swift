@@ -38,6 +38,34 @@ import Testing
         #expect(try admit(state, "n7", least: 20) == .member(.admitted(20)))
     }
 
+    private func record(_ state: StateFixture, id: ByteString) throws {
+        let members = (1...4).map { (node: UInt64) in
+            RecordCluster.Member(
+                node: node,
+                name: ByteString("n\(node)"),
+                address: "listed:8300",
+                directoryID: "directory one"
+            )
+        }
+        try state.apply(.recordCluster(RecordCluster(level: .three, id: id, members: members)))
+    }
+
+    @Test func `a cluster gets its ID once, and newer records of its members stay`() throws {
+        let state = try StateFixture()
+        #expect(try admit(state, "n4", at: "moved:8300") == .member(.admitted(4)))
+        try state.apply(.dismissMember(RemoveMember(node: 2)))
+        try record(state, id: "first")
+        try record(state, id: "second")
+        #expect(
+            try names(state) == ["1 n1 listed:8300", "2  ", "3 n3 listed:8300", "4 n4 moved:8300"]
+        )
+        #expect(try admit(state, "n5", least: 1) == .member(.admitted(5)))
+        #expect(try admit(state, "n1", at: "moved:8300") == .member(.admitted(1)))
+        let clusters = try state.read { view in try view.members.map(\.clusterID) }
+        #expect(clusters == ["first", nil, "first", "first", "first"])
+        #expect(try state.read { view in try view.summary.level } == .three)
+    }
+
     @Test func `a name belongs to one data directory until it is removed`() throws {
         let state = try StateFixture()
         #expect(try admit(state, "n4") == .member(.admitted(4)))

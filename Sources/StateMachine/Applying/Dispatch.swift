@@ -66,6 +66,7 @@ extension ApplyTransaction {
         case .admitMember(let command): return .member(try apply(command))
         case .dismissMember(let command): return .member(try apply(command))
         case .raiseLevel(let command): return try apply(command)
+        case .recordCluster(let command): return try apply(command)
         case .createZnode, .deleteZnode, .setData, .setACL, .checkVersion, .multi, .key:
             preconditionFailure("\(kind) is dispatched before")
         }

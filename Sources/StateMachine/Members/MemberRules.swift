@@ -1,8 +1,8 @@
 public import Bytes
 public import Commands
 
-/// A node that joined the cluster after bootstrap. Initial voters have no record: every node knows
-/// them from its start.
+/// A member of the cluster. Until `RecordCluster`, only those that joined after the bootstrap have
+/// a record. That of a removed member has no name.
 ///
 ///     | name | address | directoryID, each length varint and bytes | `OptionalFields` |
 public struct MemberRecord: Equatable, Sendable {
@@ -13,6 +13,12 @@ public struct MemberRecord: Equatable, Sendable {
     /// The random ID of its data directory.
     public var directoryID: ByteString
     public var optional = OptionalFields()
+
+    /// The ID of the cluster, from level 3 on.
+    public var clusterID: ByteString? {
+        get { optional[1] }
+        set { optional[1] = newValue }
+    }
 
     static let tag = Array("member".utf8) + [0]
     static let nextKey = Array("members".utf8)
@@ -31,11 +37,11 @@ public struct MemberRecord: Equatable, Sendable {
         optional.encode(into: &writer)
     }
 
-    init(_ command: AdmitMember, node: UInt64) {
+    public init(node: UInt64, name: ByteString, address: ByteString, directoryID: ByteString) {
         self.node = node
-        name = command.name
-        address = command.address
-        directoryID = command.directoryID
+        self.name = name
+        self.address = address
+        self.directoryID = directoryID
     }
 
     init(key: RawSpan, value: RawSpan) throws(StateError) {
@@ -49,6 +55,11 @@ public struct MemberRecord: Equatable, Sendable {
             optional = try OptionalFields(decoding: reader.rest())
         } catch { throw .damaged(table: "meta", detail: "member: \(error)") }
     }
+}
+
+extension [MemberRecord] {
+    /// Nil until `RecordCluster`.
+    public var clusterID: ByteString? { lazy.compactMap(\.clusterID).first }
 }
 
 extension StateView {
@@ -69,14 +80,21 @@ extension StateView {
 extension ApplyTransaction {
     /// A repeated request returns the same number and updates the address.
     mutating func apply(_ command: AdmitMember) throws(StateError) -> MemberOutcome {
-        let known = try view.members.first { $0.name == command.name }
+        let members = try view.members
+        let known = members.first { $0.name == command.name }
         if let known, known.directoryID != command.directoryID {
             return .nameTaken(by: known.node)
         }
         let node: UInt64
         if let known { node = known.node } else { node = try nextNumber(command.least) }
-        var record = MemberRecord(command, node: node)
+        var record = MemberRecord(
+            node: node,
+            name: command.name,
+            address: command.address,
+            directoryID: command.directoryID
+        )
         if let known { record.optional = known.optional }
+        if let clusterID = members.clusterID { record.clusterID = clusterID }
         try store(record)
         return .admitted(node)
     }
@@ -84,10 +102,35 @@ extension ApplyTransaction {
     /// Stores a record without a name, so that nodes which know the member from elsewhere learn of
     /// its removal.
     mutating func apply(_ command: RemoveMember) throws(StateError) -> MemberOutcome {
-        let nobody = AdmitMember(least: 0, name: "", address: "", directoryID: "")
-        try store(MemberRecord(nobody, node: command.node))
+        try store(MemberRecord(node: command.node, name: "", address: "", directoryID: ""))
         try raiseNextNumber(above: command.node)
         return .removed
+    }
+
+    /// Records that exist win over the command's: a member may have moved or been removed since.
+    mutating func apply(_ command: RecordCluster) throws(StateError) -> Outcome {
+        var records = try view.members
+        guard records.clusterID == nil else { return .none }
+        guard command.level <= levelMax else {
+            throw .newerLevel(found: command.level, newest: levelMax)
+        }
+        summary.level = max(summary.level, command.level)
+        for member in command.members where !records.contains(where: { $0.node == member.node }) {
+            records.append(
+                MemberRecord(
+                    node: member.node,
+                    name: member.name,
+                    address: member.address,
+                    directoryID: member.directoryID
+                )
+            )
+        }
+        for var record in records where !record.name.bytes.isEmpty {
+            record.clusterID = command.id
+            try store(record)
+            try raiseNextNumber(above: record.node)
+        }
+        return .none
     }
 
     private mutating func store(_ record: MemberRecord) throws(StateError) {
@@ -105,8 +148,7 @@ extension ApplyTransaction {
         return next
     }
 
-    /// Marks a number as used. The numbers of initial voters were not assigned here, so each is
-    /// marked when its node is removed.
+    /// Marks a number as used.
     private mutating func raiseNextNumber(above node: UInt64) throws(StateError) {
         let (next, isPast) = node.addingReportingOverflow(1)
         guard !isPast, try recordedNext() < next else { return }
