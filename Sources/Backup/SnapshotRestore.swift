@@ -150,7 +150,9 @@ package enum SnapshotRestore {
     private static func checkIsNew(_ path: String) throws(BackupError) {
         guard FileSystem.exists(path) else { return }
         let names: [String]
-        do throws(DiskError) { names = try FileSystem.list(path) } catch { throw .disk(error) }
+        do throws(DiskError) { names = try FileSystem.listStored(path) } catch {
+            throw .disk(error)
+        }
         guard !names.isEmpty else { return }
         // A directory with a log belongs to a node, whatever else it has.
         let isUnfinished =

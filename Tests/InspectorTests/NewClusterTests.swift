@@ -113,6 +113,19 @@ import Testing
         #expect(try isWhole(target))
     }
 
+    @Test func `a new volume counts as empty`() throws {
+        let node = ScratchNode()
+        let (file, target) = try backup(node)
+        let found = "\(target)/lost+found"
+        defer {
+            try? FileSystem.removeDirectory(found)
+            ScratchNode.remove(target)
+        }
+        for path in [target, found] { try FileSystem.makeDirectory(path) }
+        _ = try SnapshotRestore.restore(file, to: target, name: "n1")
+        #expect(try isWhole(target) && FileSystem.exists(found))
+    }
+
     @Test func `a failure leaves an empty directory empty, and else none`() throws {
         let node = ScratchNode()
         let (file, target) = try backup(node)
