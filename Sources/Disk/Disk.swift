@@ -5,7 +5,7 @@
 /// writes are continued. A failed sync is never retried: the disk's content is unknown then.
 ///
 /// Map: `File` is an open file, `DirectFile` writes past the page cache, `FileSystem` works on
-/// paths, `StandardStream` writes to stdout and stderr, `SystemIdentity` identifies the boot,
+/// paths, `StandardStream` writes to stdout and stderr, `SystemIdentity` has boot and limits,
 /// `BlockingThread` runs blocking work, `AutoResetEvent` wakes a thread, `PollingPolicy` says when
 /// one polls instead, `SocketSender` sends from any thread, `DiskError` is the error.
 public struct DiskError: Error, Hashable, Sendable {

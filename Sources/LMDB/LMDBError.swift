@@ -75,6 +75,8 @@ extension LMDBError: CustomStringConvertible {
         case .io(let operation, let code): "LMDB \(operation): \(LMDBError.text(code))"
         case .corrupted(let operation): "LMDB \(operation): database is damaged"
         case .notADatabase(let path, let code): "\(path): \(LMDBError.text(code))"
+        case .openFailed(let path, ENOMEM):
+            "\(path): no address space for its map; raise the limit of virtual memory (ulimit -v)"
         case .openFailed(let path, let code): "\(path): \(LMDBError.text(code))"
         case .badKeySize(let bytes): "LMDB: key has \(bytes) bytes; expected 1 to 511"
         case .keyExists(let operation): "LMDB \(operation): the key exists or is out of order"

@@ -2,11 +2,19 @@ internal import Disk
 
 /// Sizes of LMDB's map, which limits the file. The disk is to be the only limit, also after it was
 /// enlarged under a running server.
-enum MapSize {
+package enum MapSize {
     /// How many times as large a disk may become before a restart is needed.
     private static let growth = 4
     private static let bytesMin = 1 << 30
     private static let bytesMax = 1 << 43
+    /// While a snapshot replaces the state, it and two states are mapped. Heap and stacks get the
+    /// remaining two parts.
+    private static let addressSpaceParts = 5
+
+    /// The largest map under the process's limit of virtual memory; nil if there is no limit.
+    package static var limitedBytes: Int? {
+        SystemIdentity.addressSpaceBytesMax().map { $0 / addressSpaceParts }
+    }
 
     /// The size to try first, and the least that uses the whole disk.
     /// - Parameter given: the only one, if a test sets it.
@@ -19,6 +27,9 @@ enum MapSize {
         do { total = try FileSystem.space(at: directory).totalBytes } catch {
             throw StoreError(error)
         }
-        return [total * growth, total].map { max(bytesMin, min($0, bytesMax)) & ~((1 << 20) - 1) }
+        let most = min(limitedBytes ?? bytesMax, bytesMax)
+        return [min(total, bytesMax) * growth, total].map {
+            min(max(bytesMin, $0), most) & ~((1 << 20) - 1)
+        }
     }
 }

@@ -18,6 +18,7 @@ package final class StateDirectory {
     package let origin: StateOrigin
 
     private let marker: IntegrityMarker
+    private let mapBytes: Int
     private let file: File
     private let settings: StateSettings
     /// Blocks are allocated up to here.
@@ -86,6 +87,9 @@ package final class StateDirectory {
             throw StoreError(error)
         }
         file = opened
+        do { mapBytes = try environment.information().mapBytes } catch {
+            throw StoreError(error, directory)
+        }
         do { allocatedBytes = try file.allocatedEnd() } catch { throw StoreError(error) }
         try marker.markOpen()
         do { try environment.clearStaleReaders() } catch { throw StoreError(error, directory) }
@@ -245,6 +249,8 @@ package final class StateDirectory {
 
     private func allocate(_ bytes: Int) throws(StoreError) -> Bool {
         let end = bytes + settings.marginPages * environment.pageBytes
+        // A limit of virtual memory makes the map smaller than the disk.
+        guard end <= mapBytes else { return false }
         guard settings.isWriteMapped else {
             return try freeBytes() >= end - (try usedBytes())
         }

@@ -202,6 +202,8 @@ package final class SnapshotStore: Sendable {
         options.isReadOnly = true
         options.isUnlocked = true
         options.isSingleFile = true
+        // LMDB raises it to the data's size. By default it would map as much as the state's writer.
+        options.mapBytes = 1 << 20
         options.tablesMax = tablesMax
         do { return try Environment(path: path, options: options) } catch { throw .copy(error) }
     }
