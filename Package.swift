@@ -173,7 +173,7 @@ let package = Package(
             providers: [.apt(["liblmdb-dev"])]
         ),
 
-        // glibc's, for children that inherit no sockets.
+        // glibc's, for children that inherit no sockets, and malloc's arenas.
         .systemLibrary(name: "CSpawn"),
         // Linux', for the kind of a file system and the blocks of a file.
         .systemLibrary(name: "CFileSystem"),
@@ -248,7 +248,7 @@ let package = Package(
             "PeerTransport",
             [
                 "TransportSecurity", "PeerProtocol", "Replica", "RaftStore", "Raft", "Commands",
-                "Disk", "Bytes", logging, nioCore, nioPosix, nioSSL, nioTLS,
+                "AcceptControl", "Disk", "Bytes", logging, nioCore, nioPosix, nioSSL, nioTLS,
             ]
         ),
         module(
@@ -257,7 +257,7 @@ let package = Package(
                 "ZooKeeperServer", "ZooKeeperProtocol", "ConsulServer", "ConsulProtocol",
                 "DNSServer", "DNSProtocol", "ConsulConfiguration", "PeerTransport",
                 "TransportSecurity",
-                "PeerProtocol", "Disk", "Console", "UnixSockets",
+                "PeerProtocol", "Disk", "Console", "UnixSockets", "AcceptControl",
                 "Replica", "RaftStore", "StateMachine", "Watches", "Backup", "HealthChecks",
                 "Raft", "LMDB", "Commands", "Bytes", "ServerMetrics", coreMetrics,
                 logging, nioConcurrency, nioCore,
@@ -267,13 +267,14 @@ let package = Package(
             exclude: ["Docs.docc"]
         ),
         module("UnixSockets", [nioCore, nioPosix]),
+        module("AcceptControl", ["Disk", logging, nioCore, nioPosix]),
         // The agent of a machine that runs services.
         module(
             "LocalAgent",
             [
                 "HealthChecks", "ConsulProtocol", "Commands", "Bytes", "Disk", "Console",
-                "DNSServer", "ServerMetrics", "UnixSockets", logging, nioCore, nioPosix, nioSSL,
-                nioTLS,
+                "DNSServer", "ServerMetrics", "UnixSockets", "AcceptControl", logging, nioCore,
+                nioPosix, nioSSL, nioTLS,
             ]
         ),
         module("Console", ["CSpawn", "Disk"]),
@@ -448,6 +449,7 @@ let package = Package(
             "TransportSecurityTests",
             ["TransportSecurity", crypto, logging, nioCore, nioEmbedded, nioSSL, swiftASN1, x509]
         ),
+        tests("AcceptControlTests", ["AcceptControl", logging, nioCore, nioEmbedded]),
         tests("CommandLineTests", ["roost", argumentParser, x509]),
         tests(
             "LocalAgentTests",

@@ -59,16 +59,9 @@ package final class ChildProcess: Sendable {
             unsafe words.forEach { unsafe free($0) }
             unsafe variables.forEach { unsafe free($0) }
         }
-        var process: pid_t = 0
-        let code = unsafe posix_spawnp(
-            &process,
-            command[0],
-            nil,
-            &attributes,
-            &words,
-            &variables
-        )
-        guard code == 0 else { throw SystemError(code: code) }
+        let process = try OwnChildren.start { process in
+            unsafe posix_spawnp(&process, command[0], nil, &attributes, &words, &variables)
+        }
         if hasTerminal {
             // Otherwise `tcsetpgrp` from the background stops this process.
             _ = signal(SIGTTOU, SIG_IGN)
@@ -110,8 +103,7 @@ package final class ChildProcess: Sendable {
         if isEnding { waitForRest(restMilliseconds) }
         isOver.withLock { isOver in
             isOver = true
-            var status: Int32 = 0
-            while unsafe waitpid(process, &status, 0) < 0, errno == EINTR {}
+            OwnChildren.reap(process)
         }
         return end
     }

@@ -60,17 +60,9 @@ package final class PipedProcess: Sendable {
             unsafe words.forEach { unsafe free($0) }
             unsafe variables.forEach { unsafe free($0) }
         }
-        var process: pid_t = 0
-        let code = unsafe posix_spawnp(
-            &process,
-            command[0],
-            &files,
-            &attributes,
-            &words,
-            &variables
-        )
-        guard code == 0 else { throw SystemError(code: code) }
-        return process
+        return try OwnChildren.start { process in
+            unsafe posix_spawnp(&process, command[0], &files, &attributes, &words, &variables)
+        }
     }
 
     /// "NAME=VALUE" of each variable that this process was started with; empty without /proc.
@@ -94,8 +86,7 @@ package final class PipedProcess: Sendable {
 
     deinit {
         if let descriptor = takeOutput() { close(descriptor) }
-        var status: Int32 = 0
-        while unsafe waitpid(process, &status, 0) < 0, errno == EINTR {}
+        OwnChildren.reap(process)
     }
 
     /// The descriptor from which standard output and standard error are read. The first caller owns

@@ -8,18 +8,29 @@ internal import Synchronization
 /// A handler writes each signal's number to a pipe, which the thread reads. No signal is lost after
 /// `listen` returns; libdispatch's sources lose early ones, because they are set up on another
 /// thread. Can be used once per process. Signals that were ignored when the process started stay
-/// ignored, as `nohup` requires.
+/// ignored, as `nohup` requires. In process 1 the thread also reaps orphans.
 package enum SignalListener {
     /// - Parameter onSignal: called for each signal, until the process ends.
     package static func listen(
         _ numbers: [Int32],
+        evenIfIgnored: Bool = false,
         _ onSignal: @escaping @Sendable (Int32) -> Void
     ) throws(DiskError) {
         let ends = try File.pipe()
         let isFirst = writingEnd.exchange(ends.writing, ordering: .sequentiallyConsistent) < 0
         precondition(isFirst, "signals are listened to already")
-        for number in numbers where !isIgnored(number) { _ = signal(number) { handle($0) } }
-        _ = try BlockingThread(named: "roost-signals") { deliver(ends.reading, numbers, onSignal) }
+        // If it stayed ignored, the kernel would reap children before their end is known.
+        _ = signal(SIGCHLD, SIG_DFL)
+        let handled = numbers + (OwnChildren.inheritsOrphans ? [SIGCHLD] : [])
+        for number in handled where evenIfIgnored || !isIgnored(number) {
+            _ = signal(number) { handle($0) }
+        }
+        _ = try BlockingThread(named: "roost-signals") {
+            OwnChildren.reapOrphans()
+            deliver(ends.reading, handled) { number in
+                if number == SIGCHLD { OwnChildren.reapOrphans() } else { onSignal(number) }
+            }
+        }
     }
 
     static func isIgnored(_ number: Int32) -> Bool {

@@ -1,9 +1,12 @@
+import AcceptControl
+import Logging
 import NIOCore
 import NIOPosix
 import UnixSockets
 
 /// The ports and the Unix socket that programs of this machine connect to.
 struct AgentPorts: Sendable {
+    private let logger: Logger
     private var channels: [any Channel] = []
     /// By what the log calls them.
     private(set) var addresses: [String: String] = [:]
@@ -15,18 +18,21 @@ struct AgentPorts: Sendable {
     /// A free port must be free for TCP and UDP.
     private static let freePortAttemptsMax = 16
 
+    private init(logger: Logger) { self.logger = logger }
+
     /// Binds the ports; TCP connections wait until `accept`.
     static func open(
         _ configuration: AgentConfiguration,
         _ agent: NIOLoopBound<AgentLoop>,
-        on loop: any EventLoop
+        on loop: any EventLoop,
+        logger: Logger
     ) async throws -> AgentPorts {
-        var ports = AgentPorts()
+        var ports = AgentPorts(logger: logger)
         let serve: @Sendable (any Channel) throws -> Void = { channel in
             try channel.pipeline.syncOperations.addHandler(ClientConnection(agent.value))
         }
         if let port = configuration.httpPort {
-            let http = try await listen(configuration.bind, port, "HTTP", on: loop, serve)
+            let http = try await ports.listen(configuration.bind, port, "HTTP", on: loop, serve)
             ports.httpPort = http.localAddress?.port ?? port
             ports.add(http, "http", "\(configuration.bind):\(ports.httpPort)")
         }
@@ -35,7 +41,7 @@ struct AgentPorts: Sendable {
         }
         guard let socket = configuration.socket else { return ports }
         do {
-            let channel = try await socket.bind(bootstrap(on: loop, serve), on: loop)
+            let channel = try await socket.bind(ports.bootstrap(on: loop, serve), on: loop)
             ports.add(channel, "http-socket", socket.address)
         } catch {
             throw AgentError.listen(what: "HTTP", address: socket.address, reason: error.reason)
@@ -56,7 +62,7 @@ struct AgentPorts: Sendable {
     ) async throws {
         var attemptsLeft = port == 0 ? Self.freePortAttemptsMax : 1
         while true {
-            let streams = try await Self.listen(host, port, "DNS", on: loop) { channel in
+            let streams = try await listen(host, port, "DNS", on: loop) { channel in
                 try channel.pipeline.syncOperations.addHandler(NameStream(agent.value))
             }
             let bound = streams.localAddress?.port ?? port
@@ -76,7 +82,7 @@ struct AgentPorts: Sendable {
         }
     }
 
-    private static func listen(
+    private func listen(
         _ host: String,
         _ port: Int,
         _ what: String,
@@ -92,12 +98,13 @@ struct AgentPorts: Sendable {
         }
     }
 
-    private static func bootstrap(
+    private func bootstrap(
         on loop: any EventLoop,
         _ initialize: @escaping @Sendable (any Channel) throws -> Void
     ) -> ServerBootstrap {
         ServerBootstrap(group: loop)
-            .serverChannelOption(.backlog, value: backlog)
+            .pausingWithoutFiles(keepsReserve: true, logger: logger)
+            .serverChannelOption(.backlog, value: Self.backlog)
             .serverChannelOption(.autoRead, value: false)
             .childChannelOption(.allowRemoteHalfClosure, value: true)
             .childChannelInitializer { channel in

@@ -74,7 +74,7 @@ package struct MachineAgent: Sendable {
         _ control: AsyncStream<AgentControl>.Continuation
     ) throws(AgentError) {
         do throws(DiskError) {
-            try SignalListener.listen([SIGINT, SIGTERM, SIGHUP]) { signal in
+            try ServiceProcess.listenToSignals { signal in
                 control.yield(signal == SIGHUP ? .reload { _ in } : .stop)
             }
         } catch { throw .system("\(error)") }
@@ -111,7 +111,7 @@ package struct MachineAgent: Sendable {
             loop.execute { agent.value.report(check, result) }
         }
         _ = try await loop.submit { try agent.value.poller.open(on: loop) }.get().get()
-        let ports = try await AgentPorts.open(configuration, agent, on: loop)
+        let ports = try await AgentPorts.open(configuration, agent, on: loop, logger: logger)
         try await loop.submit {
             agent.value.httpPort = ports.httpPort
             agent.value.start(stored, runner)

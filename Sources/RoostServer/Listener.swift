@@ -1,5 +1,7 @@
+import AcceptControl
 import Bytes
 import Glibc
+import Logging
 import NIOCore
 import NIOPosix
 import ServiceLifecycle
@@ -123,6 +125,7 @@ struct Listener: Service {
         _ initialize: @escaping @Sendable (any Channel) throws -> Void
     ) -> ServerBootstrap {
         ServerBootstrap(group: loops.group)
+            .pausingWithoutFiles(keepsReserve: true, logger: Logger(label: "roost"))
             .serverChannelOption(.backlog, value: ServerLimits.listenBacklog)
             .serverChannelOption(.autoRead, value: false)
             .childChannelOption(.allowRemoteHalfClosure, value: true)

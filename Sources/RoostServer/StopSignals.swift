@@ -33,7 +33,7 @@ struct StopSignals: Service {
         (self.stops, self.hangups) = (stops.stream, hangups.stream)
         let state = state
         do throws(DiskError) {
-            try SignalListener.listen([SIGINT, SIGTERM, SIGHUP]) { signal in
+            try ServiceProcess.listenToSignals { signal in
                 if signal == SIGHUP {
                     hangups.continuation.yield()
                 } else if state.phase.withLock({ $0 == .starting }) {

@@ -1,4 +1,5 @@
 import ArgumentParser
+import Console
 import ConsulConfiguration
 import Foundation
 import LocalAgent
@@ -85,6 +86,7 @@ struct AgentCommand: AsyncParsableCommand {
     ]
 
     func run() async throws {
+        ServiceProcess.fitToLimits()
         do {
             let environment = ProcessInfo.processInfo.environment
             let input = try AgentInput(self, environment)

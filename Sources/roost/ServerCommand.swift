@@ -1,4 +1,5 @@
 import ArgumentParser
+import Console
 import CoreMetrics
 import Foundation
 import Logging
@@ -33,6 +34,7 @@ struct ServerCommand: AsyncParsableCommand {
     func validate() throws { _ = try options.consulFlags() }
 
     func run() async throws {
+        ServiceProcess.fitToLimits()
         do {
             let settings = try options.configuration()
             if settings.consul?.isServer == false {

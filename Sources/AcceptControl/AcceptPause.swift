@@ -1,0 +1,112 @@
+import Disk
+import Glibc
+package import Logging
+import NIOCore
+package import NIOPosix
+
+/// Stops a listening socket from accepting while the process is out of descriptors. The socket
+/// stays readable then, and its event loop would spin.
+///
+/// The module must never close a connection: those that wait stay in the kernel's backlog.
+///
+/// Map: `AcceptPause` is the handler of a listening channel, for servers and agents;
+/// `AcceptLimits` has its numbers.
+final class AcceptPause: ChannelDuplexHandler {
+    typealias InboundIn = any Channel
+    typealias OutboundIn = any Channel
+
+    private static let reserved = "the rest is kept for data and peers"
+
+    private let hasRoom: () -> Bool
+    private let logger: Logger
+    private var retry: Scheduled<Void>?
+    private var pausedAt: NIODeadline?
+
+    /// - Parameter hasRoom: whether further connections may be accepted.
+    init(logger: Logger, hasRoom: @escaping () -> Bool) {
+        self.hasRoom = hasRoom
+        self.logger = logger
+    }
+
+    /// NIO calls it after each batch of accepted connections, to ask for the next.
+    func read(context: ChannelHandlerContext) {
+        guard retry == nil else { return }
+        if hasRoom() { context.read() } else { pause(context, Self.reserved) }
+    }
+
+    func errorCaught(context: ChannelHandlerContext, error: any Error) {
+        guard let failure = error as? IOError,
+            [EMFILE, ENFILE, ENOBUFS, ENOMEM].contains(failure.errnoCode)
+        else { return context.fireErrorCaught(error) }
+        if retry == nil { pause(context, "\(failure)") }
+    }
+
+    /// Holding `read` back, as NIO's AcceptBackoffHandler does, is not enough: when the first
+    /// accept of a batch fails, the channel's read stays pending.
+    private func pause(_ context: ChannelHandlerContext, _ reason: String) {
+        report(context, reason)
+        setAccepting(false, context)
+        let time = TimeAmount.milliseconds(AcceptLimits.pauseMilliseconds)
+        retry = context.eventLoop.assumeIsolated().scheduleTask(in: time) {
+            self.retry = nil
+            guard self.hasRoom() else { return self.pause(context, Self.reserved) }
+            self.setAccepting(true, context)
+        }
+    }
+
+    private func setAccepting(_ isAccepting: Bool, _ context: ChannelHandlerContext) {
+        // It fails only if the channel is closed.
+        try? context.channel.syncOptions?.setOption(.autoRead, value: isAccepting)
+    }
+
+    func channelInactive(context: ChannelHandlerContext) {
+        retry?.cancel()
+        context.fireChannelInactive()
+    }
+
+    /// Logs the first pause of a shortage.
+    private func report(_ context: ChannelHandlerContext, _ reason: String) {
+        let now = context.eventLoop.now
+        defer { pausedAt = now }
+        if let pausedAt, now - pausedAt < .seconds(AcceptLimits.quietSeconds) { return }
+        logger.warning(
+            "too many open files; new connections wait. Raise ulimit -n or LimitNOFILE",
+            metadata: [
+                "address": "\(context.localAddress?.description ?? "unknown")",
+                "limit": "\(SystemIdentity.openFilesMax() ?? 0)", "reason": "\(reason)",
+            ]
+        )
+    }
+
+    /// Whether more than the reserve is free. The lowest free descriptor tells, since the kernel
+    /// gives out the lowest first.
+    static func isAboveReserve() -> Bool {
+        guard let next = SystemIdentity.nextDescriptor() else { return false }
+        guard let limit = SystemIdentity.openFilesMax() else { return true }
+        return next < limit - min(AcceptLimits.reservedFilesMax, limit / AcceptLimits.reservedOneIn)
+    }
+}
+
+enum AcceptLimits {
+    static let pauseMilliseconds: Int64 = 100
+    /// A shortage is over after this time without a pause; the next one is logged again.
+    static let quietSeconds: Int64 = 60
+    /// Descriptors that clients leave to the log, snapshots, checks and peers: at most, and as a
+    /// share of the limit.
+    static let reservedFilesMax = 128
+    static let reservedOneIn = 4
+}
+
+extension ServerBootstrap {
+    /// Pauses accepting while descriptors are short. It takes the `serverChannelInitializer`.
+    /// - Parameter keepsReserve: pause before the last descriptors are used; for clients' ports.
+    package func pausingWithoutFiles(keepsReserve: Bool, logger: Logger) -> ServerBootstrap {
+        serverChannelInitializer { channel in
+            channel.eventLoop.makeCompletedFuture {
+                try channel.pipeline.syncOperations.addHandler(
+                    AcceptPause(logger: logger) { !keepsReserve || AcceptPause.isAboveReserve() }
+                )
+            }
+        }
+    }
+}

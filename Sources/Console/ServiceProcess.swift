@@ -1,0 +1,29 @@
+internal import CSpawn
+package import Disk
+internal import Glibc
+
+/// What servers and agents ask of their process.
+package enum ServiceProcess {
+    /// Linux's default of fs.nr_open. Commands of checks inherit the limit, and some close every
+    /// descriptor below it.
+    private static let openFilesMax = 1 << 20
+    /// Each arena of glibc's malloc reserves 64 MiB; together they get an eighth of the limit.
+    private static let addressSpaceBytesPerArena = 512 << 20
+    private static let arenasMax = 64
+
+    /// Adapts the process to its limits; call it before threads are started.
+    package static func fitToLimits() {
+        SystemIdentity.raiseOpenFilesMax(to: openFilesMax)
+        guard let bytes = SystemIdentity.addressSpaceBytesMax() else { return }
+        let arenas = max(1, min(bytes / addressSpaceBytesPerArena, arenasMax))
+        _ = mallopt(M_ARENA_MAX, Int32(arenas))
+    }
+
+    /// Delivers SIGINT, SIGTERM and SIGHUP, also if the process was started with them ignored: a
+    /// shell ignores SIGINT for `&`, and nohup SIGHUP, which only reloads here.
+    package static func listenToSignals(
+        _ onSignal: @escaping @Sendable (Int32) -> Void
+    ) throws(DiskError) {
+        try SignalListener.listen([SIGINT, SIGTERM, SIGHUP], evenIfIgnored: true, onSignal)
+    }
+}

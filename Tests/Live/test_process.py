@@ -1,0 +1,143 @@
+"""Servers and agents as processes: under limits, as process 1, and started by a script."""
+
+import contextlib
+import json
+import os
+import resource
+import select
+import signal
+import socket
+import urllib.request
+from pathlib import Path
+
+import pytest
+
+from load import consul_connection, get_raw, put
+from servers import Roost, eventually, http_get
+from test_agent import Agent
+
+pytestmark = pytest.mark.roost_only
+both = pytest.mark.parametrize("role", ["server", "agent"])
+
+
+@pytest.fixture
+def start(tmp_path, launch):
+    """Starts a server, or an agent with its server, by the command `under`."""
+    started = []
+
+    def run(role, under=(), arguments=()):
+        if role == "server":
+            process = Roost(tmp_path / "tested", arguments=arguments)
+        else:
+            process = Agent(tmp_path / "tested", [launch()], arguments=arguments)
+        command = [*under, *process.command()]
+        process.command = lambda: command
+        started.append(process)
+        return process.start()
+    yield run
+    for process in started:
+        print(process.log()[-3000:])
+        process.discard()
+
+
+def shell(commands):
+    return ["sh", "-c", f'{commands}; exec "$@"', "sh"]
+
+
+def stat(pid):
+    """The fields of /proc/PID/stat from the state on."""
+    return Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
+
+
+def is_idle(pid, waits_a_second):
+    """Whether the process leaves the processor alone while a client waits in vain."""
+    before = sum(map(int, stat(pid)[11:13]))
+    assert waits_a_second()
+    return sum(map(int, stat(pid)[11:13])) - before < os.sysconf("SC_CLK_TCK") / 4
+
+
+def children(pid):
+    found = []
+    for name in filter(str.isdigit, os.listdir("/proc")):
+        with contextlib.suppress(OSError):
+            found += [int(name)] if int(stat(name)[1]) == pid else []
+    return found
+
+
+def request(process, path, body):
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+    opener.open(urllib.request.Request(process.http + path, json.dumps(body).encode(), method="PUT"), timeout=10).close()
+
+
+@both
+def test_the_soft_limit_of_open_files_is_raised(start, role):
+    process = start(role, shell("ulimit -Sn 200; ulimit -Hn 900"))
+    assert resource.prlimit(process.process.pid, resource.RLIMIT_NOFILE) == (900, 900)
+
+
+@pytest.mark.parametrize(("role", "port"), [
+    ("server", "zookeeper"), ("server", "http"), ("server", "dns"), ("server", "peer"), ("agent", "http"), ("agent", "dns")])
+def test_out_of_descriptors_it_waits_and_says_so_once(start, role, port):
+    """It spun on accept(2), and logged nothing."""
+    process = start(role)
+    pid = process.process.pid
+    number = process.ports[port] if role == "server" else {"http": process.port, "dns": process.dns}[port]
+    limit = len(os.listdir(f"/proc/{pid}/fd")) + 40
+    resource.prlimit(pid, resource.RLIMIT_NOFILE, (limit, limit))
+    with contextlib.ExitStack() as crowd:
+        for _ in range(55):
+            last = crowd.enter_context(socket.create_connection(("127.0.0.1", number), 1))
+        eventually(lambda: "too many open files" in process.log())
+        assert is_idle(pid, lambda: not select.select([last], [], [], 1)[0])
+        assert port == "peer" or len(os.listdir(f"/proc/{pid}/fd")) < limit - 5
+    eventually(process.serves)
+    assert len([line for line in process.log().splitlines() if "open files" in line and f":{number}" in line]) == 1
+
+
+@both
+def test_with_no_descriptor_left_it_waits(start, role):
+    """Here the first accept fails, which NIO repeats without asking its handlers."""
+    process = start(role)
+    pid = process.process.pid
+    limits = resource.prlimit(pid, resource.RLIMIT_NOFILE)
+    resource.prlimit(pid, resource.RLIMIT_NOFILE, (3, limits[1]))
+    assert is_idle(pid, lambda: http_get(f"{process.http}/v1/status/leader", 1)[0] is None)
+    resource.prlimit(pid, resource.RLIMIT_NOFILE, limits)
+    eventually(process.serves)
+
+
+@both
+def test_sigint_stops_it_although_it_was_ignored(start, role):
+    """A shell ignores SIGINT for what a script starts with &."""
+    process = start(role, shell("trap '' INT HUP"))
+    process.process.send_signal(signal.SIGINT)
+    assert process.process.wait(20) == 0
+
+
+@both
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root for a namespace of processes")
+def test_as_process_1_it_reaps_orphans(start, role, tmp_path):
+    process = start(role, ["unshare", "--pid", "--fork", "--kill-child"], ["--enable-script-checks"])
+    (first,) = children(process.process.pid)
+    runs = tmp_path / "runs"
+    runs.touch()
+    script = f"(true &); (true &); echo >>{runs}; exit 1"
+    request(process, "/v1/agent/check/register", {"Name": "orphans", "Args": ["sh", "-c", script], "Interval": "1s"})
+    # Its own child's exit code is not lost to the reaping.
+    eventually(lambda: json.loads(http_get(f"{process.http}/v1/agent/checks")[1])["orphans"]["Status"] == "warning")
+    request(process, "/v1/agent/check/deregister/orphans", {})
+    assert runs.read_text()
+    eventually(lambda: not children(first), 10, "no zombie is left")
+
+
+def test_under_a_limit_of_virtual_memory_it_serves_and_names_the_limit(start):
+    """The state's map was four times the disk, and the start failed with "Cannot allocate memory"."""
+    server = start("server", shell(f"ulimit -v {2 << 20}"), ["--snapshot-log-megabytes=1"])
+    assert "ulimit -v" in server.log()
+    connection = consul_connection(server.http)
+    for number in range(10):
+        assert put(connection, f"k{number}", bytes(400_000)) == (200, b"true")
+    eventually(lambda: list((server.data / "snapshots").glob("*.manifest")), what="a snapshot")
+    assert http_get(f"{server.http}/v1/snapshot", 20)[0] == 200
+    server.kill()
+    assert get_raw(consul_connection(server.start().http), "k9") == bytes(400_000)
