@@ -29,6 +29,24 @@ extension SettingTranslation {
             secured.append(.https)
         }
         try translateFiles(secured)
+        translateKey()
+    }
+
+    /// Consul's key of gossip closes the peer port.
+    private mutating func translateKey() {
+        let key = keys.text("encrypt") ?? ""
+        guard runsServer else {
+            if !key.isEmpty { ignore("encrypt", "an agent reaches servers by HTTP") }
+            return
+        }
+        if !key.isEmpty { set("peerKey", key, from: "encrypt") }
+        let settings = [
+            ("encrypt_verify_incoming", "peerKeyVerifyIncoming"),
+            ("encrypt_verify_outgoing", "peerKeyVerifyOutgoing"),
+        ]
+        for (name, setting) in settings {
+            if let verifies = keys.flag(name) { set(setting, "\(verifies)", from: name) }
+        }
     }
 
     private mutating func translateFiles(_ secured: [Connections]) throws(SourceError) {

@@ -33,6 +33,8 @@ struct SettingTranslation {
         result.values[setting] = .init(text: text, key: key, place: keys.place(key))
     }
 
+    mutating func ignore(_ key: String, _ reason: String) { result.ignore(key, reason) }
+
     func invalid(_ key: String, _ reason: String) -> SourceError {
         .invalid(place: keys.place(key), reason: "\(key): \(reason)")
     }

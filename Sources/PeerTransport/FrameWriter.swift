@@ -24,7 +24,7 @@ final class FrameWriter: Sendable {
     init(_ channel: any Channel, isEncrypted: Bool, _ limits: PeerLimits) {
         self.channel = channel
         self.limits = limits
-        guard !isEncrypted else { return }
+        guard !isEncrypted, !PeerSecurity.isEncrypted(channel) else { return }
         // It fails only if the channel is closed.
         try? channel.pipeline.syncOperations.withUnsafeTransportIfAvailable(
             of: NIOBSDSocket.Handle.self

@@ -1,17 +1,20 @@
+import Commands
 import Disk
 package import Logging
 import NIOCore
 import NIOSSL
 import NIOTLS
+import PeerProtocol
 package import TransportSecurity
 
 /// TLS between nodes. Both sides present a certificate of the cluster's CA that names them as
-/// nodes.
+/// nodes. Where `mode` allows a connection without certificates, both prove the peer key instead,
+/// if there is one.
 package struct PeerSecurity: Sendable {
     /// The steps by which a running cluster changes to TLS, with a restart of each node per step.
     package enum Mode: String, CaseIterable, Sendable {
         case off
-        /// Accepts both, connects without TLS.
+        /// Accepts both, connects without certificates.
         case accept
         /// Accepts both, connects with TLS.
         case dial
@@ -22,45 +25,79 @@ package struct PeerSecurity: Sendable {
     package let mode: Mode
     /// Nil only if `mode` is off.
     private let credentialStore: CredentialStore?
-    let port: TLSPortPolicy?
+    private let keyring: PeerKeyring
+    private let port: TLSPortPolicy
     let role: ClusterRole
+    /// False in the second attempt of `connecting`.
+    private var dialsWithKey = true
 
+    /// Without certificates and keys.
     package static func plain(_ role: ClusterRole) -> PeerSecurity {
-        PeerSecurity(mode: .off, credentialStore: nil, port: nil, role: role)
+        let logger = Logger(label: "roost")
+        return PeerSecurity(.off, role, nil, PeerKeyring(logger: logger), logger: logger)
     }
 
-    /// - Parameter count: called for every accepted connection.
-    package static func secured(
+    /// - Parameter count: called for every accepted connection, unless the node has neither
+    ///   certificates nor keys.
+    package init(
         _ mode: Mode,
         _ role: ClusterRole,
-        _ credentialStore: CredentialStore,
+        _ credentialStore: CredentialStore?,
+        _ keyring: PeerKeyring,
         limits: SecurityLimits = SecurityLimits(),
         logger: Logger,
         count: @escaping @Sendable (TLSPortPolicy.Outcome) -> Void = { _ in }
-    ) -> PeerSecurity {
-        let port = TLSPortPolicy(
+    ) {
+        precondition(mode == .off || credentialStore != nil, "\(mode) needs certificates")
+        self.mode = mode
+        self.credentialStore = mode == .off ? nil : credentialStore
+        self.keyring = keyring
+        self.role = role
+        // The caller retries, so it gets in once the settings agree.
+        let refusal = PeerRefusal(
+            .notReady,
+            "this cluster requires its key; set the same --peer-key or encrypt as on its nodes"
+        )
+        port = TLSPortPolicy(
             "the peer port",
-            credentialStore,
+            self.credentialStore,
             clients: .certified,
             plain: mode == .require ? .refused(response: "") : .admitted,
+            keys: TLSPortPolicy.Keys(keyring, response: PeerFrame.refusal(refusal).encoded()),
             limits: limits,
             refusalLevel: .warning,
             logger: logger,
             count: count
         )
-        return PeerSecurity(mode: mode, credentialStore: credentialStore, port: port, role: role)
     }
 
-    private init(
-        mode: Mode,
-        credentialStore: CredentialStore?,
-        port: TLSPortPolicy?,
-        role: ClusterRole
-    ) {
-        self.mode = mode
-        self.credentialStore = credentialStore
-        self.port = port
-        self.role = role
+    // MARK: Older versions
+
+    /// Versions before cluster level 3 ignore the key. While a member may run one, connections
+    /// without the key are allowed; they are closed when this becomes false, which is the default.
+    package func setOlderMembersPossible(_ isPossible: Bool) {
+        // Then the key decides nothing.
+        guard mode != .require else { return }
+        keyring.setOlderMembersPossible(isPossible)
+    }
+
+    /// The levels of a welcome that count on this connection; call it on the channel's event loop.
+    /// Level 3 would cut a plain connection, so nodes whose keys differ stay below it and together.
+    func usableLevels(
+        _ levels: ClosedRange<ClusterLevel>,
+        over channel: any Channel
+    ) -> ClosedRange<ClusterLevel> {
+        let direction: PeerKeyPolicy.Direction = channel.parent == nil ? .outbound : .inbound
+        guard !Self.isEncrypted(channel), keyring.policy.requiresKey(direction),
+            levels.contains(.two)
+        else { return levels }
+        return levels.lowerBound...ClusterLevel.two
+    }
+
+    /// Call it on the channel's event loop.
+    static func isEncrypted(_ channel: any Channel) -> Bool {
+        // It throws if there is no such handler.
+        (try? channel.pipeline.syncOperations.context(handlerType: NIOSSLHandler.self)) != nil
     }
 
     // MARK: The side that is dialled
@@ -70,7 +107,8 @@ package struct PeerSecurity: Sendable {
         _ channel: any Channel,
         _ handler: @escaping @Sendable (CertificateFacts?) -> InboundPeerHandler
     ) throws {
-        guard let port, mode != .off else {
+        guard mode != .off || !keyring.policy.keys.isEmpty else {
+            try keyring.admit(channel, .inbound, proving: nil)
             return try channel.pipeline.syncOperations.addHandler(handler(nil))
         }
         let role = self.role
@@ -88,9 +126,27 @@ package struct PeerSecurity: Sendable {
 
     // MARK: The side that dials
 
+    /// With certificates; `isEncrypted` also knows of the key.
     var dialsWithTLS: Bool { mode == .dial || mode == .require }
 
-    /// Adds TLS to a connection to a peer if the mode requires it.
+    /// Runs `attempt`, which calls `dial` and awaits the first response. If the peer lacks the key
+    /// and none is required yet, it runs once more, without the key.
+    func connecting<Value: Sendable>(
+        _ attempt: @escaping @Sendable (PeerSecurity) -> EventLoopFuture<Value>
+    ) -> EventLoopFuture<Value> {
+        let first = attempt(self)
+        return first.flatMapError { error in
+            guard let mismatch = error as? KeyMismatch else { return first }
+            guard keyring.allowsPlain(.outbound) else {
+                return first.eventLoop.makeFailedFuture(DialError.insecure(mismatch.description))
+            }
+            var keyless = self
+            keyless.dialsWithKey = false
+            return attempt(keyless)
+        }
+    }
+
+    /// Adds TLS to a connection to a peer if the mode or a key requires it.
     /// - Parameters:
     ///   - node: the expected peer's name; nil: any node.
     ///   - secured: completes when the connection may be used.
@@ -100,7 +156,7 @@ package struct PeerSecurity: Sendable {
         _ secured: EventLoopPromise<Void>
     ) throws {
         guard let credentialStore, dialsWithTLS else {
-            return secured.succeed()
+            return try dialWithoutCertificate(channel, secured)
         }
         // A credential store for peers always has a CA.
         guard let dialler = credentialStore.credentials.dialler else {
@@ -109,6 +165,19 @@ package struct PeerSecurity: Sendable {
         let handlers = channel.pipeline.syncOperations
         try handlers.addHandler(NIOSSLClientHandler(context: dialler, serverHostname: nil))
         try handlers.addHandler(DialledHandshake(role, expecting: node, secured))
+    }
+
+    private func dialWithoutCertificate(
+        _ channel: any Channel,
+        _ secured: EventLoopPromise<Void>
+    ) throws {
+        guard dialsWithKey, let dialler = keyring.dialler else {
+            try keyring.admit(channel, .outbound, proving: nil)
+            return secured.succeed()
+        }
+        let handlers = channel.pipeline.syncOperations
+        try handlers.addHandler(NIOSSLClientHandler(context: dialler, serverHostname: nil))
+        try handlers.addHandler(KeyHandshake(keyring, secured))
     }
 }
 

@@ -1,6 +1,7 @@
 import Bytes
 import Disk
 import PeerTransport
+import RaftStore
 package import TransportSecurity
 
 extension ServerConfiguration {
@@ -20,8 +21,42 @@ extension ServerConfiguration {
 }
 
 extension ServerConfiguration {
-    /// Valid but suspicious settings.
+    /// Valid but suspicious settings of a server.
     package var warnings: [String] {
+        guard consul?.isServer != false else { return commonWarnings }
+        return commonWarnings + peerPortWarnings + addressSpaceWarnings
+    }
+
+    private var peerPortWarnings: [String] {
+        if security.peers == .require, security.peerKeys.hasKey {
+            return ["the peer key (encrypt) is not used: nodes must have certificates instead"]
+        }
+        guard security.isPeerPortOpen, access.isEnabled || !Self.isLoopback(bind) else {
+            return security.peerKeys.warnings
+        }
+        let advice =
+            security.peerKeys.hasKey
+            ? "once all nodes have the key, remove \(Setting.peerKeyVerifyIncoming.flag) or "
+                + "encrypt_verify_incoming"
+            : "give all nodes one key (\(Setting.peerKeyFile.flag) or encrypt), or set "
+                + "\(Setting.peerTls.flag) require"
+        return security.peerKeys.warnings + [
+            "the peer port is open: anyone who reaches it can read and change everything"
+                + (access.isEnabled ? ", whatever the ACLs say" : "")
+                + "; \(advice); see Security.md"
+        ]
+    }
+
+    private var addressSpaceWarnings: [String] {
+        guard let bytes = MapSize.limitedBytes else { return [] }
+        return [
+            "virtual memory is limited (ulimit -v, LimitAS): at \(bytes >> 20) MiB of state, "
+                + "writes are refused as on a full disk"
+        ]
+    }
+
+    /// Those that concern agents too.
+    package var commonWarnings: [String] {
         var warnings = strayVariables.map { name in
             let nearest = NearestSetting.name(like: name, of: \.variable)
             return "ignored unknown variable \(name)"
@@ -60,8 +95,9 @@ extension ServerConfiguration {
         host == "localhost" || host == "::1" || host.hasPrefix("127.")
     }
 
-    /// Reads certificate, key and authorities as at startup; returns the warnings.
+    /// Reads peer keys, certificate, key and authorities as at startup; returns the warnings.
     package func checkCredentials() async throws(CredentialError) -> [String] {
+        _ = try security.peerKeys.policy()
         guard let files = security.files else { return [] }
         let role = security.peers == .off ? nil : ClusterRole(datacenter: datacenter)
         let now = HostClock.wall() / 1_000

@@ -2,8 +2,8 @@ import ConsulConfiguration
 import Logging
 import TransportSecurity
 
-/// Reads again what can change without a restart: TLS files, and the definitions of services and
-/// checks in Consul's configuration files.
+/// Reads again what can change without a restart: TLS files, peer keys, and the definitions of
+/// services and checks in Consul's configuration files.
 struct Reload: Sendable {
     /// Nil: TLS is off.
     let credentialStore: CredentialStore?
@@ -11,11 +11,13 @@ struct Reload: Sendable {
     let source: ConsulSource?
     let definitions: AsyncStream<ConsulDefinitions>.Continuation
     let logger: Logger
+    let peerKeys: PeerKeyReload
 
-    /// - Throws: `ConfigurationError`; the former definitions stay.
+    /// - Throws: `ConfigurationError` or `CredentialError`; what could not be read stays as it was.
     func perform() async throws {
         await credentialStore?.refresh(isAsked: true)
         if let source { definitions.yield(try source.reread()) }
+        try peerKeys.perform()
     }
 
     /// Reloads at each SIGHUP, as Consul does, and TLS files also when they change. Runs until
@@ -38,11 +40,15 @@ struct Reload: Sendable {
     }
 
     private func hangUp() async {
-        if credentialStore == nil, source == nil {
+        let hadKeys = hasKeys
+        do { try await perform() } catch {
+            let metadata: Logger.Metadata = ["error": "\(error)"]
+            return logger.error("failed to reload the configuration", metadata: metadata)
+        }
+        if credentialStore == nil, source == nil, !hadKeys, !hasKeys {
             logger.notice("ignored SIGHUP: TLS is off, nothing to reload")
         }
-        do { try await perform() } catch {
-            logger.error("failed to reload the configuration", metadata: ["error": "\(error)"])
-        }
     }
+
+    private var hasKeys: Bool { !peerKeys.keyring.policy.keys.isEmpty }
 }

@@ -60,7 +60,8 @@ package struct Server: Sendable {
             credentialStore: security.credentialStore,
             source: configuration.consul,
             definitions: definitions.continuation,
-            logger: logger
+            logger: logger,
+            peerKeys: security.peerKeys
         )
         // Starts before the engine: peers may refuse this node until its certificate is renewed.
         async let _: Void = reload.watch(signals.hangups)

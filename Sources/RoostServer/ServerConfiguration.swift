@@ -55,6 +55,7 @@ package struct ServerConfiguration: Sendable {
     package var strayVariables: [String] = []
     /// Nil if nothing of Consul's own configuration was given.
     package var consul: ConsulSource?
+    var sources = SettingSources()
 
     /// Reads the files, the environment and the flags.
     /// - Parameters:
@@ -69,19 +70,16 @@ package struct ServerConfiguration: Sendable {
         consul: ConsulFlags = ConsulFlags(),
         resolved: ResolvedSettings = ResolvedSettings()
     ) throws(ConfigurationError) -> ServerConfiguration {
-        var layers = [SettingReader.layer(flags, from: .flag)]
-        layers.append(SettingReader.layer(variables(environment), from: .environment))
-        if let file {
-            layers.append(SettingReader.layer(try SettingsFile.read(file), from: .file(file)))
-        }
-        var source: ConsulSource?
-        if !consul.isEmpty {
-            let read = try ConsulSource(consul, interfaces: HostInterface.all())
-            layers.append(read.layer)
-            source = read
-        }
+        let sources = SettingSources(
+            flags: flags,
+            variables: variables(environment),
+            file: file,
+            consul: consul
+        )
+        let (reader, source) = try sources.read(resolved)
         do throws(ConfigurationError) {
-            var settings = try ServerConfiguration(reading: SettingReader(layers, resolved))
+            var settings = try ServerConfiguration(reading: reader)
+            settings.sources = sources
             settings.strayVariables = strayVariables(environment)
             if let source { try settings.adopt(source, resolved) }
             return settings
@@ -119,6 +117,7 @@ package struct ServerConfiguration: Sendable {
         isNameGiven = !name.isEmpty
         self.name = name.isEmpty ? ProcessInfo.processInfo.hostName : name
         let directory = settings.text(.dataDir)
+        guard !directory.isEmpty else { throw .value(.dataDir, "", wanted: "a directory") }
         dataDirectory =
             DataPath.isSnapshot(directory) ? directory : DataPath.directory(of: directory)
         bind = settings.text(.bind)

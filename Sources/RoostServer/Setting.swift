@@ -38,6 +38,10 @@ package enum Setting: String, CaseIterable, Sendable {
     case zookeeperSecurePort
     case zookeeperClientAuth
     case peerTls
+    case peerKey
+    case peerKeyFile
+    case peerKeyVerifyIncoming
+    case peerKeyVerifyOutgoing
     case aclEnabled
     case aclDefaultPolicy
     case aclInitialManagementToken

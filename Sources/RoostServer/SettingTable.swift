@@ -18,7 +18,7 @@ enum SettingTable {
     private typealias Row = (Setting, Setting.Default, String)
 
     private static let secrets: Set<Setting> = [
-        .aclInitialManagementToken, .aclDefaultToken, .superDigest, .aclDnsToken,
+        .aclInitialManagementToken, .aclDefaultToken, .superDigest, .aclDnsToken, .peerKey,
     ]
 
     private static let rows: [(SettingTopic, [Row])] = [
@@ -175,6 +175,13 @@ enum SettingTable {
             "Client certificates on the secure ZooKeeper port: none or need."
         ),
         (.peerTls, .text("off"), "Mutual TLS between nodes: off, accept, dial or require."),
+        (
+            .peerKey, .text(""),
+            "Secret that nodes must prove to each other, in base64; several: comma-separated."
+        ),
+        (.peerKeyFile, .text(""), "File with such keys, one a line; wins over --peer-key."),
+        (.peerKeyVerifyIncoming, .text("true"), "false: also accept nodes that lack the key."),
+        (.peerKeyVerifyOutgoing, .text("true"), "false: also connect to nodes that lack the key."),
     ]
 
     private static let access: [Row] = [

@@ -17,6 +17,18 @@ package struct CredentialFiles: Hashable, Sendable {
         self.key = key
         self.authority = authority
     }
+
+    static func contents(
+        of path: String,
+        _ limits: SecurityLimits
+    ) throws(CredentialError) -> [UInt8] {
+        let bytes: [UInt8]?
+        do throws(DiskError) {
+            bytes = try FileSystem.contents(path, bytesMax: limits.fileBytesMax)
+        } catch { throw CredentialError(path, "\(error)") }
+        guard let bytes else { throw CredentialError(path, "no such file") }
+        return bytes
+    }
 }
 
 /// Why a file cannot be used.
@@ -46,23 +58,11 @@ package struct Credentials: Sendable {
         let authority: [UInt8]?
 
         init(_ files: CredentialFiles, _ limits: SecurityLimits) throws(CredentialError) {
-            certificate = try Self.read(files.certificate, limits)
-            key = try Self.read(files.key, limits)
+            certificate = try CredentialFiles.contents(of: files.certificate, limits)
+            key = try CredentialFiles.contents(of: files.key, limits)
             authority = try files.authority.map { path throws(CredentialError) in
-                try Self.read(path, limits)
+                try CredentialFiles.contents(of: path, limits)
             }
-        }
-
-        private static func read(
-            _ path: String,
-            _ limits: SecurityLimits
-        ) throws(CredentialError) -> [UInt8] {
-            let bytes: [UInt8]?
-            do throws(DiskError) {
-                bytes = try FileSystem.contents(path, bytesMax: limits.fileBytesMax)
-            } catch { throw CredentialError(path, "\(error)") }
-            guard let bytes else { throw CredentialError(path, "no such file") }
-            return bytes
         }
 
         var digest: [UInt8] {

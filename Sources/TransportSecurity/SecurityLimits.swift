@@ -11,6 +11,8 @@ package struct SecurityLimits: Sendable {
     package var closingMilliseconds: Int64 = 1_000
     /// Size limit of a certificate or key file.
     package var fileBytesMax = 1 << 20
+    /// Peer keys that a node has at once.
+    package var peerKeysMax = 16
     /// Pause between checks of the files, and the remaining validity that causes warnings.
     package var refreshMilliseconds = 1_000
     package var expiryWarningSeconds: Int64 = 30 * 86_400

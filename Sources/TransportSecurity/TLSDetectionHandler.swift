@@ -26,9 +26,15 @@ final class TLSDetectionHandler: ChannelInboundHandler, RemovableChannelHandler 
     /// The client's host and port.
     private var origin = "unknown"
     private var deadline: Scheduled<Void>?
+    /// The start of the ClientHello, on a port with keys.
+    private var hello: ByteBuffer?
+    /// Not nil if the client asked for the handshake with a key.
+    private var keyring: PeerKeyring?
 
     /// The first byte of a TLS handshake record.
     private static let handshakeRecord: UInt8 = 22
+    /// Type, version, and the length in two bytes (RFC 8446, 5.1).
+    private static let recordHeaderBytes = 5
 
     init(
         _ port: TLSPortPolicy,
@@ -72,21 +78,61 @@ final class TLSDetectionHandler: ChannelInboundHandler, RemovableChannelHandler 
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         guard phase == .waiting else { return }
-        let buffer = unwrapInboundIn(data)
+        var buffer = unwrapInboundIn(data)
+        if var begun = hello.take() {
+            begun.writeBuffer(&buffer)
+            buffer = begun
+        }
         guard let first = buffer.getInteger(at: buffer.readerIndex, as: UInt8.self) else { return }
-        if first == Self.handshakeRecord {
-            shakeHands(context, buffer)
+        guard first == Self.handshakeRecord else { return takePlain(context, buffer) }
+        guard let keys = port.keys else { return takeCertified(context, buffer) }
+        guard let length = buffer.getInteger(at: buffer.readerIndex + 3, as: UInt16.self),
+            buffer.readableBytes >= Self.recordHeaderBytes + Int(length)
+        else {
+            hello = buffer
+            return
+        }
+        // This only chooses the credentials; either handshake needs its proof.
+        if buffer.readableBytesView.contains(KeyCredentials.applicationProtocol.utf8) {
+            takeKeyed(context, buffer, keys.keyring)
         } else {
-            takePlain(context, buffer)
+            takeCertified(context, buffer)
         }
     }
 
-    private func shakeHands(_ context: ChannelHandlerContext, _ buffer: ByteBuffer) {
-        let credentials = port.credentialStore.credentials
+    private func takeCertified(_ context: ChannelHandlerContext, _ buffer: ByteBuffer) {
+        guard let credentials = port.credentialStore?.credentials else {
+            let reason = "peer uses TLS with certificates, this node does not; check --peer-tls"
+            return refuse(context, .failed, reason)
+        }
         let chosen =
             port.clients == .certified ? credentials.mutualServer : credentials.server
         // The configuration was checked to have a CA where one is required.
         guard let chosen else { return refuse(context, .failed, "no CA certificate") }
+        shakeHands(context, buffer, chosen)
+    }
+
+    private func takeKeyed(
+        _ context: ChannelHandlerContext,
+        _ buffer: ByteBuffer,
+        _ keyring: PeerKeyring
+    ) {
+        guard case .admitted = port.plain else {
+            let reason = "peer uses a key, this node requires certificates; check --peer-tls"
+            return refuse(context, .failed, reason)
+        }
+        guard let chosen = keyring.server else {
+            return refuse(context, .failed, "peer uses a key, this node has none; set --peer-key")
+        }
+        self.keyring = keyring
+        shakeHands(context, buffer, chosen)
+    }
+
+    private func shakeHands(
+        _ context: ChannelHandlerContext,
+        _ buffer: ByteBuffer,
+        _ chosen: NIOSSLContext
+    ) {
         phase = .shakingHands
         do {
             let handlers = context.pipeline.syncOperations
@@ -96,29 +142,28 @@ final class TLSDetectionHandler: ChannelInboundHandler, RemovableChannelHandler 
     }
 
     private func takePlain(_ context: ChannelHandlerContext, _ buffer: ByteBuffer) {
-        switch port.plain {
-        case .admitted:
-            guard open(context, nil, .plain) else { return }
-            context.fireChannelRead(wrapInboundOut(buffer))
-            context.pipeline.syncOperations.removeHandler(self, promise: nil)
-        case .refused(let response):
+        if case .refused(let response) = port.plain {
             let reason = "client does not use TLS; this port requires it"
-            refuse(context, .plain, reason, response: response)
+            return refuse(context, .plain, reason, response: Array(response.utf8))
         }
+        if let keys = port.keys {
+            do { try keys.keyring.admit(context.channel, .inbound, proving: nil) } catch {
+                let reason = "peer has no key; give all nodes the same --peer-key or encrypt"
+                return refuse(context, .plain, reason, response: keys.response)
+            }
+        }
+        guard open(context, nil, .plain) else { return }
+        context.fireChannelRead(wrapInboundOut(buffer))
+        context.pipeline.syncOperations.removeHandler(self, promise: nil)
     }
 
     func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
         if phase == .shakingHands, case .handshakeCompleted = event as? TLSUserEvent {
             let certificate = CertificateFacts.presented(context)
-            if port.clients == .certified {
-                guard let certificate else {
-                    return refuse(context, .failed, "invalid client certificate")
-                }
-                if let reason = lapse(certificate) ?? objection(certificate) {
-                    return refuse(context, .failed, reason)
-                }
+            if let reason = reasonToRefuse(certificate, context.channel) {
+                return refuse(context, .failed, reason)
             }
-            guard open(context, certificate, .secured) else { return }
+            guard open(context, keyring == nil ? certificate : nil, .secured) else { return }
             return context.pipeline.syncOperations.removeHandler(self, promise: nil)
         }
         if case .inputClosed? = event as? ChannelEvent, phase == .waiting {
@@ -128,9 +173,21 @@ final class TLSDetectionHandler: ChannelInboundHandler, RemovableChannelHandler 
         context.fireUserInboundEventTriggered(event)
     }
 
+    /// Checks the client of a complete handshake; nil if it is accepted.
+    private func reasonToRefuse(_ certificate: CertificateFacts?, _ channel: any Channel) -> String?
+    {
+        guard port.clients == .certified || keyring != nil else { return nil }
+        guard let certificate else { return "invalid client certificate" }
+        guard let keyring else { return lapse(certificate) ?? objection(certificate) }
+        do { try keyring.admit(channel, .inbound, proving: certificate) } catch {
+            return "\(error)"
+        }
+        return nil
+    }
+
     /// A resumed session was verified when it began, which may be days ago.
     private func lapse(_ certificate: CertificateFacts) -> String? {
-        certificate.lapse(at: port.credentialStore.now).map {
+        port.credentialStore.flatMap { certificate.lapse(at: $0.now) }.map {
             "certificate \(certificate.text) \($0)"
         }
     }
@@ -155,7 +212,7 @@ final class TLSDetectionHandler: ChannelInboundHandler, RemovableChannelHandler 
         _ context: ChannelHandlerContext,
         _ outcome: TLSPortPolicy.Outcome,
         _ reason: String,
-        response: String = ""
+        response: [UInt8] = []
     ) {
         guard phase != .over else { return }
         finish()
@@ -163,7 +220,7 @@ final class TLSDetectionHandler: ChannelInboundHandler, RemovableChannelHandler 
         port.logRefusal(of: origin, reason)
         guard !response.isEmpty else { return context.close(promise: nil) }
         let channel = context.channel
-        context.writeAndFlush(wrapOutboundOut(ByteBuffer(string: response))).whenComplete { _ in
+        context.writeAndFlush(wrapOutboundOut(ByteBuffer(bytes: response))).whenComplete { _ in
             channel.close(promise: nil)
         }
     }
@@ -183,11 +240,14 @@ final class TLSDetectionHandler: ChannelInboundHandler, RemovableChannelHandler 
             finish()
             return context.close(promise: nil)
         }
+        if let keyring {
+            return refuse(context, .failed, keyring.explain(error, presented: .presented(context)))
+        }
         let text = TLSErrorText.text(
             error,
             of: .client,
             presented: .presented(context),
-            now: port.credentialStore.now
+            now: port.credentialStore?.now ?? 0
         )
         refuse(context, .failed, text)
     }

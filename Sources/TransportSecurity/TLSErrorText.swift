@@ -60,6 +60,14 @@ package enum TLSErrorText {
             + presented.issuer
     }
 
+    /// Whether the other side ended the handshake because of this side's certificate.
+    package static func refusesCertificate(_ error: any Error) -> Bool {
+        let raw = "\(error)"
+        return ["ALERT_UNKNOWN_CA", "ALERT_BAD_CERTIFICATE", "ALERT_CERTIFICATE"].contains {
+            raw.contains($0)
+        }
+    }
+
     /// Whether the error came from TLS, not from the network.
     package static func isOne(_ error: any Error) -> Bool {
         error is NIOSSLError || error is BoringSSLError || error is NIOSSLExtraError

@@ -19,6 +19,18 @@ package final class TLSPortPolicy: Sendable {
         case admitted
     }
 
+    /// The peer keys, which take the place of plain connections where `plain` admits those.
+    package struct Keys: Sendable {
+        let keyring: PeerKeyring
+        /// Sent to a client without TLS, if a key is required.
+        let response: [UInt8]
+
+        package init(_ keyring: PeerKeyring, response: [UInt8]) {
+            self.keyring = keyring
+            self.response = response
+        }
+    }
+
     /// How a connection's handshake ended.
     package enum Outcome: String, CaseIterable, Sendable {
         case secured
@@ -31,7 +43,9 @@ package final class TLSPortPolicy: Sendable {
     let clients: Clients
     let plain: Plain
     let limits: SecurityLimits
-    let credentialStore: CredentialStore
+    /// Nil: the port has only `keys`.
+    let credentialStore: CredentialStore?
+    let keys: Keys?
     private let name: String
     private let refusalLevel: Logger.Level
     private let count: @Sendable (Outcome) -> Void
@@ -49,9 +63,10 @@ package final class TLSPortPolicy: Sendable {
     ///   - count: called once per connection, on any event loop.
     package init(
         _ name: String,
-        _ credentialStore: CredentialStore,
+        _ credentialStore: CredentialStore?,
         clients: Clients,
         plain: Plain,
+        keys: Keys? = nil,
         limits: SecurityLimits = SecurityLimits(),
         refusalLevel: Logger.Level = .info,
         logger: Logger,
@@ -61,6 +76,7 @@ package final class TLSPortPolicy: Sendable {
         self.credentialStore = credentialStore
         self.clients = clients
         self.plain = plain
+        self.keys = keys
         self.limits = limits
         self.refusalLevel = refusalLevel
         self.logger = logger
@@ -72,7 +88,7 @@ package final class TLSPortPolicy: Sendable {
     /// - Parameters:
     ///   - objection: why a client with this certificate is refused; nil if it is accepted.
     ///   - admit: adds the handlers of an accepted connection; receives the client's certificate if
-    ///     one was required.
+    ///     one was required. A peer key names nobody, so its holder has none.
     package func watch(
         _ channel: any Channel,
         objection: @escaping @Sendable (CertificateFacts) -> String? = { _ in nil },

@@ -92,7 +92,8 @@ struct AgentInput: Sendable {
         if let objection = configuration.objection {
             throw CommandFailure.configuration(objection)
         }
-        return (configuration, settings, settings.warnings + Self.warnings(settings, resolved))
+        let warnings = settings.commonWarnings + Self.warnings(settings, resolved)
+        return (configuration, settings, warnings)
     }
 
     private func addPorts(

@@ -85,7 +85,8 @@ struct ConfigShow: AsyncParsableCommand {
         commandName: "show",
         abstract: "Print the effective settings as a configuration file.",
         discussion: """
-            Omits defaults (add them with --all) and secrets (add them with --secrets).
+            Omits defaults (add them with --all) and secrets (add them with --secrets). The peer
+            key is never printed.
 
             EXAMPLES
               roost config show --name n1 --bind 10.0.0.1 >roost.json
@@ -104,7 +105,13 @@ struct ConfigShow: AsyncParsableCommand {
     func run() async throws {
         let resolved = try await options.readConfiguration().resolved
         var members: [String: FileValue] = [:]
-        for setting in Setting.allCases where secrets || !setting.isSecret {
+        if resolved.entry(.peerKey)?.value != .text("") {
+            Terminal.printError(
+                "warning: the peer key is left out; put it in a file, and set "
+                    + "\"\(Setting.peerKeyFile.rawValue)\""
+            )
+        }
+        for setting in Setting.allCases where secrets && setting != .peerKey || !setting.isSecret {
             guard let entry = resolved.entry(setting), all || entry.source != .standard else {
                 continue
             }

@@ -55,6 +55,10 @@ struct SettingOptions: ParsableArguments {
     var zookeeperSecurePort: String?
     @Option(help: Setting.zookeeperClientAuth.help) var zookeeperClientAuth: String?
     @Option(help: Setting.peerTls.help) var peerTls: String?
+    @Option(help: Setting.peerKey.help) var peerKey: String?
+    @Option(help: Setting.peerKeyFile.help) var peerKeyFile: String?
+    @Option(help: Setting.peerKeyVerifyIncoming.help) var peerKeyVerifyIncoming: String?
+    @Option(help: Setting.peerKeyVerifyOutgoing.help) var peerKeyVerifyOutgoing: String?
     @Option(help: Setting.aclEnabled.help) var aclEnabled: String?
     @Option(help: Setting.aclDefaultPolicy.help) var aclDefaultPolicy: String?
     @Option(help: Setting.aclInitialManagementToken.help)
@@ -166,6 +170,9 @@ struct SettingOptions: ParsableArguments {
             .residentMegabytes: residentMegabytes, .tlsCert: tlsCert, .tlsKey: tlsKey,
             .tlsCa: tlsCa, .httpsPort: httpsPort, .httpsClientAuth: httpsClientAuth,
             .zookeeperSecurePort: zookeeperSecurePort, .zookeeperClientAuth: zookeeperClientAuth,
+            .peerKey: peerKey, .peerKeyFile: peerKeyFile,
+            .peerKeyVerifyIncoming: peerKeyVerifyIncoming,
+            .peerKeyVerifyOutgoing: peerKeyVerifyOutgoing,
             .peerTls: peerTls, .aclEnabled: aclEnabled, .aclDefaultPolicy: aclDefaultPolicy,
             .aclInitialManagementToken: aclInitialManagementToken,
             .aclDefaultToken: aclDefaultToken, .aclDnsToken: aclDnsToken,

@@ -125,7 +125,7 @@ import Testing
 
     @Test func `what has no effect is one warning, by reason`() throws {
         let text = """
-            encrypt = "abc"
+            reconnect_timeout = "8h"
             ports { grpc = 8502, serf_wan = -1 }
             serf_lan = "10.0.0.1"
             connect { enabled = true }
@@ -135,10 +135,19 @@ import Testing
         #expect(
             try translate(text).warnings == [
                 "ignored of Consul's configuration: connect.enabled, ports.grpc (there is no "
-                    + "service mesh); encrypt, serf_lan (there is no gossip; nodes connect to "
-                    + "ports.server)"
+                    + "service mesh); reconnect_timeout, serf_lan (there is no gossip; nodes "
+                    + "connect to ports.server)"
             ]
         )
+    }
+
+    @Test func `the key of gossip is the peer key`() throws {
+        let text = "encrypt = \"file\"\nencrypt_verify_incoming = false"
+        let values = try translate(text).values
+        #expect(values["peerKey"]?.text == "file")
+        #expect(values["peerKeyVerifyIncoming"]?.text == "false")
+        #expect(values["peerKeyVerifyOutgoing"] == nil)
+        #expect(try translate("", ["-encrypt", "flag=="]).values["peerKey"]?.text == "flag==")
     }
 
     @Test func `-dev needs nothing else`() throws {

@@ -92,7 +92,7 @@ def test_a_server_starts_with_files_as_they_are(tmp_path, started):
     server.start()
     status, body = http_get(f"{server.http}/v1/agent/self")
     assert status == 200 and json.loads(body)["Config"]["Datacenter"] == "east"
-    assert "encrypt (there is no gossip" in server.log()
+    assert "loaded peer keys" in server.log() and "peer port is open" not in server.log()
 
     shown = run("config", "check", "-config-dir", str(server.folder), "--json", "--changed")
     rows = {row["setting"]: (row["value"], row["source"]) for row in map(json.loads, shown.stdout.splitlines())}

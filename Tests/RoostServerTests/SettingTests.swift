@@ -6,6 +6,8 @@ import Testing
     private static let repository = URL(fileURLWithPath: #filePath).resolvingSymlinksInPath()
         .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
 
+    private static let key = "AQEBAQEBAQEBAQEBAQEBAQ=="
+
     private func read(
         flags: [Setting: String] = [:],
         file: String? = nil,
@@ -134,16 +136,40 @@ import Testing
         _ cluster: String,
         _ wanted: [String]
     ) throws {
-        let flags: [Setting: String] = [.name: "n1", .bind: bind, .cluster: cluster]
+        let flags: [Setting: String] = [
+            .name: "n1", .bind: bind, .cluster: cluster, .peerKey: Self.key,
+        ]
         let warnings = try read(flags: flags).settings.warnings
         #expect(warnings.count == wanted.count)
         for (doubt, part) in zip(warnings, wanted) { #expect(doubt.contains(part)) }
     }
 
+    /// With a default of deny an operator took the cluster for closed, and nothing said otherwise.
+    @Test(
+        arguments: [
+            ([:], false), ([.aclEnabled: "true"], true), ([.bind: "0.0.0.0"], true),
+            ([.bind: "0.0.0.0", .peerKey: key], false),
+            ([.bind: "::", .peerKeyFile: "key"], false),
+            ([.bind: "0.0.0.0", .peerKey: key, .peerKeyVerifyIncoming: "false"], true),
+            ([.bind: "0.0.0.0", .peerTls: "dial"], true),
+            ([.bind: "::", .peerTls: "require"], false),
+            ([.bind: "0.0.0.0", .peerTls: "dial", .peerKey: key], false),
+        ] as [([Setting: String], Bool)]
+    )
+    func `an open peer port is named`(_ flags: [Setting: String], _ isNamed: Bool) throws {
+        let files: [Setting: String] = [.tlsCa: "ca", .tlsCert: "certificate", .tlsKey: "key"]
+        let settings = try read(flags: flags.merging(files) { given, _ in given }).settings
+        #expect(settings.warnings.contains { $0.hasPrefix("the peer port is open") } == isNamed)
+        #expect(settings.commonWarnings == [])
+    }
+
     @Test func `a port that the others do not know is doubted`() throws {
         let cluster = "n1=10.0.0.1:8300,n2=10.0.0.2:8300,n3=10.0.0.3:8300"
         let warnings = try read(
-            flags: [.name: "n1", .bind: "10.0.0.1", .peerPort: "8301", .cluster: cluster]
+            flags: [
+                .name: "n1", .bind: "10.0.0.1", .peerPort: "8301", .cluster: cluster,
+                .peerKey: Self.key,
+            ]
         ).settings.warnings
         #expect(warnings.count == 1 && warnings[0].contains("8301"))
     }

@@ -76,9 +76,12 @@ extension KeyGroup {
                 acl.default_policy acl.tokens.config_file_service_registration acl.tokens.default
                 acl.tokens.dns acl.tokens.initial_management acl_datacenter addresses.dns
                 addresses.http addresses.https advertise_addr bind_addr client_addr
-                primary_datacenter
+                encrypt primary_datacenter
                 """,
-            flag: "acl.enabled bootstrap log_json server",
+            flag: """
+                acl.enabled bootstrap encrypt_verify_incoming encrypt_verify_outgoing log_json
+                server
+                """,
             integer: "bootstrap_expect dns_config.udp_answer_limit ports.serf_lan",
             texts: "retry_join",
             map: "dns_config.service_ttl"
@@ -126,7 +129,7 @@ extension KeyGroup {
                 disable_anonymous_signature disable_coordinates disable_host_node_id
                 disable_keyring_file disable_remote_exec disable_update_check dns_config.allow_stale
                 dns_config.use_cache enable_central_service_config enable_debug
-                encrypt_verify_incoming encrypt_verify_outgoing http_config.use_cache
+                http_config.use_cache
                 raft_prevote_disabled rejoin_after_leave rpc.enable_streaming
                 skip_leave_on_interrupt telemetry.disable_compat_1.9 telemetry.disable_hostname
                 telemetry.disable_per_tenancy_usage_metrics telemetry.enable_host_metrics
@@ -154,7 +157,7 @@ extension KeyGroup {
         KeyGroup(
             .absent("there is no gossip; nodes connect to ports.server"),
             text: """
-                advertise_reconnect_timeout encrypt gossip_lan.gossip_interval
+                advertise_reconnect_timeout gossip_lan.gossip_interval
                 gossip_lan.probe_interval gossip_lan.probe_timeout gossip_wan.gossip_interval
                 gossip_wan.probe_interval gossip_wan.probe_timeout reconnect_timeout
                 reconnect_timeout_wan serf_lan serf_wan

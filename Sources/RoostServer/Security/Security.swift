@@ -13,6 +13,7 @@ struct Security: Sendable {
     let zooKeeper: TLSPortPolicy?
     /// Reloads the certificate files.
     let credentialStore: CredentialStore?
+    let peerKeys: PeerKeyReload
 
     /// The text of Go's server, and so Consul's.
     private static let notHTTPS =
@@ -25,20 +26,14 @@ struct Security: Sendable {
     ) async throws(StartupError) -> Security {
         let settings = configuration.security
         let role = ClusterRole(datacenter: configuration.datacenter)
-        guard let files = settings.files else {
-            return Security(peers: .plain(role), https: nil, zooKeeper: nil, credentialStore: nil)
-        }
         let figures = SecurityMetrics(registry)
-        let credentialStore: CredentialStore
+        let keyring = PeerKeyring(logger: logger)
+        let credentialStore: CredentialStore?
         do throws(CredentialError) {
-            credentialStore = try await CredentialStore.open(
-                files,
-                role: settings.peers == .off ? nil : role,
-                wallSeconds: { HostClock.wall() / 1_000 },
-                logger: logger
-            ) { figures.read($0) }
+            try keyring.use(settings.peerKeys.policy())
+            credentialStore = try await openCredentials(settings, role, figures, logger)
         } catch { throw .tls(error) }
-        if settings.peers == .off, configuration.isOneOfSeveral {
+        if credentialStore != nil, !settings.encryptsPeers, configuration.isOneOfSeveral {
             logger.warning("peer traffic is not encrypted; set --peer-tls")
         }
         func port(
@@ -59,15 +54,14 @@ struct Security: Sendable {
             )
         }
         return Security(
-            peers: settings.peers == .off
-                ? .plain(role)
-                : .secured(
-                    settings.peers,
-                    role,
-                    credentialStore,
-                    logger: logger,
-                    count: figures.counting("peer")
-                ),
+            peers: PeerSecurity(
+                settings.peers,
+                role,
+                credentialStore,
+                keyring,
+                logger: logger,
+                count: figures.counting("peer", isOn: settings.encryptsPeers)
+            ),
             https: port(
                 settings.httpsPort,
                 "the HTTPS port",
@@ -82,8 +76,24 @@ struct Security: Sendable {
                 settings.zooKeeperClients,
                 ""
             ),
-            credentialStore: credentialStore
+            credentialStore: credentialStore,
+            peerKeys: PeerKeyReload(keyring: keyring, sources: configuration.sources)
         )
+    }
+
+    private static func openCredentials(
+        _ settings: SecuritySettings,
+        _ role: ClusterRole,
+        _ figures: SecurityMetrics,
+        _ logger: Logger
+    ) async throws(CredentialError) -> CredentialStore? {
+        guard let files = settings.files else { return nil }
+        return try await CredentialStore.open(
+            files,
+            role: settings.peers == .off ? nil : role,
+            wallSeconds: { HostClock.wall() / 1_000 },
+            logger: logger
+        ) { figures.read($0) }
     }
 
     /// Warns if other users can read the data directory. Its files are private in any case.

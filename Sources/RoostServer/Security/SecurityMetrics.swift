@@ -4,7 +4,6 @@ import TransportSecurity
 /// Counters of TLS. All of it happens at most once per connection.
 struct SecurityMetrics: Sendable {
     private let registry: MetricsRegistry
-    private let notAfter: Gauge
 
     private static let connections = "roost.tls.connections_total"
     private static let expiry = "roost.tls.certificate_not_after_seconds"
@@ -16,26 +15,29 @@ struct SecurityMetrics: Sendable {
             "Connections to TLS ports by outcome."
         )
         registry.describe(Self.expiry, "Unix time when this node's certificate expires.")
-        notAfter = Gauge(label: Self.expiry, dimensions: [], factory: registry)
     }
 
     func read(_ credentials: Credentials) {
-        notAfter.record(credentials.certificate.notAfter)
+        Gauge(label: Self.expiry, dimensions: [], factory: registry)
+            .record(credentials.certificate.notAfter)
     }
 
     /// Counts the connections of one port.
-    func counting(_ port: String) -> @Sendable (TLSPortPolicy.Outcome) -> Void {
-        let counters = TLSPortPolicy.Outcome.allCases.map { outcome in
-            let counter = Counter(
-                label: Self.connections,
-                dimensions: [("port", port), ("outcome", outcome.rawValue)],
-                factory: registry
-            )
-            counter.increment(by: 0)
-            return (outcome, counter)
-        }
+    /// - Parameter isOn: false: the counters appear only when the port gets TLS by a reload.
+    func counting(_ port: String, isOn: Bool = true) -> @Sendable (TLSPortPolicy.Outcome) -> Void {
+        guard isOn else { return { counter(port, $0).increment() } }
+        let counters = TLSPortPolicy.Outcome.allCases.map { ($0, counter(port, $0)) }
+        for (_, counter) in counters { counter.increment(by: 0) }
         return { outcome in
             for (which, counter) in counters where which == outcome { counter.increment() }
         }
+    }
+
+    private func counter(_ port: String, _ outcome: TLSPortPolicy.Outcome) -> Counter {
+        Counter(
+            label: Self.connections,
+            dimensions: [("port", port), ("outcome", outcome.rawValue)],
+            factory: registry
+        )
     }
 }

@@ -11,6 +11,7 @@ package struct SecuritySettings: Sendable {
     package var httpsClients: TLSPortPolicy.Clients
     package var zooKeeperClients: TLSPortPolicy.Clients
     package var peers: PeerSecurity.Mode
+    var peerKeys: PeerKeySettings
 
     init(reading settings: SettingReader) throws(ConfigurationError) {
         httpsPort = try settings.port(.httpsPort)
@@ -22,9 +23,14 @@ package struct SecuritySettings: Sendable {
             throw .value(.peerTls, mode, wanted: "off, accept, dial or require")
         }
         self.peers = peers
+        peerKeys = try PeerKeySettings(reading: settings)
         files = try Self.files(settings)
         try check()
     }
+
+    var encryptsPeers: Bool { peers != .off || peerKeys.hasKey }
+    /// Whether a connection to the peer port needs neither certificate nor key.
+    var isPeerPortOpen: Bool { peers != .require && !peerKeys.closesPort }
 
     private static func clients(
         _ settings: SettingReader,

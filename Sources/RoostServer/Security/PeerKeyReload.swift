@@ -1,0 +1,22 @@
+import TransportSecurity
+
+/// Gives a running node the keys that its configuration has now.
+struct PeerKeyReload: Sendable {
+    let keyring: PeerKeyring
+    let sources: SettingSources
+
+    /// - Throws: `ConfigurationError` or `CredentialError`; the former keys stay.
+    func perform() throws {
+        let policy = try sources.peerKeys().policy()
+        // A file that is missing for a moment must not open the port.
+        if policy.keys.isEmpty, keyring.policy.requiresKey(.inbound) {
+            throw ConfigurationError.value(
+                .peerKey,
+                "",
+                wanted: "a key; to turn it off, first reload with "
+                    + "\(Setting.peerKeyVerifyIncoming.rawValue) false"
+            )
+        }
+        try keyring.use(policy)
+    }
+}

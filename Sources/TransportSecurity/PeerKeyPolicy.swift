@@ -1,0 +1,32 @@
+/// Which connections between nodes the keys allow. Those with certificates are not its concern.
+package struct PeerKeyPolicy: Equatable, Sendable {
+    /// This node proves the first, and accepts any.
+    package var keys: [PeerKey]
+    /// False while a cluster turns the key on or off: such connections may then be plain.
+    package var verifiesIncoming: Bool
+    package var verifiesOutgoing: Bool
+
+    package enum Direction: Sendable {
+        case inbound
+        case outbound
+    }
+
+    package init(keys: [PeerKey] = [], verifiesIncoming: Bool = true, verifiesOutgoing: Bool = true)
+    {
+        self.keys = keys
+        self.verifiesIncoming = verifiesIncoming
+        self.verifiesOutgoing = verifiesOutgoing
+    }
+
+    package func requiresKey(_ direction: Direction) -> Bool {
+        !keys.isEmpty && (direction == .inbound ? verifiesIncoming : verifiesOutgoing)
+    }
+
+    /// - Parameters:
+    ///   - keyID: of the key that the other side proved; nil for a plain connection.
+    ///   - olderMembersPossible: members may run a version that ignores the key.
+    func allows(keyID: String?, _ direction: Direction, olderMembersPossible: Bool) -> Bool {
+        guard let keyID else { return olderMembersPossible || !requiresKey(direction) }
+        return keys.contains { $0.id == keyID }
+    }
+}

@@ -1,0 +1,131 @@
+package import Logging
+package import NIOCore
+package import NIOSSL
+import Synchronization
+
+/// A node's peer keys as they are now, and the connections that depend on them: a change closes
+/// those that it no longer allows.
+package final class PeerKeyring: Sendable {
+    private let limits: SecurityLimits
+    private let logger: Logger
+    private let state = Mutex(State())
+
+    private struct State {
+        var policy = PeerKeyPolicy()
+        var credentials: KeyCredentials?
+        var olderMembersPossible = false
+        var connections: [ObjectIdentifier: Connection] = [:]
+
+        func allows(_ keyID: String?, _ direction: PeerKeyPolicy.Direction) -> Bool {
+            policy.allows(keyID: keyID, direction, olderMembersPossible: olderMembersPossible)
+        }
+    }
+
+    private struct Connection {
+        let channel: any Channel
+        let keyID: String?
+        let direction: PeerKeyPolicy.Direction
+    }
+
+    /// A connection that the keys do not allow; they may have changed during its handshake.
+    package struct Refusal: Error, CustomStringConvertible {
+        package let description = "the peer keys have changed"
+    }
+
+    /// Without keys, until `use`.
+    package init(limits: SecurityLimits = SecurityLimits(), logger: Logger) {
+        self.limits = limits
+        self.logger = logger
+    }
+
+    package var policy: PeerKeyPolicy { state.withLock { $0.policy } }
+    /// Nil without keys.
+    package var dialler: NIOSSLContext? { state.withLock { $0.credentials?.dialler } }
+    var server: NIOSSLContext? { state.withLock { $0.credentials?.server } }
+
+    package func allowsPlain(_ direction: PeerKeyPolicy.Direction) -> Bool {
+        state.withLock { $0.allows(nil, direction) }
+    }
+
+    package func use(_ policy: PeerKeyPolicy) throws(CredentialError) {
+        let former = self.policy
+        guard policy != former else { return }
+        let credentials: KeyCredentials?
+        do { credentials = try KeyCredentials(policy.keys, limits) } catch {
+            throw CredentialError("peer key", "failed to set up TLS: \(error)")
+        }
+        // Opened again, plain connections may now agree on a key.
+        change(closesPlain: !policy.keys.isEmpty && policy.keys != former.keys) { state in
+            (state.policy, state.credentials) = (policy, credentials)
+        }
+        logger.notice(
+            "loaded peer keys",
+            metadata: [
+                "ids": "\(policy.keys.map(\.id).joined(separator: ","))",
+                "required": "\(policy.requiresKey(.inbound))",
+            ]
+        )
+    }
+
+    /// While true, plain connections are allowed whatever the policy says.
+    package func setOlderMembersPossible(_ isPossible: Bool) {
+        guard state.withLock({ $0.olderMembersPossible }) != isPossible else { return }
+        change { $0.olderMembersPossible = isPossible }
+        guard policy.requiresKey(.inbound) else { return }
+        guard isPossible else { return logger.notice("the peer port now requires the key") }
+        logger.warning(
+            """
+            the peer port is open to anyone until the cluster's level rises; upgrade all nodes, \
+            and give them the same key
+            """
+        )
+    }
+
+    private func change(closesPlain: Bool = false, _ body: (inout State) -> Void) {
+        let ended = state.withLock { state in
+            body(&state)
+            let now = state
+            return now.connections.values.filter {
+                !now.allows($0.keyID, $0.direction) || closesPlain && $0.keyID == nil
+            }
+        }
+        for connection in ended { connection.channel.close(promise: nil) }
+    }
+
+    /// Keeps a connection for as long as the keys allow it.
+    /// - Parameter certificate: the other side's, verified by a context of this keyring; nil for a
+    ///   plain connection.
+    package func admit(
+        _ channel: any Channel,
+        _ direction: PeerKeyPolicy.Direction,
+        proving certificate: CertificateFacts?
+    ) throws(Refusal) {
+        let keyID = certificate.map { KeyCredentials.keyID(of: $0) ?? "" }
+        let identifier = ObjectIdentifier(channel)
+        let connection = Connection(channel: channel, keyID: keyID, direction: direction)
+        let isAllowed = state.withLock { state in
+            guard state.allows(keyID, direction) else { return false }
+            state.connections[identifier] = connection
+            return true
+        }
+        guard isAllowed else { throw Refusal() }
+        channel.closeFuture.whenComplete { _ in
+            self.state.withLock { $0.connections[identifier] = nil }
+        }
+    }
+
+    /// Why a handshake with the key failed.
+    /// - Parameter presented: the other side's certificate, if it was received.
+    package func explain(_ error: any Error, presented: CertificateFacts?) -> String {
+        let own = policy.keys.map(\.id)
+        let other = presented.flatMap(KeyCredentials.keyID)
+        let advice = "give all nodes the same --peer-key or encrypt"
+        if let other, !own.contains(other) {
+            return "peer uses key \(other), this node has \(own.joined(separator: ", ")); \(advice)"
+        }
+        if TLSErrorText.refusesCertificate(error) {
+            return "peer does not accept key \(own.first ?? ""); \(advice)"
+        }
+        return "peer did not prove the key (\(TLSErrorText.text(error, of: .client))); \(advice)"
+    }
+}
