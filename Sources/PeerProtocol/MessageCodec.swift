@@ -17,10 +17,12 @@ import Raft
 ///     9 read request       | read id |
 ///     10 read response     | read id | 0, or 1 and index |
 ///     11 stale term        | |
+///     12 report            | committed term, index | last term, index | acknowledged index
+///                          | flags 1: bit 0 has space, bit 1 may lead |
 ///     entry: | kind 1 | term | payload: length varint, bytes |, indices go on from the previous
 ///
 /// Numbers without a width are varints. Raft's message for a received snapshot is not sent; the
-/// receiver creates it.
+/// receiver creates it. Reports go only to peers that can apply a level above 2.
 enum MessageCodec {
     static func write(_ messages: [Message], to writer: inout ByteWriter) {
         let sent = messages.filter { message in
@@ -77,7 +79,19 @@ enum MessageCodec {
             writer.integer(UInt8(index == nil ? 0 : 1))
             if let index { writer.varint(index.rawValue) }
         case .staleTerm: head(11)
+        case .report(let report):
+            head(12)
+            write(report, to: &writer)
         }
+    }
+
+    private static func write(_ report: Message.Report, to writer: inout ByteWriter) {
+        for position in [report.committed, report.end] {
+            writer.varint(position.term.rawValue)
+            writer.varint(position.index.rawValue)
+        }
+        writer.varint(report.acknowledged.rawValue)
+        writer.integer(UInt8((report.fitness.hasSpace ? 1 : 0) | (report.fitness.mayLead ? 2 : 0)))
     }
 
     private static func write(_ append: Message.Append, to writer: inout ByteWriter) {
@@ -134,8 +148,29 @@ enum MessageCodec {
         case 9: return .readRequest(ReadID(rawValue: try reader.varint()))
         case 10: return try readResponse(&reader)
         case 11: return .staleTerm
+        case 12: return .report(try report(&reader))
         default: throw .badTag(offset: reader.offset, tag: UInt64(kind))
         }
+    }
+
+    @_lifetime(reader: copy reader)
+    private static func report(_ reader: inout SpanReader) throws(BytesError) -> Message.Report {
+        let committed = try position(&reader)
+        let end = try position(&reader)
+        let acknowledged = LogIndex(try reader.varint())
+        let flags: UInt8 = try reader.integer()
+        return Message.Report(
+            committed: committed,
+            end: end,
+            acknowledged: acknowledged,
+            fitness: Fitness(hasSpace: flags & 1 != 0, mayLead: flags & 2 != 0)
+        )
+    }
+
+    @_lifetime(reader: copy reader)
+    private static func position(_ reader: inout SpanReader) throws(BytesError) -> LogPosition {
+        let term = Term(try reader.varint())
+        return LogPosition(term: term, index: LogIndex(try reader.varint()))
     }
 
     @_lifetime(reader: copy reader)

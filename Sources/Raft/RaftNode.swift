@@ -9,6 +9,7 @@
 //   a Dictionary or Set. Equal inputs give equal outputs.
 // - send a vote, a term or a match index before it is durable; the leader's own count too.
 // - commit an entry of an older term by counting copies.
+// - count on entries that a node is known to have lost, in a commit or in an election.
 // - trap on input from a peer, a client or the disk. Traps are for bugs in the caller or here.
 //
 // Map:
@@ -18,6 +19,7 @@
 // - Log/                the log, its newest entries in memory, pending writes
 // - Elections/          roles, terms, votes, timeouts, leadership transfer
 // - Replication/        the leader's sending and committing, the follower's accepting, Ready
+// - Reports/            what nodes tell of their logs and disks; entries that a node has lost
 // - Tracker/            what a leader knows of each follower
 // - Quorum/             majorities, also joint ones
 // - Members/            memberships in the log, and their changes
@@ -73,6 +75,18 @@ package struct RaftNode: ~Copyable {
     var isStorageFailed = false
     /// See `setUnfitToLead`.
     var isUnfitToLead = false
+    /// Whether the disks have space for every kind of write; reported to the leader.
+    package var hasSpace = true
+
+    var reports = ReportQueue()
+    /// The newest committed entry that a peer has reported.
+    var knownCommitted = LogPosition.zero
+    /// The commit index in the leader's last append, also if this log ends before it.
+    var leaderCommit = LogIndex.zero
+    /// Set while this node lacks entries that it once acknowledged, up to this one: its disk is an
+    /// older one, or lost the end of the log. It starts no election then, and votes only for logs
+    /// that have them. The caller stores every change, and passes it in `RestoredState`.
+    package internal(set) var forgotten: LogPosition?
 
     /// Used only by the leader.
     var tracker = Tracker()
@@ -90,6 +104,7 @@ package struct RaftNode: ~Copyable {
     var readStates: [ReadState] = []
     var snapshotTransfers: [SnapshotTransfer] = []
     var needsSnapshot = false
+    var losses: [EntryLoss] = []
     package internal(set) var pendingSnapshot: SnapshotDescriptor?
 
     /// - Throws: `restoredStateInvalid` or `storage`.
@@ -110,6 +125,7 @@ package struct RaftNode: ~Copyable {
         // With leases, a restarted node may have acknowledged a lease round and must not vote yet.
         leaderSilence = limits.leaseTicks == nil ? limits.electionTicks : 0
         resetElectionTimer()
+        if let lost = restored.forgotten, log.end < lost { markForgotten(lost) }
     }
 
     // MARK: Time
@@ -275,7 +291,15 @@ package struct RaftNode: ~Copyable {
     /// Reports a lost connection to a peer: messages in flight may be lost.
     package mutating func unreachable(_ peer: NodeID) {
         guard role == .leader, let position = tracker.position(of: peer) else { return }
-        tracker[position].becameUnreachable()
+        tracker[position].probeMatch()
+    }
+
+    /// Reports whether a peer is connected and knows `Message.Body.report`; older versions do not.
+    package mutating func setTakesReports(_ takesReports: Bool, peer: NodeID) {
+        reports.set(isTaken: takesReports, by: peer)
+        if !takesReports, let position = tracker.position(of: peer) {
+            tracker[position].fitness = nil
+        }
     }
 
     /// Reports that the leader's host refuses connections at its address, so its process has ended.
@@ -293,6 +317,12 @@ package struct RaftNode: ~Copyable {
 
     /// The last committed entry.
     package var commit: LogIndex { log.commit }
+
+    /// The cluster's commit index as far as it is known; above `commit` while entries are missing.
+    package var clusterCommit: LogIndex { max(log.commit, leaderCommit, knownCommitted.index) }
+
+    /// Whether this node leads, and is not transferring leadership.
+    package var takesProposals: Bool { role == .leader && transfer == nil }
 
     /// The membership in effect at an index that is not compacted, for a snapshot's descriptor.
     /// Empty on a joining node before its first membership entry: it must not take a snapshot

@@ -56,6 +56,16 @@ import Testing
         message(.readResponse(ReadID(rawValue: 4), index: LogIndex(6))),
         message(.readResponse(ReadID(rawValue: 5), index: nil)),
         message(.staleTerm),
+        message(
+            .report(
+                Message.Report(
+                    committed: LogPosition(term: Term(1), index: LogIndex(300)),
+                    end: LogPosition(term: Term(2), index: LogIndex(301)),
+                    acknowledged: LogIndex(299),
+                    fitness: Fitness(hasSpace: false, mayLead: true)
+                )
+            )
+        ),
     ]
 
     private static let responses = [

@@ -5,7 +5,7 @@ extension RaftNode {
     var mayCampaign: Bool {
         memberships.current.isVoter(id) && !isRemoved && !isStorageFailed
             && !isUnfitToLead && writes.stalledTicks(now: now) < limits.storageStallTicks
-            && pendingSnapshot == nil
+            && pendingSnapshot == nil && forgotten == nil && log.end >= knownCommitted
     }
 
     // MARK: Time
@@ -13,6 +13,7 @@ extension RaftNode {
     mutating func tickFollower() {
         electionElapsed += 1
         expireForwardedReads()
+        if leader == nil { reports.queueAll() }
         guard electionElapsed >= electionTimeout else { return }
         resetElectionTimer()
         leader = nil
@@ -30,6 +31,7 @@ extension RaftNode {
         if !hasQuorumContact { return becomeFollower(term: term, leader: nil) }
         guard heartbeatElapsed >= limits.heartbeatTicks else { return }
         sendHeartbeats(beginningRound: reads.wantsRound || limits.leaseTicks != nil)
+        reports.queueAll()
     }
 
     /// A leader with a stalled disk steps down if there are other voters.
@@ -142,15 +144,17 @@ extension RaftNode {
         }
     }
 
+    /// Where a candidate's log must end at least: it needs all that this node has (thesis §3.6.1),
+    /// had before it lost entries, or knows to be committed.
+    private var leaderEndMin: LogPosition { max(log.end, forgotten ?? .zero, knownCommitted) }
+
     private func mayVote(
         for node: NodeID,
         _ request: Message.VoteRequest,
         term: Term
     ) -> Bool {
         // Without a membership, this node's log is incomplete, and it cannot judge the candidate's.
-        guard !memberships.current.isEmpty,
-            log.isUpToDate(lastIndex: request.lastIndex, lastTerm: request.lastTerm)
-        else { return false }
+        guard !memberships.current.isEmpty, request.end >= leaderEndMin else { return false }
         if request.isPreVote { return term > self.term }
         if vote == node { return true }
         // The term may come from a response, while the leader of the older term is still alive.
@@ -189,7 +193,7 @@ extension RaftNode {
         guard !memberships.current.isEmpty, !memberships.current.contains(node),
             memberships.currentIndex <= log.commit
         else { return false }
-        return !log.isUpToDate(lastIndex: request.lastIndex, lastTerm: request.lastTerm)
+        return request.end < log.end
     }
 
     // MARK: Changing roles

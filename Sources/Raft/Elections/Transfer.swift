@@ -28,11 +28,22 @@ extension RaftNode {
         startElection(isTransfer: true)
     }
 
-    /// Steps down and asks the voter with the longest matching log to start an election.
+    /// Steps down and asks the voter with the longest matching log to start an election; of equal
+    /// ones, the fittest.
     mutating func transferToBestVoter() {
         let voters = tracker.peers.filter { memberships.current.isVoter($0.id) }
-        let successor = voters.max { ($0.match, $1.id) < ($1.match, $0.id) }
+        let successor = voters.max {
+            ($0.match, $0.fitnessRank, $1.id) < ($1.match, $1.fitnessRank, $0.id)
+        }
         if let successor, successor.match > .zero { send(to: successor.id, .timeoutNow) }
         becomeFollower(term: term, leader: nil)
+    }
+}
+
+extension Progress {
+    /// Higher is fitter. A member that has reported nothing counts as fit.
+    fileprivate var fitnessRank: Int {
+        guard let fitness else { return 2 }
+        return !fitness.mayLead ? 0 : fitness.hasSpace ? 2 : 1
     }
 }

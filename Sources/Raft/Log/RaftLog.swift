@@ -37,6 +37,7 @@ struct RaftLog {
 
     var last: LogIndex { tail.last }
     var lastTerm: Term { tail.lastTerm }
+    var end: LogPosition { LogPosition(term: lastTerm, index: last) }
 
     // MARK: Reading
 
@@ -50,6 +51,11 @@ struct RaftLog {
             if case .compacted = error { return nil }
             throw error
         }
+    }
+
+    /// The position of an entry; `zero` if it is compacted or after the end.
+    func position(of index: LogIndex) throws(LogStorageError) -> LogPosition {
+        try term(at: index).map { LogPosition(term: $0, index: index) } ?? .zero
     }
 
     /// The entries `from ... through`, as many as weigh at most `bytesMax` but at least one; none
@@ -85,11 +91,6 @@ struct RaftLog {
             if found <= term { low = middle } else { high = middle.previous }
         }
         return low
-    }
-
-    /// Whether a candidate whose log ends like this may get a vote (thesis §3.6.1).
-    func isUpToDate(lastIndex: LogIndex, lastTerm: Term) -> Bool {
-        lastTerm > self.lastTerm || (lastTerm == self.lastTerm && lastIndex >= last)
     }
 
     // MARK: Growing

@@ -15,7 +15,7 @@ extension Membership {
     }
 
     /// Whether a quorum of voters satisfies a condition.
-    func isQuorum(_ condition: (NodeID) -> Bool) -> Bool {
+    package func isQuorum(_ condition: (NodeID) -> Bool) -> Bool {
         quorumValue { condition($0) ? 1 : 0 } == 1
     }
 

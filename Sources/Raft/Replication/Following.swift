@@ -1,13 +1,15 @@
 // Incoming messages, and replication on a follower (thesis §3.5, §5).
 
 extension RaftNode {
-    /// Dispatches a valid message. Votes have their own rules about terms.
+    /// Dispatches a valid message. Votes and reports have their own rules about terms.
     mutating func receive(_ message: Message) throws(LogStorageError) {
         switch message.body {
         case .voteRequest(let request):
             return receiveVoteRequest(request, from: message.from, term: message.term)
         case .voteResponse(let response):
             return receiveVoteResponse(response, message)
+        case .report(let report):
+            return receiveReport(report, from: message.from, term: message.term)
         default: break
         }
         if message.term > term {
@@ -31,7 +33,7 @@ extension RaftNode {
         case .timeoutNow: receiveTimeoutNow()
         case .readRequest(let read): receiveReadRequest(read, from: message.from)
         case .readResponse(let read, let index): receiveReadResponse(read, index: index)
-        case .staleTerm, .voteRequest, .voteResponse: break
+        case .staleTerm, .voteRequest, .voteResponse, .report: break
         }
     }
 
@@ -63,7 +65,12 @@ extension RaftNode {
     }
 
     private mutating func receiveHeartbeat(_ heartbeat: Message.Heartbeat, from node: NodeID) {
-        _ = log.commit(to: heartbeat.commit)
+        // A log that ends in this term is a prefix of the leader's. Any other may come from an
+        // older disk, with other entries than those that were acknowledged.
+        if log.lastTerm == term { _ = log.commit(to: heartbeat.commit) }
+        if heartbeat.commit > log.last {
+            markForgotten(LogPosition(term: term, index: heartbeat.commit))
+        }
         send(to: node, .heartbeatResponse(round: heartbeat.round))
     }
 
@@ -73,6 +80,7 @@ extension RaftNode {
         _ append: Message.Append,
         from node: NodeID
     ) throws(LogStorageError) {
+        leaderCommit = append.commit
         if append.previousIndex < log.commit {
             return send(to: node, .appendResponse(.accepted(match: log.commit)))
         }

@@ -117,13 +117,28 @@ extension RaftNode {
             if tracker[position].accepted(match) { advanceCommit() }
             if transfer?.target == node { pushTransfer() }
         case .rejected(let previous, let hintIndex, let hintTerm):
-            let match = tracker[position].match
-            let ceiling = min(hintIndex, log.last)
-            let resume = try log.lastIndex(
-                withTermAtMost: hintTerm,
-                from: match,
-                through: ceiling
-            )
+            let hint = LogPosition(term: hintTerm, index: min(hintIndex, log.last))
+            try receiveRejection(of: previous, hint: hint, at: position)
+        }
+    }
+
+    private mutating func receiveRejection(
+        of previous: LogIndex,
+        hint: LogPosition,
+        at position: Int
+    ) throws(LogStorageError) {
+        let peer = tracker[position]
+        let hasLost = peer.deniesMatch(previous: previous)
+        let resume = try log.lastIndex(
+            withTermAtMost: hint.term,
+            from: hasLost ? .zero : peer.match,
+            through: hint.index
+        )
+        if hasLost {
+            let kept = min(resume, previous.previous)
+            losses.append(EntryLoss(member: peer.id, acknowledged: peer.match, kept: kept))
+            tracker[position].forget(resume: kept)
+        } else {
             _ = tracker[position].rejected(previous: previous, resume: resume)
         }
     }
@@ -176,7 +191,10 @@ extension RaftNode {
             inflightBytes: peer.inflights.bytes,
             pendingSnapshot: pending,
             ticksSinceContact: Int(now - peer.contactTick),
-            isCaughtUp: isCaughtUp(peer)
+            isCaughtUp: isCaughtUp(peer),
+            takesReports: reports.isTaken(by: peer.id),
+            fitness: peer.fitness,
+            hasForgotten: peer.forgotten != nil
         )
     }
 }

@@ -31,6 +31,8 @@ struct UnappliedEntries {
 extension RaftNode {
     /// The steps that may throw come first, so that an error loses nothing.
     mutating func collectReady() throws(LogStorageError) -> Ready? {
+        try checkRefilled()
+        try sendReports()
         if role == .leader {
             beginReadRound()
             try sendAppends()
@@ -42,6 +44,7 @@ extension RaftNode {
         swap(&ready.reads, &readStates)
         swap(&ready.snapshotTransfers, &snapshotTransfers)
         swap(&ready.needsSnapshot, &needsSnapshot)
+        swap(&ready.losses, &losses)
         ready.leadership = takeLeadership()
         log.trim(keepingBytes: tracker.peers.isEmpty ? 0 : limits.tailBytesMax)
         return ready.isEmpty ? nil : ready
@@ -128,6 +131,6 @@ extension RaftNode {
 extension Ready {
     fileprivate var isEmpty: Bool {
         write == nil && messages.isEmpty && committed.isEmpty && reads.isEmpty
-            && snapshotTransfers.isEmpty && !needsSnapshot && leadership == nil
+            && snapshotTransfers.isEmpty && !needsSnapshot && leadership == nil && losses.isEmpty
     }
 }

@@ -22,7 +22,7 @@ extension RaftNode {
     }
 
     /// Limit of terms and indexes; prevents overflows.
-    private static let numberMax = UInt64(1) << 62
+    fileprivate static let numberMax = UInt64(1) << 62
 
     func validate(_ message: Message) throws(RaftError) {
         if let fault = fault(of: message) {
@@ -42,6 +42,10 @@ extension RaftNode {
         switch message.body {
         case .append(let append): return fault(of: append, message) ?? conflictingLeader(message)
         case .heartbeat, .snapshot: return conflictingLeader(message)
+        case .report(let report):
+            let newest = max(report.committed.term, report.end.term)
+            return newest > message.term
+                ? "term \(newest.rawValue) > \(message.term.rawValue)" : nil
         default: return nil
         }
     }
@@ -88,6 +92,8 @@ extension Message.Body {
         case .appendResponse(.rejected(let previous, let hint, _)): return max(previous, hint)
         case .heartbeat(let heartbeat): return heartbeat.commit
         case .snapshot(let snapshot): return snapshot.index
+        case .report(let report):
+            return max(report.committed.index, report.end.index, report.acknowledged)
         default: return .zero
         }
     }
@@ -108,6 +114,9 @@ extension RestoredState {
         }
         if lastTerm > hardState.term {
             return "entry \(last.rawValue): term \(lastTerm.rawValue) > \(hardState.term.rawValue)"
+        }
+        if let forgotten, forgotten.term.rawValue > RaftNode.numberMax {
+            return "forgotten term \(forgotten.term.rawValue) is out of range"
         }
         if let newest = memberships.last, newest.index > last {
             return "membership of entry \(newest.index.rawValue) > last entry \(last.rawValue)"

@@ -36,6 +36,13 @@ struct Progress {
     var contactTick: UInt64
     /// The newest read round that the follower has confirmed.
     private(set) var confirmedRound: UInt64 = 0
+    /// `match` before the member turned out to have lost entries; nil once it has them again.
+    private(set) var forgotten: LogIndex?
+    /// From the member's last report.
+    var fitness: Fitness?
+
+    /// The last entry that the member has acknowledged, whether it still has it or not.
+    var acknowledged: LogIndex { forgotten ?? match }
 
     init(id: NodeID, next: LogIndex, tick: UInt64) {
         self.id = id
@@ -93,6 +100,7 @@ struct Progress {
         let isNew = index > match
         match = max(match, index)
         next = max(next, match.next)
+        if let lost = forgotten, match >= lost { forgotten = nil }
         switch state {
         case .probe:
             if index >= match { becomeReplicate() }
@@ -102,6 +110,21 @@ struct Progress {
             if match >= pending { becomeReplicate() }
         }
         return isNew
+    }
+
+    /// Whether the follower rejects the probe for the very entry that it has acknowledged.
+    func deniesMatch(previous: LogIndex) -> Bool {
+        guard case .probe = state else { return false }
+        return previous == match && previous.next == next && match > .zero
+    }
+
+    /// The follower has lost entries: none of its acknowledgments counts any more.
+    /// - Parameter resume: the logs may match up to here.
+    mutating func forget(resume: LogIndex) {
+        forgotten = acknowledged
+        match = .zero
+        sentCommit = .zero
+        becomeProbe(after: resume)
     }
 
     /// The follower has no matching entry `previous`; the logs may match up to `resume`.
@@ -133,7 +156,8 @@ struct Progress {
         state = .probe(isPaused: true)
     }
 
-    mutating func becameUnreachable() {
+    /// Messages may be lost, or entries of the follower: asks whether it has the entry `match`.
+    mutating func probeMatch() {
         if state == .replicate { becomeProbe(after: match) }
     }
 

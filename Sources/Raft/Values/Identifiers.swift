@@ -38,6 +38,24 @@ package struct Term: RawRepresentable, Hashable, Comparable, Sendable {
     package static func < (left: Term, right: Term) -> Bool { left.rawValue < right.rawValue }
 }
 
+/// An entry by its term and index. Of two logs, the one with the greater last position is more up
+/// to date (thesis §3.6.1).
+package struct LogPosition: Hashable, Comparable, Sendable {
+    package var term: Term
+    package var index: LogIndex
+
+    package static let zero = LogPosition(term: .zero, index: .zero)
+
+    package init(term: Term, index: LogIndex) {
+        self.term = term
+        self.index = index
+    }
+
+    package static func < (left: LogPosition, right: LogPosition) -> Bool {
+        (left.term, left.index) < (right.term, right.index)
+    }
+}
+
 /// A node's number in the cluster. 0 means none and is never assigned.
 package struct NodeID: RawRepresentable, Hashable, Comparable, Sendable {
     package var rawValue: UInt64

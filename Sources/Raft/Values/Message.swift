@@ -33,6 +33,8 @@ package struct Message: Hashable, Sendable {
         case readResponse(ReadID, index: LogIndex?)
         /// The sender has a higher term: an old leader steps down.
         case staleTerm
+        /// Only for peers that take reports: see `RaftNode.setTakesReports`.
+        case report(Report)
     }
 
     package struct VoteRequest: Hashable, Sendable {
@@ -42,6 +44,8 @@ package struct Message: Hashable, Sendable {
         package var isTransfer: Bool
         package var lastIndex: LogIndex
         package var lastTerm: Term
+
+        var end: LogPosition { LogPosition(term: lastTerm, index: lastIndex) }
 
         package init(isPreVote: Bool, isTransfer: Bool, lastIndex: LogIndex, lastTerm: Term) {
             self.isPreVote = isPreVote
@@ -94,6 +98,29 @@ package struct Message: Hashable, Sendable {
         /// The sender has no entry `previousIndex` with the leader's term. The logs may match up to
         /// `hintIndex`, where the sender's entry has `hintTerm`.
         case rejected(previousIndex: LogIndex, hintIndex: LogIndex, hintTerm: Term)
+    }
+
+    /// What the sender knows of the log and of itself. True in every term, so it changes no term.
+    package struct Report: Hashable, Sendable {
+        /// The last entry that the sender knows to be committed.
+        package var committed: LogPosition
+        /// The last entry of the sender's log.
+        package var end: LogPosition
+        /// From a leader: the last entry of its term that the receiver has acknowledged; else 0.
+        package var acknowledged: LogIndex
+        package var fitness: Fitness
+
+        package init(
+            committed: LogPosition,
+            end: LogPosition,
+            acknowledged: LogIndex,
+            fitness: Fitness
+        ) {
+            self.committed = committed
+            self.end = end
+            self.acknowledged = acknowledged
+            self.fitness = fitness
+        }
     }
 
     package struct Heartbeat: Hashable, Sendable {

@@ -16,6 +16,16 @@ package struct Ready: Sendable {
     package var needsSnapshot = false
     /// Set when role, leader or term changed since the last `Ready`.
     package var leadership: Leadership?
+    /// Followers that turned out to lack entries that they had acknowledged; they get them again.
+    package var losses: [EntryLoss] = []
+}
+
+/// A follower's log ends before an entry that it acknowledged to this leader.
+package struct EntryLoss: Hashable, Sendable {
+    package var member: NodeID
+    package var acknowledged: LogIndex
+    /// Its log matches the leader's up to here at most.
+    package var kept: LogIndex
 }
 
 /// A write that must become durable atomically.
@@ -103,6 +113,8 @@ package struct RestoredState: Sendable {
     package var memberships: [MembershipRecord]
     /// The last entry that the state machine has applied.
     package var applied: LogIndex
+    /// As stored from `RaftNode.forgotten`.
+    package var forgotten: LogPosition?
 
     package init(
         hardState: HardState,

@@ -46,4 +46,23 @@ package struct PeerStatus: Hashable, Sendable {
     /// Ticks since the peer's last message in this term.
     package var ticksSinceContact: Int
     package var isCaughtUp: Bool
+    /// False for an older version, and while the peer is not connected.
+    package var takesReports: Bool
+    /// From the peer's last report in this term.
+    package var fitness: Fitness?
+    /// The peer has lost entries that it had acknowledged, and does not have them again yet.
+    package var hasForgotten: Bool
+}
+
+/// Whether a node would do as the leader.
+package struct Fitness: Hashable, Sendable {
+    /// Its disks have space for every kind of write.
+    package var hasSpace: Bool
+    /// It would start an election if asked to.
+    package var mayLead: Bool
+
+    package init(hasSpace: Bool, mayLead: Bool) {
+        self.hasSpace = hasSpace
+        self.mayLead = mayLead
+    }
 }

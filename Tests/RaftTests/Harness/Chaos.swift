@@ -53,6 +53,7 @@ final class Chaos {
         for extra in voters.count + 1...7 {
             try cluster.add(NodeID(UInt64(extra)), membership: Membership())
         }
+        if canary == nil, seed.isMultiple(of: 2) { cluster.exchangeReports() }
         cluster.onCommitted = { [unowned self] in try self.check(applied: $1, on: $0) }
         cluster.onLeadership = { [unowned self] in try self.check($1, of: $0) }
         cluster.onRead = { [unowned self] in try self.check($1, on: $0) }
@@ -62,6 +63,9 @@ final class Chaos {
 
     func run(steps: Int) throws {
         for _ in 0..<steps { try step() }
+        if canary == nil, let member = cluster.members.first(where: { $0.hasEverForgotten }) {
+            throw ClusterError.unsafe("\(member.id.rawValue) takes its intact disk for an old one")
+        }
     }
 
     /// Without faults the cluster must come to life again, and all of it must agree.

@@ -37,15 +37,25 @@ final class Cluster {
         members[position] = try Member(id: id, restored: restored, limits: limits)
     }
 
+    /// From now on the members send each other reports, as all but older versions do.
+    func exchangeReports() {
+        for member in members { member.reportTakers = members.map(\.id).filter { $0 != member.id } }
+    }
+
     // MARK: One thing at a time
 
     /// Takes one Ready of a member. Returns whether there was one.
     func process(_ member: Member) throws -> Bool {
-        guard !member.isDown,
-            let ready = try member.change({ node throws(RaftError) in
-                try node.ready()
-            })
-        else { return false }
+        guard !member.isDown else { return false }
+        let ready = try member.change { node throws(RaftError) in try node.ready() }
+        noteForgotten(of: member)
+        guard let ready else { return false }
+        for loss in ready.losses {
+            trace(
+                "\(member.id.rawValue) finds that \(loss.member.rawValue) acknowledged"
+                    + " \(loss.acknowledged.rawValue) and kept \(loss.kept.rawValue)"
+            )
+        }
         if let leadership = ready.leadership { try note(leadership, of: member) }
         wire += ready.messages
         wire += ready.snapshotTransfers.map { transfer in
@@ -64,6 +74,14 @@ final class Cluster {
             try onRead(member, read)
         }
         return true
+    }
+
+    private func noteForgotten(of member: Member) {
+        let forgotten = member.look { $0.forgotten }
+        guard forgotten != member.disk.restored.forgotten else { return }
+        member.disk.record(forgotten: forgotten)
+        member.hasEverForgotten = true
+        trace("\(member.id.rawValue) has forgotten \(forgotten?.text ?? "nothing")")
     }
 
     private func note(_ leadership: Leadership, of member: Member) throws {

@@ -64,8 +64,15 @@ extension Message.Body {
         case .readResponse(let read, let index):
             return "read \(read.rawValue): " + (index.map { "\($0.rawValue)" } ?? "ask again")
         case .staleTerm: return "stale term"
+        case .report(let report):
+            return "report committed=\(report.committed.text) end=\(report.end.text)"
+                + " acknowledged=\(report.acknowledged.rawValue)"
         }
     }
+}
+
+extension LogPosition {
+    var text: String { "\(index.rawValue)/\(term.rawValue)" }
 }
 
 extension LogWrite {
@@ -95,6 +102,7 @@ extension PeerStatus {
     var text: String {
         var text = "\(id.rawValue) \(isVoter ? "voter" : "learner") \(state)"
         text += " match=\(match.rawValue) next=\(next.rawValue) inflight=\(inflightCount)"
+        if hasForgotten { text += " forgotten" }
         if let pendingSnapshot { text += " snapshot=\(pendingSnapshot.rawValue)" }
         return text
     }

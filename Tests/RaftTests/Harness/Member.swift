@@ -11,6 +11,9 @@ final class Member {
     /// Writes stay pending until this is false.
     var isDiskHeld = false
     var isDown = false
+    var hasEverForgotten = false
+    /// The peers that take its reports, also after a restart.
+    var reportTakers: [NodeID] = [] { didSet { connect() } }
     private let limits: RaftLimits
     private var restarts: UInt64 = 0
 
@@ -63,5 +66,10 @@ final class Member {
             limits: limits,
             random: SeededGenerator(seed: id.rawValue &+ restarts << 32)
         )
+        connect()
+    }
+
+    private func connect() {
+        for peer in reportTakers { node.setTakesReports(true, peer: peer) }
     }
 }

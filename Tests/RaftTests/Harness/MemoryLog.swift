@@ -71,6 +71,19 @@ final class MemoryLog: LogStorage {
 
     func apply(upTo index: LogIndex) { restored.applied = max(restored.applied, index) }
 
+    func record(forgotten: LogPosition?) { restored.forgotten = forgotten }
+
+    func copy() -> MemoryLog {
+        let copy = MemoryLog(restored)
+        copy.setBack(to: self)
+        return copy
+    }
+
+    func setBack(to copy: MemoryLog) {
+        (restored, base, baseTerm) = (copy.restored, copy.base, copy.baseTerm)
+        (entries, newestSnapshot) = (copy.entries, copy.newestSnapshot)
+    }
+
     func forgetVote() { restored.hardState.vote = nil }
 
     func loseTail() { if !entries.isEmpty { entries.removeLast() } }

@@ -5,6 +5,7 @@ final class Script {
     private var cluster = Cluster(limits: RaftLimits())
     private var output: [String] = []
     private var isSilent = false
+    private var copies: [NodeID: MemoryLog] = [:]
 
     /// One command line; returns all that happened meanwhile.
     func run(_ line: String) -> String {
@@ -53,6 +54,9 @@ final class Script {
             try on(words) { node throws(RaftError) in node.replaced(appliedUpTo: index) }
         case "crash": try member(words).crash()
         case "restart": try member(words).restart()
+        case "reports": cluster.exchangeReports()
+        case "copy-disk": copies[try id(words, 0)] = try member(words).disk.copy()
+        case "restore-disk": try restoreDisk(words)
         case "wipe": try cluster.wipe(try id(words, 0))
         case "cut": cluster.cut(try id(words, 0), try id(words, 1))
         case "heal": cluster.cuts.removeAll()
@@ -99,11 +103,23 @@ final class Script {
         try cluster.add(try id(words, 0), membership: Membership())
     }
 
+    /// restore-disk NODE: it crashes, and starts from the disk of `copy-disk`.
+    private func restoreDisk(_ words: [String]) throws {
+        let member = try member(words)
+        guard let copy = copies[member.id] else { throw ClusterError.badCommand("no copy") }
+        member.crash()
+        member.disk.setBack(to: copy)
+        try member.restart()
+    }
+
     private func status(_ words: [String]) throws {
         let asked = words.compactMap { UInt64($0).map { NodeID($0) } }
         for member in cluster.members where asked.isEmpty || asked.contains(member.id) {
             let isDown = member.isDown
             output.append(isDown ? "\(member.id.rawValue): down" : member.look { $0.status().text })
+            if let forgotten = member.look({ $0.forgotten }) {
+                output.append("    has forgotten \(forgotten.text)")
+            }
         }
     }
 

@@ -1,0 +1,24 @@
+/// The peers that take reports, and those for which one is due.
+struct ReportQueue {
+    private var takers: [NodeID] = []
+    private(set) var due: [NodeID] = []
+
+    func isTaken(by peer: NodeID) -> Bool { takers.contains(peer) }
+
+    /// A peer that has just connected gets a report at once: it may be about to vote.
+    mutating func set(isTaken: Bool, by peer: NodeID) {
+        takers.removeAll { $0 == peer }
+        due.removeAll { $0 == peer }
+        guard isTaken else { return }
+        takers.append(peer)
+        due.append(peer)
+    }
+
+    mutating func queue(for peer: NodeID) {
+        if isTaken(by: peer), !due.contains(peer) { due.append(peer) }
+    }
+
+    mutating func queueAll() { due = takers }
+
+    mutating func removeDue() { due.removeAll() }
+}

@@ -1,0 +1,71 @@
+// Raft assumes that a disk keeps what it has synced (thesis §3.8). One that was set back to an
+// earlier copy, or lost the end of its log, cannot know that by itself, so its peers tell it:
+//
+// - The leader reports with each heartbeat what the follower has acknowledged. A follower whose log
+//   ends earlier has forgotten entries. Its own report makes the leader probe, and send them again.
+// - Every report has the sender's last committed entry, and nodes without a leader report at each
+//   tick. Who has heard of a committed entry elects no log that lacks it. This refuses no candidate
+//   that could win if every disk were intact, since each leader has all committed entries.
+
+extension RaftNode {
+    // MARK: Sending
+
+    /// Reports promise nothing, so they wait for no write: a node with a full disk must be heard.
+    mutating func sendReports() throws(LogStorageError) {
+        guard !reports.due.isEmpty else { return }
+        let committed = try log.position(of: log.commit)
+        let fitness = Fitness(hasSpace: hasSpace && !isStorageFailed, mayLead: mayCampaign)
+        for peer in reports.due {
+            let acknowledged = tracker.progress(of: peer)?.acknowledged ?? .zero
+            let report = Message.Report(
+                committed: committed,
+                end: log.end,
+                acknowledged: acknowledged >= termStart ? acknowledged : .zero,
+                fitness: fitness
+            )
+            outbox.append(Message(from: id, to: peer, term: term, body: .report(report)))
+        }
+        reports.removeDue()
+    }
+
+    // MARK: Receiving
+
+    mutating func receiveReport(_ report: Message.Report, from node: NodeID, term: Term) {
+        knownCommitted = max(knownCommitted, report.committed)
+        if role == .leader, term == self.term { return receiveFollowerReport(report, from: node) }
+        if term >= self.term, report.acknowledged > .zero {
+            let acknowledged = LogPosition(term: term, index: report.acknowledged)
+            if log.end < acknowledged { markForgotten(acknowledged) }
+        }
+        if role == .candidate || role == .preCandidate, forgotten != nil || log.end < knownCommitted
+        {
+            become(.follower)
+        }
+        if leader == node { reports.queue(for: node) }
+    }
+
+    /// The report may be older than an acknowledgment, so only a rejected probe proves a loss.
+    private mutating func receiveFollowerReport(_ report: Message.Report, from node: NodeID) {
+        guard let position = tracker.position(of: node) else { return }
+        tracker[position].fitness = report.fitness
+        let match = tracker[position].match
+        if match >= termStart, report.end < LogPosition(term: term, index: match) {
+            tracker[position].probeMatch()
+        }
+    }
+
+    // MARK: Lost entries
+
+    /// Notes that this node acknowledged an entry that it does not have. It may have voted in that
+    /// term too, but no candidate of that term has a log that reaches the position.
+    mutating func markForgotten(_ acknowledged: LogPosition) {
+        forgotten = max(forgotten ?? .zero, acknowledged)
+        if acknowledged.term > term { becomeFollower(term: acknowledged.term, leader: nil) }
+    }
+
+    /// Ends `forgotten` when the disk has those entries again, or those of a later leader.
+    mutating func checkRefilled() throws(LogStorageError) {
+        guard let lost = forgotten, try log.position(of: log.durable) >= lost else { return }
+        forgotten = nil
+    }
+}
