@@ -10,9 +10,10 @@ package import RaftStore
 /// depend on the progress of its disk. This module opens no sockets, threads or clocks.
 ///
 /// Map: `Consensus` owns Raft and the log. Its extensions are `Proposing` (requests of this node's
-/// clients), `Peering` (messages of other nodes), `Storing` (writes to the log) and `Comparing`
-/// (corrupt states). `LeaderTasks`, `CorruptionCheck` and `LevelControl` decide for them. `Applier`
-/// owns the state. `ReplicaDriver` and `ApplyDriver` run the two, in servers and in the simulator.
+/// clients), `Peering` (messages of other nodes), `Storing` (writes to the log), `Comparing`
+/// (corrupt states) and `Monitoring` (lag, full disks). `LeaderTasks`, `CorruptionCheck`,
+/// `LevelControl`, `LagMonitor` and `SpaceControl` decide for them. `Applier` owns the state.
+/// `ReplicaDriver` and `ApplyDriver` run the two, in servers and in the simulator.
 /// `ReplicaHandle` is an event loop's access to both. `Mailbox` and `LoopInbox` carry batches
 /// between threads.
 package struct Consensus: ~Copyable {
@@ -50,6 +51,10 @@ package struct Consensus: ~Copyable {
     var compactedUpTo = LogIndex.zero
     var refills = MemberRefills()
     var levelControl: LevelControl
+    var lagMonitor = LagMonitor()
+    var spaceControl = SpaceControl()
+    /// The last `ReplicaNotice.forgotten`.
+    var publishedForgotten: LogPosition?
 
     package init(
         id: NodeID,
@@ -80,6 +85,8 @@ package struct Consensus: ~Copyable {
         tasks = LeaderTasks(limits: limits)
         levelControl = LevelControl(levelMax: levelMax)
         corruption = CorruptionCheck(divergence: divergence)
+        // What the log has again by now is not forgotten, and the stored position must go.
+        publishedForgotten = node.forgotten == nil ? restored.forgotten : nil
         if divergence != nil { node.setUnfitToLead(true) }
     }
 
@@ -124,6 +131,7 @@ package struct Consensus: ~Copyable {
         try retryHeld(&effects)
         expireRequests(&effects)
         try compareStates(&effects)
+        try monitor(&effects)
         guard let leadership, leadership.role == .leader else { return }
         requestConfirmation()
         try raiseLevelIfDue()
@@ -205,7 +213,7 @@ package struct Consensus: ~Copyable {
     package mutating func advance(
         _ effects: inout [ConsensusEffect]
     ) throws(ReplicaError) -> LogWrite? {
-        while let ready = try nextReady() {
+        while let ready = try nextReady(&effects) {
             if let change = ready.leadership {
                 updateLeadership(change, &effects)
                 try retryHeld(&effects)
@@ -225,13 +233,19 @@ package struct Consensus: ~Copyable {
             respond(ready.reads, &effects)
             for transfer in ready.snapshotTransfers { effects.append(.sendSnapshot(transfer)) }
             if ready.needsSnapshot { effects.append(.takeSnapshot) }
+            for loss in ready.losses { effects.append(.notice(.memberLost(loss))) }
             if let write = ready.write { return write }
         }
         return nil
     }
 
-    private mutating func nextReady() throws(ReplicaError) -> Ready? {
-        do { return try node.ready() } catch { throw .raft(error) }
+    private mutating func nextReady(
+        _ effects: inout [ConsensusEffect]
+    ) throws(ReplicaError) -> Ready? {
+        let ready: Ready?
+        do { ready = try node.ready() } catch { throw .raft(error) }
+        if node.forgotten != publishedForgotten { publishForgotten(&effects) }
+        return ready
     }
 }
 
@@ -296,6 +310,8 @@ extension Consensus {
         corruption.leadershipChanged()
         refills = MemberRefills()
         levelControl.leadershipChanged()
+        spaceControl = SpaceControl()
+        monitorLag(node.status(), &effects)
         if change.role == .leader { stamps.beginTerm(now: monotonic, wall: wall) }
         effects.append(.leadership(change))
     }

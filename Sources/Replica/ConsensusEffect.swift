@@ -31,4 +31,5 @@ package enum ConsensusEffect: Sendable {
     case reply(NodeID, DigestReply)
     /// The state is corrupt: stop serving clients, also after a restart. Nil: it was replaced.
     case diverged(Divergence?)
+    case notice(ReplicaNotice)
 }

@@ -147,7 +147,12 @@ extension Consensus {
         if payload.count > limits.commandBytesMax {
             return .tooLarge(bytes: payload.count, bound: limits.commandBytesMax)
         }
+        // Another node will lead, and judges by its own disk.
+        guard node.takesProposals else { return nil }
         if let stateDiskError, !Command.freesRoom(payload) { return .diskFull(stateDiskError) }
+        if spaceControl.isQuorumFull, !Command.freesRoom(payload) {
+            return .diskFull("too few voters have disk space")
+        }
         switch log.room {
         case .normal: return nil
         case .low(let reason): return Command.freesRoom(payload) ? nil : .diskFull(reason)

@@ -102,7 +102,9 @@ package struct ReplicaDriver: ~Copyable {
         nextTick = now + tickMilliseconds
         try consensus.tick(now: now, wall: wall, &effects)
         let status = consensus.status
+        let clusterCommit = consensus.clusterCommit
         sharedStatus.update {
+            $0.clusterCommit = clusterCommit.rawValue
             $0.update(contact: status, now: now, tickMilliseconds: tickMilliseconds)
         }
         try surroundings.ticked(consensus, next: nextTick)
@@ -141,6 +143,9 @@ package struct ReplicaDriver: ~Copyable {
         case .report(let leader, let report): surroundings.peers.send(report, to: leader)
         case .reply(let member, let reply): surroundings.peers.send(reply, to: member)
         case .diverged(let divergence): publish(divergence, surroundings)
+        case .notice(let notice):
+            if case .behind(let lag) = notice { sharedStatus.update { $0.lag = lag } }
+            surroundings.noticed(notice, of: consensus)
         }
     }
 

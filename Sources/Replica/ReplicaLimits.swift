@@ -47,6 +47,15 @@ package struct ReplicaLimits: Sendable {
     /// Snapshots kept on record.
     package static let snapshotsOnRecord = 2
 
+    /// A follower that takes so long to apply what the cluster has committed is behind.
+    static let lagMillisecondsMax: Int64 = 5_000
+    /// A node with more committed entries to apply is not ready; after its start, it is behind.
+    package static let lagEntriesMax = 10_000
+    /// How long a voter must have had space before a leader without it hands over.
+    static let steadySpaceMilliseconds: Int64 = 1_000
+    /// The pause after such a transfer has failed; no delete is accepted during one.
+    static let transferRetryMilliseconds: Int64 = 5_000
+
     /// A longer step of the clock means that the node did not run.
     static let gapMilliseconds: Int64 = 500
 

@@ -29,6 +29,10 @@ package struct ReplicaStatus: Sendable {
     /// Whether the level rises by itself, as far as this node knows its peers.
     package var raisesLevel = false
     package var commit: UInt64 = 0
+    /// The cluster's commit index as of the last tick; above `commit` while entries are missing.
+    package var clusterCommit: UInt64 = 0
+    /// Set while this follower is behind; it is not ready then, and has no ZooKeeper clients.
+    package var lag: Lag?
     /// Set if this node's state is corrupt; it serves no clients then.
     package var divergence: Divergence?
     /// A peer reported that this node was removed from the cluster; it serves no clients then.
@@ -74,6 +78,11 @@ package struct ReplicaStatus: Sendable {
 
     /// Whether the level is about to rise, as in a cluster that has just begun.
     package var isLevelDue: Bool { raisesLevel && level < .newest }
+
+    /// Entries that the cluster has committed, and this node has not applied.
+    package var unappliedCount: Int {
+        LogIndex(max(commit, clusterCommit)).count(after: LogIndex(applied))
+    }
 
     package var isLeader: Bool { role == .leader }
     package var knowsLeader: Bool { leader != nil }

@@ -39,6 +39,7 @@ package protocol ReplicaSurroundings: AnyObject {
     func diverged(_ divergence: Divergence?)
     /// This node was removed from the cluster, as a peer reports for the first time.
     func removed(by peer: NodeID)
+    func noticed(_ notice: ReplicaNotice, of consensus: borrowing Consensus)
     /// A peer's invalid message was ignored.
     func ignored(_ error: RaftError)
 }

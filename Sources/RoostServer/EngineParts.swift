@@ -164,18 +164,38 @@ struct EngineParts {
                 logMetadata: logMetadata,
                 counters: counters,
                 divergenceMarker: DivergenceMarker(directory: storage.directory.statePath),
+                forgottenMarker: forgottenMarker,
                 nodeName: storage.log.identity.name,
                 logger: logger
             )
         )
     }
 
+    private var forgottenMarker: ForgottenMarker {
+        ForgottenMarker(directory: storage.directory.path)
+    }
+
+    private func forgotten() throws(ReplicaError) -> LogPosition? {
+        let contents: ForgottenMarker.Contents
+        do { contents = try forgottenMarker.read() } catch { throw .log(error) }
+        if contents == .unreadable {
+            logger.warning(
+                "ignored an unreadable file; delete it when this node has caught up",
+                metadata: ["path": "\(forgottenMarker.path)"]
+            )
+        }
+        guard case .position(let position) = contents else { return nil }
+        return position
+    }
+
     private func consensus() throws(StartupError) -> Consensus {
         let applied = LogIndex(storage.machine.summary.appliedIndex)
         do throws(ReplicaError) {
+            var restored = storage.log.restoredState(applied: applied)
+            restored.forgotten = try forgotten()
             return try Consensus(
                 id: storage.log.identity.node,
-                restored: storage.log.restoredState(applied: applied),
+                restored: restored,
                 log: storage.log,
                 limits: limits,
                 raftLimits: RaftLimits(),

@@ -85,8 +85,6 @@ enum ServerLimits {
     /// A node whose threads stall for so long is not ready, or not live.
     static let notReadyMilliseconds: Int64 = 5_000
     static let notLiveMilliseconds: Int64 = 30_000
-    /// A node with more committed entries to apply is not ready.
-    static let notReadyEntries: UInt64 = 10_000
     /// Longest duration of a temporary log level.
     static let logLevelMillisecondsMax: Int64 = 86_400_000
     /// Batches whose times are kept for slow and traced requests: a busy node's second.

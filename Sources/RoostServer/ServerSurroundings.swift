@@ -18,6 +18,7 @@ final class ServerSurroundings: ReplicaSurroundings {
         let logMetadata: RaftLogMetadata
         let counters: NodeCounters
         let divergenceMarker: DivergenceMarker
+        let forgottenMarker: ForgottenMarker
         let nodeName: String
         let logger: Logger
     }
@@ -28,6 +29,8 @@ final class ServerSurroundings: ReplicaSurroundings {
     private var writeBegan: Int64 = 0
     private let invalidMessages = LogRateLimiter()
     private var expiryLines = LogLineLimiter()
+    /// Whether the loss of entries has been logged; its position may still rise.
+    private var hasForgotten = false
 
     init(_ dependencies: Dependencies) {
         self.dependencies = dependencies
@@ -65,6 +68,8 @@ final class ServerSurroundings: ReplicaSurroundings {
     }
 
     private func name(of node: NodeID) -> String? { dependencies.cluster.members[node]?.name }
+
+    private func label(of node: NodeID) -> String { name(of: node) ?? "\(node.rawValue)" }
 
     // MARK: Metrics
 
@@ -133,8 +138,56 @@ final class ServerSurroundings: ReplicaSurroundings {
     func removed(by peer: NodeID) {
         logger.error(
             "this node was removed from the cluster; not serving; stop it",
-            metadata: ["peer": "\(name(of: peer) ?? "\(peer.rawValue)")"]
+            metadata: ["peer": "\(label(of: peer))"]
         )
+    }
+
+    func noticed(_ notice: ReplicaNotice, of consensus: borrowing Consensus) {
+        switch notice {
+        case .forgotten(let position): forgot(upTo: position, last: consensus.status.last)
+        case .memberLost(let loss):
+            logger.warning(
+                "a member has lost entries that it had acknowledged; sending them again",
+                metadata: [
+                    "peer": "\(label(of: loss.member))",
+                    "acknowledged": "\(loss.acknowledged.rawValue)",
+                    "kept": "\(loss.kept.rawValue)",
+                ]
+            )
+        case .behind(nil): logger.notice("caught up with the cluster")
+        case .behind(let lag?):
+            logger.warning(
+                "not ready: \(lag.text)",
+                metadata: [
+                    "applied": "\(consensus.status.applied.rawValue)",
+                    "commit": "\(consensus.clusterCommit.rawValue)",
+                ]
+            )
+        case .transferForSpace(let target):
+            logger.warning(
+                "the disk is full; transferring leadership to a voter with space",
+                metadata: ["peer": "\(label(of: target))"]
+            )
+        case .quorumFull(true):
+            logger.error("too few voters have disk space; refusing writes until space is free")
+        case .quorumFull(false): logger.notice("enough voters have disk space again")
+        }
+    }
+
+    /// Without the marker, a restarted node would vote by its short log until a peer tells it more.
+    private func forgot(upTo position: LogPosition?, last: LogIndex) {
+        if let position, !hasForgotten {
+            logger.warning(
+                "the log lacks acknowledged entries: the disk was set back, or has lost writes",
+                metadata: [
+                    "acknowledged": "\(position.index.rawValue)", "last": "\(last.rawValue)",
+                ]
+            )
+        }
+        hasForgotten = position != nil
+        do throws(StoreError) { try dependencies.forgottenMarker.write(position) } catch {
+            logger.error("failed to record which entries this node has lost: \(error)")
+        }
     }
 
     func ignored(_ error: RaftError) {

@@ -109,18 +109,27 @@ final class ZooKeeperLoop {
 
     /// Closes connections without a session and those whose client does not read. Without a leader
     /// it closes all after a while, as the real server does without a quorum, so that clients find
-    /// another node before their sessions expire; on a node that does not serve, at once.
+    /// another node before their sessions expire; on a node that does not serve, at once. A node
+    /// that is behind closes all too: its clients would wait in vain for events.
     func sweep() {
         let time = now
         if replica.status.notServingReason != nil { return closeAll(.notServing) }
         guard pause.isOver(now: time, interval: ZooKeeperLimits.sweepMilliseconds) else { return }
         for connection in connectionsInOrder { connection.sweep(at: time) }
-        guard isOutOfCluster(at: time), !connections.isEmpty else { return }
+        guard let reason = refusalReason(at: time), !connections.isEmpty else { return }
         logger.warning(
-            "no leader; closing ZooKeeper connections",
+            "\(reason == .noLeader ? "no leader" : reason.text); closing ZooKeeper connections",
             metadata: ["connections": "\(connections.count)"]
         )
-        closeAll(.noLeader)
+        closeAll(reason)
+    }
+
+    /// Why no client may be connected now.
+    func refusalReason(at time: Int64) -> CloseReason? {
+        let status = replica.status
+        if status.notServingReason != nil { return .notServing }
+        if isOutOfCluster(at: time) { return .noLeader }
+        return status.lag == nil ? nil : .behind
     }
 
     private func closeAll(_ reason: CloseReason) {
@@ -128,13 +137,11 @@ final class ZooKeeperLoop {
     }
 
     /// Whether four-letter words report that clients are served: not before the first leader is
-    /// known, nor while connections are closed for lack of one.
-    func isServing(at time: Int64) -> Bool {
-        replica.status.notServingReason == nil && !isOutOfCluster(at: time) && hasKnownLeader
-    }
+    /// known, nor while connections are refused.
+    func isServing(at time: Int64) -> Bool { refusalReason(at: time) == nil && hasKnownLeader }
 
     /// Whether no leader has been known for longer than an election takes.
-    func isOutOfCluster(at time: Int64) -> Bool {
+    private func isOutOfCluster(at time: Int64) -> Bool {
         guard isLeaderless(at: time) else {
             leaderlessSince = nil
             hasKnownLeader = true

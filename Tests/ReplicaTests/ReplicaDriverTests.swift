@@ -40,6 +40,7 @@ import Watches
         func leasesExpired(_ leases: [Lease]) {}
         func diverged(_ divergence: Divergence?) {}
         func removed(by peer: NodeID) { removals.append(peer) }
+        func noticed(_ notice: ReplicaNotice, of consensus: borrowing Consensus) {}
         func ignored(_ error: RaftError) {}
     }
 

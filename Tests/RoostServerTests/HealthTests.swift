@@ -51,6 +51,8 @@ import Testing
         ),
         ("leader", { $0.status.leader = nil }),
         ("caught-up", { $0.status.commit = 20_000 }),
+        ("caught-up", { $0.status.clusterCommit = 20_000 }),
+        ("caught-up", { $0.status.lag = .late }),
         ("disk", { $0.isLogFull = true }),
         ("disk", { $0.isStateFull = true }),
     ]

@@ -134,4 +134,18 @@ struct ClosingTests {
         elect(NodeID(1))
         #expect(try ask("isro", node) == "rw")
     }
+
+    @Test func `a node that is behind has no clients until it has caught up`() throws {
+        let node = try TestNode()
+        let waiting = try node.open()
+        node.replica.sharedStatus.update { $0.lag = .late }
+        try node.replica.advance(milliseconds: 2_000)
+        #expect(try ask("isro", node) == "null")
+        #expect(!waiting.isOpen)
+        let refused = try node.connect()
+        try refused.greet(ConnectRequest(timeoutMilliseconds: 4_000))
+        #expect(!refused.isOpen)
+        node.replica.sharedStatus.update { $0.lag = nil }
+        #expect(try node.open().isOpen)
+    }
 }

@@ -70,8 +70,9 @@ enum HealthCheck: String, CaseIterable {
     }
 
     private static func lag(_ status: ReplicaStatus) -> String? {
-        guard status.commit > status.applied + ServerLimits.notReadyEntries else { return nil }
-        return "\(status.commit - status.applied) committed entries not applied yet"
+        let count = status.unappliedCount
+        guard count > ReplicaLimits.lagEntriesMax else { return status.lag?.text }
+        return "\(count) committed entries not applied yet"
     }
 
     private static func shortage(_ inputs: HealthInputs) -> String? {

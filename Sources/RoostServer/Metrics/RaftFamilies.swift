@@ -29,6 +29,12 @@ enum RaftFamilies {
             .gauge("roost.raft.term", status.term, "Raft term."),
             .gauge("roost.raft.commit_index", status.commit, "Last committed log index."),
             .gauge("roost.raft.applied_index", figures.applied, "Last applied log index."),
+            .gauge(
+                "roost.raft.unapplied_entries",
+                UInt64(status.unappliedCount),
+                "Entries that the cluster has committed and this node has not applied."
+            ),
+            .flag("roost.raft.is_behind", status.lag != nil, "1 if this follower is behind."),
             .gauge("roost.cluster.level", UInt64(status.level.number), "Level of the cluster."),
             .flag(
                 "roost.state.is_wrong",
@@ -156,6 +162,9 @@ enum RaftFamilies {
             metric("contact_age_seconds", "Time since the last contact with the peer.") {
                 let ticks = Int64(max(0, $0.ticksSinceContact))
                 return .real(Double(ticks * ServerLimits.tickMilliseconds) / 1_000)
+            },
+            metric("has_lost_entries", "1 while the peer lacks entries that it acknowledged.") {
+                .whole($0.hasForgotten ? 1 : 0)
             },
             metric("is_voter", "1 for a voter, 0 for a learner.") { .whole($0.isVoter ? 1 : 0) },
             metric(

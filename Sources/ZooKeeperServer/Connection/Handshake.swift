@@ -1,6 +1,5 @@
 import Bytes
 import Logging
-import Replica
 import ZooKeeperProtocol
 
 /// The connect request, which creates a session or comes back to one.
@@ -10,7 +9,7 @@ extension ZooKeeperConnection {
         do throws(JuteError) { request = try ConnectRequest(frame) } catch {
             return .close(.malformed)
         }
-        if let reason = refusalReason { return .close(reason) }
+        if let reason = loop.refusalReason(at: loop.now) { return .close(reason) }
         // The client has seen what this node has not applied yet: it must try another one.
         guard request.lastZxidSeen <= loop.snapshotZxid else {
             let seen = String(UInt64(bitPattern: request.lastZxidSeen), radix: 16)
@@ -20,11 +19,5 @@ extension ZooKeeperConnection {
         }
         connect(request)
         return .handled
-    }
-
-    /// Why no client gets a session now.
-    private var refusalReason: CloseReason? {
-        if replica.status.notServingReason != nil { return .notServing }
-        return loop.isOutOfCluster(at: loop.now) ? .noLeader : nil
     }
 }

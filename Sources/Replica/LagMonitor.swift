@@ -1,0 +1,55 @@
+import Raft
+
+/// Why a follower's state is too old for clients that wait for changes.
+package enum Lag: Hashable, Sendable {
+    /// It has lost entries that it had acknowledged, and has not applied them again yet.
+    case forgotten
+    /// Committed entries reach its state late, or not at all.
+    case late
+
+    package var text: String {
+        switch self {
+        case .forgotten: "this node has lost entries; the leader sends them again"
+        case .late: "this node is behind the cluster; check its disk and its link to the leader"
+        }
+    }
+}
+
+/// Decides whether a follower is behind. It measures how long the cluster's commit index takes to
+/// be applied here, one sample after the other: a count of entries says little, since an idle
+/// cluster's last entry may release a lock, and a busy one commits thousands in a moment.
+struct LagMonitor {
+    private(set) var lag: Lag?
+    /// The commit index that is being timed.
+    private var sample: (index: LogIndex, since: Int64)?
+    /// No sample has been applied since the start.
+    private var isStarting = true
+
+    /// This node lacks entries that it acknowledged.
+    mutating func forgot() {
+        lag = .forgotten
+        sample = nil
+    }
+
+    /// Without a leader nothing arrives, which says nothing about this node.
+    mutating func pause() { sample = nil }
+
+    /// No state is newer than this node's.
+    mutating func caughtUp() { (lag, sample, isStarting) = (nil, nil, false) }
+
+    /// - Parameters:
+    ///   - commit: the cluster's commit index.
+    ///   - now: milliseconds in which this node ran.
+    mutating func follow(commit: LogIndex, applied: LogIndex, now: Int64) {
+        if applied >= commit { return caughtUp() }
+        if isStarting, commit.count(after: applied) > ReplicaLimits.lagEntriesMax {
+            lag = lag ?? .late
+        }
+        guard let timed = sample else { return sample = (commit, now) }
+        let isLate = now - timed.since >= ReplicaLimits.lagMillisecondsMax
+        if isLate { lag = lag ?? .late }
+        guard applied >= timed.index else { return }
+        if !isLate { lag = nil }
+        (sample, isStarting) = ((commit, now), false)
+    }
+}

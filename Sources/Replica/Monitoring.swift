@@ -1,0 +1,78 @@
+package import Raft
+import RaftStore
+
+/// What an operator must hear of a node's disks and progress.
+package enum ReplicaNotice: Hashable, Sendable {
+    /// This node lacks entries that it acknowledged, up to this one, which must be remembered after
+    /// a restart. Nil: it has them again.
+    case forgotten(LogPosition?)
+    /// A follower of this leader lacks entries that it acknowledged.
+    case memberLost(EntryLoss)
+    /// This follower is behind. Nil: it has caught up.
+    case behind(Lag?)
+    /// This leader's disk is full, and it transfers leadership to a voter with space.
+    case transferForSpace(to: NodeID)
+    /// Whether this leader refuses writes because of other voters' disks.
+    case quorumFull(Bool)
+}
+
+/// Performs what `LagMonitor` and `SpaceControl` decide.
+extension Consensus {
+    /// The cluster's commit index as far as it is known; this node may lack those entries.
+    package var clusterCommit: LogIndex { node.clusterCommit }
+
+    mutating func monitor(_ effects: inout [ConsensusEffect]) throws(ReplicaError) {
+        node.hasSpace = stateDiskError == nil && log.room == .normal
+        let status = node.status()
+        monitorLag(status, &effects)
+        if status.role == .leader { try monitorSpace(status, &effects) }
+    }
+
+    mutating func publishForgotten(_ effects: inout [ConsensusEffect]) {
+        publishedForgotten = node.forgotten
+        effects.append(.notice(.forgotten(node.forgotten)))
+        monitorLag(node.status(), &effects)
+    }
+
+    mutating func monitorLag(_ status: Status, _ effects: inout [ConsensusEffect]) {
+        let before = lagMonitor.lag
+        if node.forgotten != nil {
+            lagMonitor.forgot()
+        } else if status.role == .leader {
+            lagMonitor.caughtUp()
+        } else if status.leader == nil || corruption.isCorrupt {
+            lagMonitor.pause()
+        } else {
+            lagMonitor.follow(commit: node.clusterCommit, applied: status.applied, now: now)
+        }
+        if lagMonitor.lag != before { effects.append(.notice(.behind(lagMonitor.lag))) }
+    }
+
+    private mutating func monitorSpace(
+        _ status: Status,
+        _ effects: inout [ConsensusEffect]
+    ) throws(ReplicaError) {
+        let silenceMax = node.limits.electionTicks
+        let voters = status.peers.filter { $0.isVoter && $0.ticksSinceContact < silenceMax }
+        let wasQuorumFull = spaceControl.isQuorumFull
+        let target = spaceControl.tick(
+            own: status.id,
+            hasSpace: node.hasSpace,
+            voters: voters.map { peer in
+                SpaceControl.Voter(
+                    id: peer.id,
+                    hasSpace: peer.fitness?.hasSpace,
+                    mayLead: peer.isCaughtUp && (peer.fitness?.mayLead ?? !peer.takesReports)
+                )
+            },
+            membership: status.membership,
+            now: now
+        )
+        if spaceControl.isQuorumFull != wasQuorumFull {
+            effects.append(.notice(.quorumFull(!wasQuorumFull)))
+        }
+        guard let target, node.takesProposals else { return }
+        do { try transferLeadership(to: target) } catch { throw .raft(error) }
+        effects.append(.notice(.transferForSpace(to: target)))
+    }
+}

@@ -1,0 +1,51 @@
+import Raft
+
+/// Decides what a leader does about full disks, from its own and from what the voters report.
+///
+/// Writes need space on a quorum. If the other voters are one, a leader without space hands over to
+/// one of them. If there is none, it stays, whoever else has space, and refuses writes: they would
+/// use up the reserves that deletes need.
+struct SpaceControl {
+    /// Full disks leave no quorum with space, even if this node has it.
+    private(set) var isQuorumFull = false
+    /// Since when each voter has had space without a break.
+    private var spaceSince: [NodeID: Int64] = [:]
+    private var nextTransfer = Int64.min
+
+    /// What the leader knows of another voter that it hears from.
+    struct Voter {
+        var id: NodeID
+        /// Nil if it has not told. An older version never does, nor does it hand leadership back.
+        var hasSpace: Bool?
+        /// It has the log, and would start an election.
+        var mayLead: Bool
+    }
+
+    /// - Returns: the voter to transfer leadership to.
+    mutating func tick(
+        own: NodeID,
+        hasSpace: Bool,
+        voters: [Voter],
+        membership: Membership,
+        now: Int64
+    ) -> NodeID? {
+        var since: [NodeID: Int64] = [:]
+        for voter in voters where voter.hasSpace != false {
+            since[voter.id] = spaceSince[voter.id] ?? now
+        }
+        spaceSince = since
+        isQuorumFull =
+            since.count < voters.count && !membership.isQuorum { $0 == own || since[$0] != nil }
+        guard !hasSpace, now >= nextTransfer else { return nil }
+        func isSteady(_ node: NodeID) -> Bool {
+            since[node].map { now - $0 >= ReplicaLimits.steadySpaceMilliseconds } ?? false
+        }
+        guard membership.isQuorum(isSteady) else { return nil }
+        let able = voters.filter { $0.mayLead && isSteady($0.id) }
+        guard let target = able.first(where: { $0.hasSpace == true }) ?? able.first else {
+            return nil
+        }
+        nextTransfer = now + ReplicaLimits.transferRetryMilliseconds
+        return target.id
+    }
+}
