@@ -33,6 +33,18 @@ final class FaultInjector {
             wire.lastArrival = lastArrival
         }
         for host in run.hosts { mend(host) }
+        if run.settings.faults.contains(.leaderDiskFull) { planLastingFullDisk() }
+    }
+
+    /// One voter's full disk is no fault of the cluster, which must serve while it lasts.
+    private func planLastingFullDisk() {
+        run.plan(at: run.now + 2_000_000, kind: 35) { [unowned run] in
+            guard run.replacements.canSpareVoter,
+                let leader = run.hosts.first(where: \.isLeader)
+            else { return }
+            run.trace("the disk of node \(leader.id.rawValue) is full for good")
+            leader.log.isLow = true
+        }
     }
 
     /// A pause ends by itself: events that wait for its end would lose their order.
@@ -42,6 +54,7 @@ final class FaultInjector {
         host.armed = []
         host.writeMicroseconds = 500
         host.log.isFull = false
+        host.log.isLow = false
         host.log.failsNextSync = false
         host.clock.drift(to: 1_000_000, at: run.now)
         if host.isStateFull {
@@ -100,6 +113,8 @@ final class FaultInjector {
         case .clientDrop: dropClient()
         case .diskLoss: run.replacements.lose(host)
         case .flippedBit: run.replacements.spoilRecord(of: host)
+        case .restoredDirectory, .lostTail: run.rollbacks.begin(kind, on: host)
+        case .leaderDiskFull: fillLeaderDisk()
         }
     }
 
@@ -228,6 +243,14 @@ final class FaultInjector {
     private func fillLogDisk(_ host: Host) -> Bool {
         host.log.isFull = true
         later(200_000...20_000_000) { _ in host.log.isFull = false }
+        return true
+    }
+
+    /// The log keeps its reserve, so no write of the leader fails.
+    private func fillLeaderDisk() -> Bool {
+        guard let leader = run.hosts.first(where: \.isLeader) else { return false }
+        leader.log.isLow = true
+        later(200_000...20_000_000) { _ in leader.log.isLow = false }
         return true
     }
 

@@ -24,13 +24,16 @@ package enum FaultKind: Int, CaseIterable, Sendable {
     case clientDrop
     case diskLoss
     case flippedBit
+    case restoredDirectory
+    case lostTail
+    case leaderDiskFull
 
     /// Counted when it takes effect, since it may never do so: it waits for a write, and the
     /// process may stop before.
     var isMetLater: Bool {
         switch self {
         case .processCrash, .powerCut, .diskStall, .slowDisk, .diskError, .logDiskFull,
-            .stateDiskFull, .flippedBit:
+            .stateDiskFull, .flippedBit, .restoredDirectory, .lostTail:
             true
         default: false
         }
@@ -62,6 +65,9 @@ package enum FaultKind: Int, CaseIterable, Sendable {
         case .clientDrop: "client dropped"
         case .diskLoss: "disk lost"
         case .flippedBit: "flipped bit"
+        case .restoredDirectory: "directory restored"
+        case .lostTail: "log's tail lost"
+        case .leaderDiskFull: "leader's disk full"
         }
     }
 }

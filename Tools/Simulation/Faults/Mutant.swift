@@ -40,7 +40,7 @@ package enum Mutant: String, CaseIterable, Sendable {
     case acknowledgesTooMuch
     /// Accepts entries without checking the previous one.
     case skipsLogCheck
-    /// Treats all messages but votes as of its own term.
+    /// Treats all messages but votes and reports as of its own term.
     case obeysOldTerms
     /// Treats the leader's whole log as committed.
     case commitsTooMuch
@@ -100,6 +100,12 @@ package enum Mutant: String, CaseIterable, Sendable {
     // The operator.
     /// A machine that lost its disk returns as the same voter with an empty one.
     case votesEmptied
+    /// The leader counts on what a follower acknowledged before its disk was set back.
+    case trustsOldMatch
+    /// A node that has lost entries no longer knows that after a restart, and votes.
+    case forgetsItsLoss
+    /// A leader with a full disk finds no voter to take over.
+    case leadsWhenFull
 
     package var name: String { rawValue }
 
@@ -169,6 +175,15 @@ package enum Mutant: String, CaseIterable, Sendable {
             settings.faults = [.slowDisk, .slowDisk, .slowWires]
         case .votesEmptied:
             settings.faults = [.diskLoss, .diskLoss, .fullPartition, .processCrash]
+        case .trustsOldMatch, .forgetsItsLoss:
+            // A snapshot would bring the lost entries.
+            settings.nodeCount = 3
+            settings.outdatedCount = 0
+            settings.entriesPerSnapshot = 100_000
+            settings.faults = [.restoredDirectory, .lostTail]
+        case .leadsWhenFull:
+            settings.outdatedCount = 0
+            settings.faults = [.leaderDiskFull]
         case .trustsOldLeader:
             // The paused leader must be cut off when it wakes: it steps down when it hears of its
             // successor, and reads from before the election prove nothing.
@@ -208,7 +223,9 @@ package enum Mutant: String, CaseIterable, Sendable {
             guard let held = log.entry(at: append.previousIndex) else { return }
             append.previousTerm = held.term
             message.body = .append(append)
-        case (.obeysOldTerms, .voteRequest), (.obeysOldTerms, .voteResponse): return
+        case (.obeysOldTerms, .voteRequest), (.obeysOldTerms, .voteResponse),
+            (.obeysOldTerms, .report):
+            return
         case (.obeysOldTerms, _):
             guard let term = run.process(message.to)?.status.term else { return }
             message.term = term
@@ -227,6 +244,13 @@ package enum Mutant: String, CaseIterable, Sendable {
             message.body = .append(append)
         case (.skipsReadIndex, .readResponse(let read, _)):
             message.body = .readResponse(read, index: .zero)
+        case (.trustsOldMatch, .appendResponse(.rejected(let previous, _, _))):
+            let peer = run.process(message.to)?.status.peers.first { $0.id == message.from }
+            // In the leader's own term, this message has no effect.
+            if let peer, previous <= peer.match { message.body = .staleTerm }
+        case (.leadsWhenFull, .report(var report)):
+            report.fitness.mayLead = false
+            message.body = .report(report)
         default: break
         }
     }

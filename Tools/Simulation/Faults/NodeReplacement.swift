@@ -25,8 +25,10 @@ final class NodeReplacement {
     /// Whether a lost machine has not been replaced yet.
     var isUnderWay: Bool { lost != nil }
 
-    /// Whether a disk is lost, or will be once its damaged record is read.
-    var isDue: Bool { lost != nil || spoilt?.log.isDamaged == true }
+    /// Whether a disk is lost, or will be once its damaged record is read, or lacks entries.
+    var isDue: Bool {
+        lost != nil || spoilt?.log.isDamaged == true || run.rollbacks.lacking != nil
+    }
 
     /// False if the cluster would lose its majority.
     func lose(_ host: Host) -> Bool {
@@ -58,11 +60,13 @@ final class NodeReplacement {
     }
 
     private func isDispensable(_ host: Host) -> Bool {
-        guard !isDue, !run.isCalm,
-            run.hosts.count < run.settings.nodeCount + Self.lossesMax
-        else { return false }
+        !run.isCalm && run.hosts.count < run.settings.nodeCount + Self.lossesMax && canSpareVoter
+    }
+
+    /// Whether the voters stay a majority without any one of them.
+    var canSpareVoter: Bool {
         let settled = run.invariants.membership
-        guard !settled.isJoint, settled.incoming.count > 2 else { return false }
+        guard !isDue, !settled.isJoint, settled.incoming.count > 2 else { return false }
         // A pending change could leave a majority that needs the lost machine.
         return settled.members.allSatisfy { id in
             let host = run.host(id)

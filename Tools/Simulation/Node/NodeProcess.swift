@@ -110,9 +110,11 @@ final class NodeProcess {
         applied: LogIndex,
         in run: SimulationRun
     ) throws(ReplicaError) -> Consensus {
-        try Consensus(
+        var restored = host.log.restoredState(applied: applied)
+        restored.forgotten = run.rollbacks.marker(of: host)
+        return try Consensus(
             id: host.id,
-            restored: host.log.restoredState(applied: applied),
+            restored: restored,
             log: host.log,
             limits: run.settings.replica,
             raftLimits: run.settings.raft,
@@ -149,6 +151,7 @@ final class NodeProcess {
 
     /// An input for the replica.
     func receive(_ input: ReplicaInput) {
+        guard run.rollbacks.admits(input, to: host) else { return }
         inbox.post(input)
         answerBells()
     }
@@ -402,6 +405,14 @@ extension NodeProcess: ReplicaSurroundings {
         guard let divergence else { return run.invariants.mended(host) }
         host.home.divergence = divergence
         run.invariants.diverged(host, divergence)
+    }
+
+    func noticed(_ notice: ReplicaNotice, of consensus: borrowing Consensus) {
+        switch notice {
+        case .forgotten(let position): run.rollbacks.forgot(position, on: host)
+        case .transferForSpace: run.tally.transfersForSpace += 1
+        case .memberLost, .behind, .quorumFull: run.trace("node \(host.id.rawValue): \(notice)")
+        }
     }
 
     func removed(by peer: NodeID) {}

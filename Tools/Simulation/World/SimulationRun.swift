@@ -18,6 +18,7 @@ package final class SimulationRun {
     private lazy var injector = FaultInjector(run: self)
     private(set) lazy var upgrade = RollingUpgrade(run: self)
     private(set) lazy var replacements = NodeReplacement(run: self)
+    private(set) lazy var rollbacks = DiskRollback(run: self)
     private let membership: Membership
     private var schedule = Schedule()
     package var tally = Tally()

@@ -22,6 +22,8 @@ package struct Tally: Sendable {
     package var diverged = 0
     package var refilled = 0
     package var joined = 0
+    package var lossesFound = 0
+    package var transfersForSpace = 0
     package var upgrades = 0
     package var raises = 0
     package var requests = 0
@@ -57,6 +59,8 @@ package struct Tally: Sendable {
         if watchEvents == 0 { names.append("watch events") }
         if installed == 0 { names.append("snapshots installed") }
         if joined == 0 { names.append("nodes joined") }
+        if lossesFound == 0 { names.append("lost entries found") }
+        if transfersForSpace == 0 { names.append("transfers for space") }
         if upgrades == 0 { names.append("upgrades") }
         if raises == 0 { names.append("levels raised") }
         if compared == 0 { names.append("states found equal") }
@@ -78,6 +82,7 @@ package struct Tally: Sendable {
             ("snapshots installed", \.installed), ("states found equal", \.compared),
             ("states found wrong", \.diverged),
             ("states refilled", \.refilled), ("nodes joined", \.joined),
+            ("lost entries found", \.lossesFound), ("transfers for space", \.transfersForSpace),
             ("nodes upgraded", \.upgrades), ("levels raised", \.raises), ("requests", \.requests),
             ("requests without answer", \.unanswered), ("histories", \.histories),
             ("histories undecided", \.undecided), ("watch events", \.watchEvents),

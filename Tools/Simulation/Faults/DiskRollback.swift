@@ -1,0 +1,139 @@
+import Raft
+import RaftStore
+import Replica
+
+/// Machines that come back with an older disk: an operator has restored the directory from a copy,
+/// or the log has lost its last writes.
+///
+/// One at a time, and only while the others are a majority. Such a node cannot know what it has
+/// promised until a leader tells it. Guarantees.md excludes that it takes part in an election or
+/// follows a deposed leader before, so those messages are dropped. From then on it is on its own,
+/// and often loses its leader or its process at once.
+final class DiskRollback {
+    private struct Victim {
+        let host: Host
+        /// Where its log ended; index 0 if it had no entry of its term.
+        let promised: LogPosition
+        /// A leader has told it all of that.
+        var knows = false
+    }
+
+    private unowned let run: SimulationRun
+    private var victim: Victim?
+    private var rolledBack: Set<NodeID> = []
+    /// As the servers' `ForgottenMarker`.
+    private var markers: [NodeID: LogPosition] = [:]
+
+    init(run: SimulationRun) { self.run = run }
+
+    /// The node that lacks what it has promised.
+    var lacking: Host? {
+        if let current = victim, current.host.logEnd >= current.promised { victim = nil }
+        return victim?.host
+    }
+
+    // MARK: The faults
+
+    /// Copies the disk now, and puts it back later if the cluster can afford that then.
+    func begin(_ kind: FaultKind, on host: Host) -> Bool {
+        guard host.isUp, run.replacements.canSpareVoter else { return false }
+        let copy = host.copyDisk()
+        let age = run.dice.skewed(20_000...(kind == .lostTail ? 1_000_000 : 15_000_000))
+        run.plan(at: run.now + age, kind: 30) { [unowned self] in
+            guard let leader = run.hosts.first(where: \.isLeader) else { return }
+            if leader !== host, run.dice.chance(500) { starveFollower(of: leader, sparing: host) }
+            run.plan(at: run.now + run.dice.number(1_000...400_000), kind: 31) { [unowned self] in
+                rollBack(host, to: copy, kind)
+            }
+        }
+        return true
+    }
+
+    /// So that the newest entries are committed by the victim's acknowledgments.
+    private func starveFollower(of leader: Host, sparing host: Host) {
+        guard !run.isCalm else { return }
+        let follower = run.dice.pick(run.hosts.filter { $0 !== leader && $0 !== host })
+        run.network.change(leader.id, follower.id) { $0.isCut = true }
+        run.plan(at: run.now + run.dice.number(500_000...4_000_000), kind: 32) { [unowned run] in
+            run.network.change(leader.id, follower.id) { $0.isCut = false }
+        }
+    }
+
+    private func rollBack(_ host: Host, to copy: DiskCopy, _ kind: FaultKind) {
+        guard !run.isCalm, !host.isLost, run.isMember(host), run.replacements.canSpareVoter,
+            let term = host.process?.status.term,
+            run.hosts.contains(where: { $0.isLeader && $0.process?.status.term == term })
+        else { return }
+        host.meets(kind, in: run)
+        run.trace("node \(host.id.rawValue) gets an older disk: \(kind.name)")
+        host.stop(.powerCut, in: run)
+        let promised = max(host.logEnd, LogPosition(term: term, index: .zero))
+        victim = Victim(host: host, promised: promised)
+        rolledBack.insert(host.id)
+        markers[host.id] = nil
+        if kind == .lostTail { host.restoreLog(copy) } else { host.restore(copy) }
+        run.plan(at: run.now + run.dice.skewed(1_000...3_000_000), kind: 33) { [unowned run] in
+            if !host.isUp { host.start(in: run) }
+        }
+    }
+
+    // MARK: The nodes
+
+    /// False for an input that the guarantee excludes.
+    func admits(_ input: ReplicaInput, to host: Host) -> Bool {
+        guard victim?.knows == false, let blind = lacking, let term = victim?.promised.term else {
+            return true
+        }
+        switch input {
+        case .messages(let messages):
+            return messages.allSatisfy { message in
+                if case .voteRequest = message.body {
+                    return message.from != blind.id && host !== blind
+                }
+                return host !== blind || message.term >= term
+            }
+        case .snapshotReceived(_, _, let sent): return host !== blind || sent >= term
+        default: return true
+        }
+    }
+
+    /// What a process finds at its start.
+    func marker(of host: Host) -> LogPosition? {
+        run.mutant == .forgetsItsLoss ? nil : markers[host.id]
+    }
+
+    /// A node has found that it lacks entries, or has them again.
+    func forgot(_ position: LogPosition?, on host: Host) {
+        markers[host.id] = position
+        guard let position else { return }
+        guard rolledBack.contains(host.id) else {
+            return run.invariants.fail(
+                "node \(host.id.rawValue) lacks entry \(position.index.rawValue), which it "
+                    + "acknowledged, though its disk was never set back"
+            )
+        }
+        guard let current = victim, current.host === host, !current.knows,
+            position >= current.promised
+        else { return }
+        victim?.knows = true
+        run.tally.lossesFound += 1
+        run.trace("node \(host.id.rawValue) knows that it has lost entries")
+        if run.dice.chance(500) { interruptRefill(of: host) }
+    }
+
+    private func interruptRefill(of host: Host) {
+        run.plan(at: run.now, kind: 34) { [unowned run] in
+            guard !run.isCalm else { return }
+            for leader in run.hosts.filter(\.isLeader) { run.strike(leader, .processCrash) }
+            if run.dice.chance(700) { run.bounce(host) }
+        }
+    }
+}
+
+extension Host {
+    /// The last entry on the disk.
+    fileprivate var logEnd: LogPosition {
+        let last = log.contents.last
+        return LogPosition(term: log.entry(at: last)?.term ?? log.contents.baseTerm, index: last)
+    }
+}
