@@ -2,12 +2,16 @@
 
 import random
 import subprocess
+import time
 
 from faults.network import CLIENTS
-from faults.nodes import Cluster, Node, leader
+from faults.nodes import Cluster, Node, leader, request
 from faults.plan import Fault
 
 TRANSFER_SECONDS = 15
+# Writes that use up what a log has set aside, and how long a full leader may take to give up.
+LARGE_VALUE, LARGE_WRITES_MAX = bytes(256 << 10), 100
+HANDOVER_SECONDS = 10
 
 
 class Injury:
@@ -144,6 +148,47 @@ class Injury:
         except subprocess.TimeoutExpired:
             return f"to {heir.name} by {at.name}: no answer"
 
+    def fill_leader(self) -> str:
+        """Its disk is filled, and the cluster is written to until another node leads."""
+        if not (full := leader(self.cluster)):
+            return "no leader"
+        full.fill()
+        deadline = time.monotonic() + HANDOVER_SECONDS
+        written = 0
+        while leader(self.cluster) is full:
+            if request(full, "PUT", "/v1/kv/large", LARGE_VALUE) == 200:
+                written += 1
+                deadline = time.monotonic() + HANDOVER_SECONDS
+            if written > LARGE_WRITES_MAX:
+                return f"{full.name}: its log still has space"
+            if time.monotonic() > deadline:
+                raise AssertionError(f"{full.name} leads with a full disk for {HANDOVER_SECONDS} s")
+        return full.name
+
+    def roll_back(self, parts: list[str], seconds_max: float) -> str:
+        """A node returns with these parts as they were a while ago. Before that the others commit
+        a write without it, so that no entry is on it and a minority alone."""
+        node = self.dice.choice(self.cluster.nodes)
+        copy = self.cluster.directory / f"{node.name}.copy"
+        node.copy_data(copy)
+        time.sleep(self.dice.uniform(0.05, seconds_max))
+        node.kill()
+        other = self.cluster.node(self.others(node)[0])
+        deadline = time.monotonic() + HANDOVER_SECONDS
+        while request(other, "PUT", "/v1/kv/rolled-back") != 200:
+            if time.monotonic() > deadline:
+                raise AssertionError(f"no write without {node.name} for {HANDOVER_SECONDS} s")
+        node.set_back(copy, parts)
+        node.start()
+        return node.name
+
+    def restore_directory(self) -> str:
+        return self.roll_back(["wal", "state", "snapshots"], seconds_max=3)
+
+    def lose_tail(self) -> str:
+        """As a disk that acknowledged its last flushes, and lost them with the power."""
+        return self.roll_back(["wal", "state"], seconds_max=0.3)
+
 
 ON_ONE = {
     "kill": Injury.kill, "vanish": Injury.vanish, "pause": Injury.pause,
@@ -155,4 +200,6 @@ ON_ONE = {
 CLUSTER_WIDE = {
     "kill-all": Injury.kill_all, "split": Injury.split, "bridge": Injury.bridge,
     "slow-net": Injury.slow_net, "lossy-net": Injury.lossy_net, "transfer": Injury.transfer,
+    "full-leader": Injury.fill_leader, "older-disk": Injury.restore_directory,
+    "lost-tail": Injury.lose_tail,
 }

@@ -3,6 +3,7 @@
 import http.client
 import json
 import os
+import shutil
 import signal
 import subprocess
 import time
@@ -13,6 +14,7 @@ from faults.network import CLIENTS, Network, address, compile_c, die_with_parent
 # What is written stays, in the log and in the state, and a copy of the state needs room too.
 DISK_MEBIBYTES, DISK_MEBIBYTES_PER_MINUTE = 160, 30
 TERMINATION_SECONDS = 30
+REQUEST_SECONDS = 5
 BALLAST_STEP = 1 << 20
 # A sync failed while it served (FailureText.swift), or at its start (CommandFailure.swift).
 ENDED_BY_SYNC = {74, 2}
@@ -132,6 +134,23 @@ class Node:
     def make_room(self) -> None:
         self.ballast.unlink(missing_ok=True)
 
+    def copy_data(self, copy: Path) -> None:
+        """As a snapshot of its volume: the process stands still meanwhile."""
+        self.pause()
+        os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+        run("cp", "-a", "--sparse=always", self.data, copy)
+        self.go_on()
+
+    def set_back(self, copy: Path, parts: list[str]) -> None:
+        """Replaces these parts of its directory by the copy's, as DisasterRecovery.md says of a
+        volume that was rolled back. The process must have ended."""
+        for part in parts:
+            shutil.rmtree(self.data / part)
+            run("cp", "-a", "--sparse=always", copy / part, self.data / part)
+        shutil.rmtree(copy)
+        for part in ("wal", "state"):
+            (self.data / part / "trust").unlink(missing_ok=True)
+
     def keep_data(self, directory: Path) -> None:
         """What lies in memory would go with its mount; the others' images stay."""
         if self.kind == "tmpfs" and self.data.exists():
@@ -213,6 +232,18 @@ def leader_known_by(node: Node, seconds: float = 1) -> str:
         return json.loads(body).split(":")[0] if reply.status == 200 else ""
     except (OSError, http.client.HTTPException, ValueError):
         return ""
+    finally:
+        connection.close()
+
+
+def request(node: Node, method: str, path: str, body: bytes = b"") -> int:
+    """The status of the response; 0 if there is none."""
+    connection = http.client.HTTPConnection(*node.http, timeout=REQUEST_SECONDS)
+    try:
+        connection.request(method, path, body)
+        return connection.getresponse().status
+    except (OSError, http.client.HTTPException):
+        return 0
     finally:
         connection.close()
 

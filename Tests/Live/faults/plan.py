@@ -9,9 +9,12 @@ KINDS = {
     "kill": 10, "vanish": 5, "pause": 10, "restart": 5, "kill-all": 2,
     "isolate": 10, "cut-off": 6, "deaf": 5, "mute": 5, "split": 8, "bridge": 3, "pair": 5,
     "slow-net": 6, "lossy-net": 6, "slow-sync": 6, "hung-sync": 6, "failed-sync": 5,
-    "full-disk": 6, "transfer": 4,
+    "full-disk": 6, "transfer": 4, "full-leader": 3, "older-disk": 4, "lost-tail": 3,
 }
-WHOLE_CLUSTER = {"kill-all", "split", "bridge", "slow-net", "lossy-net", "transfer"}
+WHOLE_CLUSTER = {"kill-all", "split", "bridge", "slow-net", "lossy-net", "transfer", "full-leader",
+                 "older-disk", "lost-tail"}
+# Struck alone: a cluster survives an older disk only while its other members are well.
+ALONE = {"full-leader", "older-disk", "lost-tail"}
 TOGETHER = [55, 33, 12]
 HOLD_SECONDS = (0.5, 7.0)
 CALM_SECONDS = (0.1, 2.0)
@@ -54,4 +57,5 @@ def steps(seed: int, nodes: int, only: list[str] | None = None) -> Iterator[Step
             struck = tuple(dice.sample(victims, dice.randint(1, len(victims))))
             leader = dice.random() < 0.45 and not faults
             faults.append(Fault(kind, leader, struck, dice.randrange(1 << 30)))
+        faults = [fault for fault in faults if fault.kind in ALONE][:1] or faults
         yield Step(tuple(faults), dice.uniform(*HOLD_SECONDS), dice.uniform(*CALM_SECONDS))
