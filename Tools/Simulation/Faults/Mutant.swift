@@ -30,6 +30,10 @@ package enum Mutant: String, CaseIterable, Sendable {
     case installsNothing
     /// Returns to its first membership at a restart.
     case forgetsMembership
+    /// Repeats a write whose flush failed, as if nothing had been written.
+    case retriesFailedFlush
+    /// Takes damage to the last write for an incomplete write, and drops it.
+    case dropsDamagedTail
 
     // The network.
     /// Counts refused votes as granted.
@@ -173,6 +177,10 @@ package enum Mutant: String, CaseIterable, Sendable {
             // The leader must decide before it has applied the whole log.
             settings.ownerCount = 6
             settings.faults = [.slowDisk, .slowDisk, .slowWires]
+        case .retriesFailedFlush:
+            settings.faults = [.diskError, .diskError, .processCrash, .powerCut]
+        case .dropsDamagedTail:
+            settings.faults = [.flippedBit, .processCrash, .processCrash, .powerCut]
         case .votesEmptied:
             settings.faults = [.diskLoss, .diskLoss, .fullPartition, .processCrash]
         case .trustsOldMatch, .forgetsItsLoss:
