@@ -28,6 +28,7 @@ final class ServerSurroundings: ReplicaSurroundings {
     /// When the present write to the log began, in microseconds.
     private var writeBegan: Int64 = 0
     private let invalidMessages = LogRateLimiter()
+    private let lossLines = LogRateLimiter()
     private var expiryLines = LogLineLimiter()
     /// Whether the loss of entries has been logged; its position may still rise.
     private var hasForgotten = false
@@ -146,6 +147,7 @@ final class ServerSurroundings: ReplicaSurroundings {
         switch notice {
         case .forgotten(let position): forgot(upTo: position, last: consensus.status.last)
         case .memberLost(let loss):
+            guard lossLines.isDue() else { return }
             logger.warning(
                 "a member has lost entries that it had acknowledged; sending them again",
                 metadata: [

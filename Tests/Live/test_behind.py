@@ -13,7 +13,6 @@ from test_disk_full import take_every_block
 
 pytestmark = pytest.mark.roost_only
 
-DISK_MEBIBYTES = 64
 LARGE = b"v" * (256 << 10)
 
 
@@ -97,8 +96,8 @@ def test_an_older_disk_and_a_lagging_member_do_not_outvote_the_only_copy(cluster
         eventually(lambda node=node: stale(node, "colour") == b"green", what=f"the value on {node.name}")
 
 
-def on_small_disks(nodes, memory_disk):
-    disks = [memory_disk(DISK_MEBIBYTES) for _ in nodes]
+def on_small_disks(nodes, memory_disk, mebibytes):
+    disks = [memory_disk(mebibytes) for _ in nodes]
     for node, disk in zip(nodes, disks, strict=True):
         node.data = disk / "data"
     return disks
@@ -106,7 +105,7 @@ def on_small_disks(nodes, memory_disk):
 
 def test_a_leader_with_a_full_disk_hands_over_and_then_sends_its_clients_away(cluster, memory_disk):
     full, other, _ = cluster.nodes
-    [disk] = on_small_disks([full], memory_disk)
+    [disk] = on_small_disks([full], memory_disk, mebibytes=192)
     lead(cluster.start(), full)
     waiting = Session(full.zookeeper, timeout=40000)
     take_every_block(disk)
@@ -128,7 +127,7 @@ def test_a_leader_with_a_full_disk_hands_over_and_then_sends_its_clients_away(cl
 
 
 def test_with_all_disks_full_the_leader_stays_and_deletes_go_on(cluster, memory_disk):
-    disks = on_small_disks(cluster.nodes, memory_disk)
+    disks = on_small_disks(cluster.nodes, memory_disk, mebibytes=64)
     leader = cluster.start().leader()
     for number in range(30):
         assert write(leader, f"small/{number}") == 200

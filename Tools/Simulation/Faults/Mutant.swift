@@ -177,6 +177,24 @@ package enum Mutant: String, CaseIterable, Sendable {
             // The leader must decide before it has applied the whole log.
             settings.ownerCount = 6
             settings.faults = [.slowDisk, .slowDisk, .slowWires]
+        case .trustsOldLeader:
+            // The paused leader must be cut off when it wakes: it steps down when it hears of its
+            // successor, and reads from before the election prove nothing.
+            settings.nodeCount = 3
+            settings.faultyMicroseconds = 90_000_000
+            settings.thinkMicroseconds = 400_000
+            settings.faults = [.pause, .fullPartition]
+        case .countsOldTerms:
+            // Entries of older terms must be sent before the leader's own.
+            settings.nodeCount = 3
+            settings.raft.appendBytesMax = 1
+            settings.faults = [.processCrash, .fullPartition, .slowWires]
+        default: adjustForDiskFaults(&settings)
+        }
+    }
+
+    private func adjustForDiskFaults(_ settings: inout TrialSettings) {
+        switch self {
         case .retriesFailedFlush:
             settings.faults = [.diskError, .diskError, .processCrash, .powerCut]
         case .dropsDamagedTail:
@@ -192,18 +210,6 @@ package enum Mutant: String, CaseIterable, Sendable {
         case .leadsWhenFull:
             settings.outdatedCount = 0
             settings.faults = [.leaderDiskFull]
-        case .trustsOldLeader:
-            // The paused leader must be cut off when it wakes: it steps down when it hears of its
-            // successor, and reads from before the election prove nothing.
-            settings.nodeCount = 3
-            settings.faultyMicroseconds = 90_000_000
-            settings.thinkMicroseconds = 400_000
-            settings.faults = [.pause, .fullPartition]
-        case .countsOldTerms:
-            // Entries of older terms must be sent before the leader's own.
-            settings.nodeCount = 3
-            settings.raft.appendBytesMax = 1
-            settings.faults = [.processCrash, .fullPartition, .slowWires]
         default: break
         }
     }
