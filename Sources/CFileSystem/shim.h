@@ -28,13 +28,13 @@ static inline int cfilesystem_keep_in_place(int file) {
     return ioctl(file, FS_IOC_SETFLAGS, &flags);
 }
 
-// The end of the blocks that a file has from its beginning on, without a hole; -1 and errno where the
+// The end of the blocks that a file has from `start` on, without a hole; -1 and errno where the
 // file system does not tell.
-static inline long long cfilesystem_allocated_end(int file) {
+static inline long long cfilesystem_allocated_end(int file, long long start) {
     enum { count = 64 };
     char memory[sizeof(struct fiemap) + count * sizeof(struct fiemap_extent)];
     struct fiemap *map = (struct fiemap *)memory;
-    unsigned long long end = 0;
+    unsigned long long end = (unsigned long long)start;
     for (;;) {
         memset(memory, 0, sizeof memory);
         map->fm_start = end;

@@ -125,11 +125,10 @@ public struct File: ~Copyable, Sendable {
         guard fsync(descriptor) == 0 else { throw DiskError(.sync, path, code: errno) }
     }
 
-    /// Syncs the file and drops its pages from the page cache, so that the next read comes from the
-    /// disk. After a failed flush Linux marks the unwritten pages as clean, although the disk has
-    /// other data. Mapped pages are not dropped.
+    /// Drops the file's pages from the page cache, so that the next read comes from the disk. They
+    /// may differ from it: after a failed flush Linux marks the unwritten pages as clean, and a
+    /// read beside a direct write may leave the old content. Dirty and mapped pages stay.
     public borrowing func dropCachedPages() throws(DiskError) {
-        try syncData()
         let code = posix_fadvise(descriptor, 0, 0, POSIX_FADV_DONTNEED)
         guard code == 0 else { throw DiskError(.read, path, code: code) }
     }
@@ -187,11 +186,13 @@ public struct File: ~Copyable, Sendable {
         guard syncfs(descriptor) == 0 else { throw DiskError(.sync, path, code: errno) }
     }
 
-    /// The end of the blocks that the file has from its beginning on; 0 where the file system does
+    /// The end of the blocks that the file has from `start` on; 0 where the file system does
     /// not tell. XFS refuses to allocate a range that the file has already if as much is not free.
-    public borrowing func allocatedEnd() throws(DiskError) -> Int {
+    public borrowing func allocatedEnd(from start: Int = 0) throws(DiskError) -> Int {
         do {
-            return Int(try checked(.status, path) { cfilesystem_allocated_end(descriptor) })
+            return Int(
+                try checked(.status, path) { cfilesystem_allocated_end(descriptor, Int64(start)) }
+            )
         } catch {
             guard error.isUnsupported || error.code == ENOTTY else { throw error }
             return 0

@@ -77,6 +77,13 @@ public enum FileSystem {
         _ = try checked(.remove, path) { unsafe rmdir(path) }
     }
 
+    /// Removes a directory, unless it has files or is a mount point.
+    public static func removeIfEmpty(_ path: String) throws(DiskError) {
+        do { _ = try checked(.remove, path) { unsafe rmdir(path) } } catch {
+            guard [ENOTEMPTY, EBUSY, ENOTDIR].contains(error.code) else { throw error }
+        }
+    }
+
     /// Copies a file's content to a new file, without a sync.
     public static func copy(_ from: String, to path: String) throws(DiskError) {
         try copy(File(from, .readOnly), to: path)

@@ -13,10 +13,10 @@
 /// - `Segments/`: where the log's frames lie, how the end is found after a crash (`LoadedLog`), and
 ///   the room for more (`SlotPool`).
 /// - `Log/`: `DurableLog`, the log's interface for the replica; `WriteAheadLog` (open, write,
-///   compact); `LogTable`, its records in LMDB.
+///   compact); `LogDisk`, all that it asks of a disk; `LogFile` and `LogTable`, the real one.
 /// - `FirstFormat/`: logs of format 1, carried over at the first start, and the way back.
-/// - `Recovery/`: what recovery found; LMDB's pages, read without LMDB; `StartRepair` reconciles
-///   the state with the log.
+/// - `Recovery/`: what recovery found; what tells a torn write from damage (`SegmentTail`,
+///   `LogEvidence`); LMDB's pages, read without LMDB; `StartRepair` reconciles state and log.
 /// - `Directory/`: the data directory, its lock, integrity markers, the state's environment, and
 ///   space for deletes on a full disk.
 /// - `Snapshots/`: creating, verifying and restoring copies of the state.

@@ -43,6 +43,19 @@ package enum StoreError: Error, Hashable, Sendable {
         return damage
     }
 
+    /// The error for a failed flush, after `mark` has noted it; it also reports if that failed.
+    static func flushFailed(
+        path: String,
+        _ error: some Error,
+        mark: () throws(StoreError) -> Void
+    ) -> StoreError {
+        var reason = "\(error)"
+        do throws(StoreError) { try mark() } catch {
+            reason += "; failed to write the integrity marker: \(error)"
+        }
+        return .fsyncFailed(path: path, reason: reason)
+    }
+
     init(_ error: DiskError) {
         if error.isDiskFull {
             self = .diskFull(path: error.path, reason: error.description)

@@ -31,7 +31,9 @@ struct Storage {
             try SpareSpace(directory)?.adjust(stateBytes: 0)
             try NewNode(configuration, logger).begin(directory)
             try directory.distrustStateOfUnsyncedLog()
-            let log = try WriteAheadLog.open(directory.logPath)
+            // Before the state is opened, which may delete it.
+            let applied = try AppliedPosition.read(dataDirectory: directory.path)
+            let log = try WriteAheadLog.open(directory.logPath, applied: applied)
             logger.info("\(log.recovery)", metadata: ["log": "\(directory.logPath)"])
             do throws(BackupError) { try SnapshotRestore.removeLeftovers(directory) } catch {
                 logger.warning("failed to delete leftovers of a restore: \(error)")
@@ -258,6 +260,9 @@ package enum StartupError: Error, CustomStringConvertible {
 
     package var description: String {
         switch self {
+        case .storage(.damaged(let path, let damage)):
+            "\(StoreError.damaged(path: path, damage)); keep the directory, "
+                + "and run roost-log verify"
         case .storage(let error): "\(error)"
         case .log(let error): "failed to read the Raft log: \(error)"
         case .state(let text): text

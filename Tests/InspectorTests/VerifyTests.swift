@@ -75,8 +75,10 @@ import Testing
     @Test func `an incomplete last write is a torn tail`() throws {
         let node = ScratchNode()
         try node.fill(ScratchNode.entries(1...100))
-        try node.crash(writing: ScratchNode.entries(101...110))
-        try node.spoilRecords(of: "app/105", in: node.logFile)
+        try node.crash(writing: ScratchNode.entries(101...110, valueBytes: 200))
+        let place = try #require(try node.places(of: "app/105", in: node.logFile).first)
+        let zeros = [UInt8](repeating: 0, count: 512)
+        try File(node.logFile, .readWrite).write(zeros.rawSpan, at: place & ~511)
         #expect(try node.dump(1...110) == Array(1...100))
         let check = try node.check()
         #expect(check.worst == .tornTail)
@@ -190,7 +192,8 @@ import Testing
         #expect(check.findings.first?.place == "state")
     }
 
-    @Test func `a state that is ahead of the log does not fit it`() throws {
+    /// `verify` advised to move the state away, which had the only copy of the last entries.
+    @Test func `a state that is ahead of the log shows damage of the log`() throws {
         let long = ScratchNode()
         try long.fill(ScratchNode.entries(1...100))
         let short = ScratchNode()
@@ -198,8 +201,19 @@ import Testing
         try FileSystem.removeDirectory("\(short.path)/state")
         try FileSystem.rename("\(long.path)/state", to: "\(short.path)/state")
         let check = try short.check()
-        #expect(check.worst == .stateMismatch)
-        #expect(check.worst?.exitCode.rawValue == 5)
+        #expect(check.worst?.exitCode.rawValue == 3)
+        #expect(check.advice.contains("keep the directory"))
+        #expect(try TornTail.look(at: short.path).word == "damaged")
+    }
+
+    @Test func `a damaged state is given up only if it can be rebuilt`() throws {
+        let node = ScratchNode()
+        try node.fill(ScratchNode.entries(1...100), snapshotAt: 50, isCompacted: true)
+        try node.spoilPages(of: "app/55", in: node.stateFile)
+        #expect(try node.check().worst?.exitCode.rawValue == 5)
+        #expect(try node.check().advice.contains("move the state folder away"))
+        try node.spoil("\(node.path)/snapshots/50-1.mdb", at: 10_000)
+        #expect(try node.check().advice.contains("keep the directory"))
     }
 
     @Test func `a state that is not trusted is no damage while it can be rebuilt`() throws {

@@ -10,9 +10,12 @@ internal import Disk
 /// A text file beside the data:
 ///
 ///     roost-trust 1
-///     boot BOOT-ID
+///     boot BOOT-ID [write NUMBER]
 ///     file DEVICE INODE
 ///     open | clean | unsynced
+///
+/// A log's marker names its last write that was durable then. Version 0.6.0 reads such a line as
+/// that of another boot.
 package struct IntegrityMarker: Sendable {
     package enum Verdict: Hashable, Sendable {
         case closedCleanly
@@ -31,6 +34,27 @@ package struct IntegrityMarker: Sendable {
         }
     }
 
+    package enum State: String, Sendable {
+        case open
+        case clean
+        /// A flush failed.
+        case unsynced
+    }
+
+    /// What a marker says.
+    package struct Reading: Hashable, Sendable {
+        package var verdict: Verdict
+        /// `open` also if the marker is missing or unreadable.
+        package var state: State
+        package var lastWrite: UInt64?
+
+        package init(verdict: Verdict, state: State = .open, lastWrite: UInt64? = nil) {
+            self.verdict = verdict
+            self.state = state
+            self.lastWrite = lastWrite
+        }
+    }
+
     package let directory: String
     private let bootID: String
 
@@ -43,54 +67,63 @@ package struct IntegrityMarker: Sendable {
     private var path: String { "\(directory)/trust" }
     private var dataPath: String { "\(directory)/data.mdb" }
 
-    package func verdict() throws(StoreError) -> Verdict {
+    package func verdict() throws(StoreError) -> Verdict { try read().verdict }
+
+    func read() throws(StoreError) -> Reading {
         let contents: [UInt8]?
         let place: String
         do {
             contents = try FileSystem.contents(path)
             place = try filePlace()
         } catch { throw StoreError(error) }
-        guard let contents else { return .untrusted("integrity marker is missing") }
-        let lines = String(decoding: contents, as: UTF8.self).split(separator: "\n").map(
-            String.init
-        )
+        guard let contents else {
+            return Reading(verdict: .untrusted("integrity marker is missing"))
+        }
+        let lines = String(decoding: contents, as: UTF8.self).split(separator: "\n")
         guard lines.count == 4, lines[0] == "roost-trust 1" else {
-            return .untrusted("integrity marker is unreadable")
+            return Reading(verdict: .untrusted("integrity marker is unreadable"))
         }
-        guard lines[2] == place else {
-            return .untrusted(
-                "data file was copied or replaced",
-                wasClosed: lines[3] == "clean"
-            )
+        let state = State(rawValue: String(lines[3])) ?? .open
+        let words = lines[1].split(separator: " ")
+        let hasWrite = words.dropLast().last == "write"
+        let boot = words.dropLast(hasWrite ? 2 : 0).joined(separator: " ")
+        return Reading(
+            verdict: verdict(state, boot: boot, isSameFile: lines[2] == place),
+            state: state,
+            lastWrite: hasWrite ? words.last.flatMap { UInt64($0) } : nil
+        )
+    }
+
+    private func verdict(_ state: State, boot: String, isSameFile: Bool) -> Verdict {
+        guard isSameFile else {
+            return .untrusted("data file was copied or replaced", wasClosed: state == .clean)
         }
-        if lines[3] == "clean" { return .closedCleanly }
-        if lines[3] == Self.unsynced { return .untrusted("a flush failed") }
-        if !bootID.isEmpty, lines[1] == "boot \(bootID)" { return .sameBoot }
-        return .untrusted("operating system stopped without a clean shutdown")
+        switch state {
+        case .clean: return .closedCleanly
+        case .unsynced: return .untrusted("a flush failed")
+        case .open where !bootID.isEmpty && boot == "boot \(bootID)": return .sameBoot
+        case .open: return .untrusted("operating system stopped without a clean shutdown")
+        }
     }
 
     /// Call before the first write. A torn marker is unreadable or still says "clean"; both are
     /// correct while nothing was written.
-    func markOpen() throws(StoreError) { try mark("open") }
+    func markOpen() throws(StoreError) { try mark(.open) }
 
     /// Call after the last write is synced. A torn marker is unreadable or still says "open": the
     /// data is then verified without need.
-    func markClean() throws(StoreError) { try mark("clean") }
+    func markClean() throws(StoreError) { try mark(.clean) }
 
     /// Call after a failed flush. The kernel reports the error once: the next flush succeeds
     /// without writing the data, and the page cache shows data that is not on the disk (Rebello and
     /// others, "Can applications recover from fsync failures?", 2020). The marker itself need not
     /// be durable: after a power failure nothing is trusted anyway.
-    func markUnsynced() throws(StoreError) { try mark(Self.unsynced, isSynced: false) }
+    func markUnsynced() throws(StoreError) { try mark(.unsynced) }
 
     /// Marks the data after a failed flush.
     /// - Returns: the error to throw; it also reports a marker that could not be written.
     func flushFailed(_ error: some Error) -> StoreError {
-        var reason = "\(error)"
-        do throws(StoreError) { try markUnsynced() } catch {
-            reason += "; failed to write the integrity marker: \(error)"
-        }
-        return .fsyncFailed(path: directory, reason: reason)
+        .flushFailed(path: directory, error) { () throws(StoreError) in try markUnsynced() }
     }
 
     /// Marks the data if a commit of LMDB failed by its flush.
@@ -100,36 +133,30 @@ package struct IntegrityMarker: Sendable {
     }
 
     var isUnsynced: Bool {
-        get throws(StoreError) {
-            do throws(DiskError) {
-                guard let contents = try FileSystem.contents(path) else { return false }
-                return String(decoding: contents, as: UTF8.self).hasSuffix("\n\(Self.unsynced)\n")
-            } catch { throw StoreError(error) }
-        }
+        get throws(StoreError) { try read().state == .unsynced }
     }
-
-    private static let unsynced = "unsynced"
 
     /// Overwrites an existing marker in place, which needs no space: a node must start and stop on
     /// a full disk.
-    private func mark(_ state: String, isSynced: Bool = true) throws(StoreError) {
+    func mark(_ state: State, lastWrite: UInt64? = nil) throws(StoreError) {
         do {
-            let text = try text(state)
+            let text = try text(state, lastWrite: lastWrite)
             guard FileSystem.exists(path) else {
                 return try FileSystem.replace(path, with: text, in: directory)
             }
             let file = try File(path, .readWrite)
             try file.write(text.rawSpan, at: 0)
             try file.truncate(to: text.count)
-            guard isSynced else { return }
+            guard state != .unsynced else { return }
             try file.sync()
             // A crashed process may have created the file without syncing its directory.
             try FileSystem.syncDirectory(directory)
         } catch { throw StoreError(error) }
     }
 
-    private func text(_ state: String) throws(DiskError) -> [UInt8] {
-        Array("roost-trust 1\nboot \(bootID)\n\(try filePlace())\n\(state)\n".utf8)
+    private func text(_ state: State, lastWrite: UInt64?) throws(DiskError) -> [UInt8] {
+        let boot = "boot \(bootID)\(lastWrite.map { " write \($0)" } ?? "")"
+        return Array("roost-trust 1\n\(boot)\n\(try filePlace())\n\(state.rawValue)\n".utf8)
     }
 
     private func filePlace() throws(DiskError) -> String {

@@ -12,21 +12,41 @@ package struct SpareSpace: Sendable {
     /// What growing leaves free, beside a part of the state.
     private static let leftFreeBytes = LogSettings().leftFreeBytes
 
-    private let directory: String
-    private var path: String { "\(directory)/spare" }
+    /// The data directory, and the log's if that is on another volume.
+    private let directories: [String]
 
-    /// Nil where allocated blocks stay their file's.
+    /// Nil unless a file system copies on write.
     package init?(_ directory: DataDirectory) throws(StoreError) {
-        do {
-            if try FileSystemKind(at: directory.path).keepsAllocatedBlocks { return nil }
+        var found: [String] = []
+        do throws(DiskError) {
+            var volumes = [directory.path]
+            if FileSystem.exists(directory.logPath),
+                try FileSystem.status(directory.logPath).device
+                    != FileSystem.status(directory.path).device
+            {
+                volumes.append(directory.logPath)
+            }
+            for volume in volumes where try !FileSystemKind(at: volume).keepsAllocatedBlocks {
+                found.append(volume)
+            }
         } catch { throw StoreError(error) }
-        self.directory = directory.path
+        if found.isEmpty { return nil }
+        directories = found
     }
 
-    /// Grows the file while there is room, and deletes it when there is almost none.
-    /// - Returns: whether it holds all that it should. If not, only deletes may take space.
+    /// Grows the files while there is room, and deletes one when there is almost none.
+    /// - Returns: whether they hold all that they should. If not, only deletes may take space.
     @discardableResult
     package func adjust(stateBytes: Int) throws(StoreError) -> Bool {
+        var isWhole = true
+        for directory in directories where try !adjust(in: directory, stateBytes: stateBytes) {
+            isWhole = false
+        }
+        return isWhole
+    }
+
+    private func adjust(in directory: String, stateBytes: Int) throws(StoreError) -> Bool {
+        let path = "\(directory)/spare"
         // LMDB's list of all pages, written twice.
         let listBytes = stateBytes / 256
         let wanted = Self.bytesMin + 2 * listBytes
@@ -39,7 +59,7 @@ package struct SpareSpace: Sendable {
             let size = FileSystem.exists(path) ? try FileSystem.status(path).size : 0
             if size >= wanted { return true }
             guard free - (wanted - size) >= Self.leftFreeBytes else { return false }
-            try grow(from: size, to: wanted)
+            try grow(path, from: size, to: wanted)
             return true
         } catch {
             guard error.isDiskFull else { throw StoreError(error) }
@@ -50,12 +70,14 @@ package struct SpareSpace: Sendable {
     /// Has the blocks of deleted files counted as free. btrfs frees them with its next commit,
     /// which does not come while nothing is written.
     package func reclaim() throws(StoreError) {
-        do { try File(directory, .readOnly).syncFileSystem() } catch {
-            guard error.isDiskFull else { throw StoreError(error) }
+        for directory in directories {
+            do { try File(directory, .readOnly).syncFileSystem() } catch {
+                guard error.isDiskFull else { throw StoreError(error) }
+            }
         }
     }
 
-    private func grow(from size: Int, to byteCount: Int) throws(DiskError) {
+    private func grow(_ path: String, from size: Int, to byteCount: Int) throws(DiskError) {
         let file = try File(path, .create)
         for offset in stride(from: size, to: byteCount, by: Self.pieceBytes) {
             // Bytes that compress would hold no space.

@@ -130,12 +130,17 @@ package enum FirstFormat {
     /// Writes a log of the present format in format 1, for a node that returns to version 0.5.0.
     /// The caller holds the directory's lock.
     /// - Returns: the number of entries.
-    package static func returnTo(_ directory: DataDirectory) throws(StoreError) -> Int {
+    package static func returnTo(
+        _ directory: DataDirectory,
+        applied: AppliedPosition? = nil
+    ) throws(StoreError) -> Int {
         let path = directory.logPath
         guard try !LogTableContents.isFirstFormat("\(path)/data.mdb") else {
             throw .system("\(path): the log has format 1 already")
         }
-        try WriteAheadLog.recover(directory)
+        try WriteAheadLog.recover(directory, applied: applied)
+        // Writes are numbered anew, so the marker must not name one.
+        try IntegrityMarker(directory: path).markClean()
         let log = try InspectedLog(directory: path, isServed: false)
         let count = try replace(path) { target throws(StoreError) in try write(log, to: target) }
         try IntegrityMarker(directory: path).markClean()
@@ -214,7 +219,7 @@ package enum FirstFormat {
 }
 
 /// What was carried over.
-struct CarriedLog: Hashable {
+package struct CarriedLog: Hashable, Sendable {
     var entries: Int
     /// Of the newest commit, if it was torn.
     var damage: [Damage]

@@ -27,6 +27,8 @@ struct LogFrame {
     static let headerBytes = 32
     static let opensSegment: UInt32 = 1
     static let hasMemberships: UInt32 = 2
+    /// No index or count comes near this, so that adding to one cannot overflow.
+    static let numberMax: UInt64 = 3 << 61
 
     /// Its place in the segment.
     var offset: Int
@@ -82,7 +84,7 @@ extension LogFrame {
         guard bytes.byteCount >= headerBytes, bytes[word: 0] == mark else { return nil }
         let end = headerBytes + Int(bytes[word: 24] >> 32)
         let checksum = bytes[word: 8]
-        guard end <= bytes.byteCount else {
+        guard paddedBytes(end) <= bytes.byteCount else {
             throw Damage(.record, "frame at \(offset): \(end) bytes, \(bytes.byteCount) are left")
         }
         let seed = XXH64.combine(mark, UInt64(offset))
@@ -104,8 +106,8 @@ extension LogFrame {
             let flags = UInt32(truncatingIfNeeded: bytes[word: 24])
             if flags & hasMemberships != 0 { frame.memberships = try memberships(&reader) }
             if flags & opensSegment != 0 { frame.opening = try opening(&reader) }
-            frame.first = LogIndex(try reader.varint())
-            frame.count = Int(clamping: try reader.varint())
+            frame.first = LogIndex(try number(&reader))
+            frame.count = Int(clamping: try number(&reader))
             frame.entriesOffset = headerBytes + reader.offset
             guard frame.first.rawValue >= 1, frame.count <= reader.remaining else {
                 throw BytesError.badLength(
@@ -123,16 +125,16 @@ extension LogFrame {
     @_lifetime(reader: copy reader)
     private static func commit(_ reader: inout SpanReader) throws -> LogCommit {
         var commit = LogCommit()
-        commit.transaction = try reader.varint()
-        commit.era = try reader.varint()
-        commit.firstIndex = LogIndex(try reader.varint())
+        commit.transaction = try number(&reader)
+        commit.era = try number(&reader)
+        commit.firstIndex = LogIndex(try number(&reader))
         commit.baseTerm = Term(try reader.varint())
-        commit.lastIndex = LogIndex(try reader.varint())
+        commit.lastIndex = LogIndex(try number(&reader))
         commit.lastTerm = Term(try reader.varint())
         commit.hardState.term = Term(try reader.varint())
         let vote = try reader.varint()
         commit.hardState.vote = vote == 0 ? nil : NodeID(vote)
-        commit.hardState.commit = LogIndex(try reader.varint())
+        commit.hardState.commit = LogIndex(try number(&reader))
         guard commit.firstIndex.rawValue >= 1, commit.firstIndex <= commit.lastIndex.next else {
             let range = "\(commit.firstIndex.rawValue)...\(commit.lastIndex.rawValue)"
             throw Damage(.commit, "log \(range)")
@@ -143,7 +145,7 @@ extension LogFrame {
     @_lifetime(reader: copy reader)
     private static func memberships(_ reader: inout SpanReader) throws -> [MembershipRecord] {
         var records: [MembershipRecord] = []
-        for _ in 0..<(try reader.varint()) {
+        for _ in 0..<(try number(&reader)) {
             records.append(try MembershipRecordCodec.record(reader.varBytes().copiedBytes()))
         }
         return records
@@ -151,17 +153,17 @@ extension LogFrame {
 
     @_lifetime(reader: copy reader)
     private static func opening(_ reader: inout SpanReader) throws -> SegmentOpening {
-        var opening = SegmentOpening(number: try reader.varint(), older: [])
-        for _ in 0..<(try reader.varint()) {
-            let number = try reader.varint()
-            let slot = UInt32(truncatingIfNeeded: try reader.varint())
-            let first = LogIndex(try reader.varint())
-            let last = LogIndex(try reader.varint())
-            guard first <= last else { throw Damage(.record, "segment \(number) without entries") }
-            let end = Int(clamping: try reader.varint())
+        var opening = SegmentOpening(number: try number(&reader), older: [])
+        for _ in 0..<(try number(&reader)) {
+            let segment = try number(&reader)
+            let slot = UInt32(truncatingIfNeeded: try number(&reader))
+            let first = LogIndex(try number(&reader))
+            let last = LogIndex(try number(&reader))
+            guard first <= last else { throw Damage(.record, "segment \(segment) without entries") }
+            let end = Int(clamping: try number(&reader))
             opening.older.append(
                 SegmentRecord(
-                    number: number,
+                    number: segment,
                     slot: slot,
                     entries: first...last,
                     end: end,
@@ -170,6 +172,13 @@ extension LogFrame {
             )
         }
         return opening
+    }
+
+    @_lifetime(reader: copy reader)
+    private static func number(_ reader: inout SpanReader) throws -> UInt64 {
+        let value = try reader.varint()
+        guard value <= numberMax else { throw Damage(.record, "number \(value) is out of range") }
+        return value
     }
 
     /// Passes the entries to `body` in order, until it returns false.

@@ -1,7 +1,7 @@
 internal import Bytes
 
 /// The records in the log's table (identity, manifests, bootstrap record), framed and in key order.
-struct StateRecords {
+package struct StateRecords: Sendable {
     struct Record: Hashable {
         var key: [UInt8]
         var value: [UInt8]
@@ -11,6 +11,8 @@ struct StateRecords {
     }
 
     private(set) var all: [Record] = []
+
+    package init() {}
 
     subscript(key: [UInt8]) -> Record? { all.first { $0.key == key } }
 

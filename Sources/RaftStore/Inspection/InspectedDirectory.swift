@@ -31,12 +31,8 @@ package final class InspectedDirectory {
         }
         isServed = try Self.isServed(path)
         let marker = IntegrityMarker(directory: logPath, bootID: bootID)
-        if !isServed, try marker.isUnsynced {
-            // Reads what is on the disk, as the next start will.
-            do throws(DiskError) {
-                try File("\(logPath)/data.mdb", .readOnly).dropCachedPages()
-            } catch { throw StoreError(error) }
-        }
+        // Reads what is on the disk, as the next start will.
+        if !isServed { try LogFileReader("\(logPath)/data.mdb").dropCache() }
         let statePath = "\(path)/state"
         firstLockFile = try LockFile(in: statePath).identity
         state =
@@ -94,6 +90,12 @@ package final class InspectedState {
         do { fileBytes = try FileSystem.status(file.path).allocatedBytes } catch {
             throw StoreError(error)
         }
+    }
+
+    /// The state of a data directory on which no server runs; nil if it has none.
+    package static func stopped(in path: String) throws(StoreError) -> InspectedState? {
+        guard FileSystem.exists("\(path)/state/data.mdb") else { return nil }
+        return try InspectedState("\(path)/state", isServed: false, bootID: SystemIdentity.bootID())
     }
 
     /// The value of a key in a named table.

@@ -48,7 +48,7 @@ package final class InspectedLog {
         var log: LoadedLog
     }
 
-    private func read() throws(StoreError) -> Moment {
+    private func read(_ evidence: LogEvidence? = nil) throws(StoreError) -> Moment {
         for attempt in 1...Self.attemptsMax {
             // The last time, real damage is passed over.
             let isLast = !isServed || attempt == Self.attemptsMax
@@ -59,11 +59,13 @@ package final class InspectedLog {
                     file,
                     table.slots,
                     isTrusted: isServed,
+                    evidence: evidence,
                     isInspection: isLast
                 )
                 return Moment(table: table, file: file, log: log)
             } catch {
                 guard !isLast, !error.damage.isEmpty else { throw error }
+                try LogFileReader(path).dropCache()
                 sleepThread(nanoseconds: Self.pauseNanoseconds)
             }
         }
@@ -122,9 +124,13 @@ package final class InspectedLog {
     // MARK: Checking
 
     /// Checks all pages and frames. It repairs nothing.
-    package func verify() throws(StoreError) -> LogVerdict {
+    /// - Parameter applied: by the state; a log that lacks the entry is damaged.
+    package func verify(applied: AppliedPosition? = nil) throws(StoreError) -> LogVerdict {
+        var marker = try IntegrityMarker(directory: directory).read()
+        if temporary != nil { marker.lastWrite = nil }
+        let evidence = isServed ? nil : LogEvidence(marker: marker, applied: applied)
         let found: Moment
-        do throws(StoreError) { found = try read() } catch {
+        do throws(StoreError) { found = try read(evidence) } catch {
             guard case .damaged(_, let damage) = error else { throw error }
             return LogVerdict(damage: damage)
         }
@@ -219,7 +225,7 @@ package struct LogRange: Hashable, Sendable {
 package struct LogVerdict: Sendable {
     /// Empty if the log is intact.
     package var damage: [Damage]
-    /// The last write, if it is incomplete; it was never acknowledged.
+    /// The last write, if it is incomplete and nothing shows that it ever was whole.
     package var torn: Damage?
     /// Nil if it is unreadable.
     package var commit: LogCommit?

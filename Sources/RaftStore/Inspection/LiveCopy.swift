@@ -19,7 +19,7 @@ extension InspectedDirectory {
         let isFresh: Bool
         do {
             try FileSystem.makeDirectory(target)
-            isFresh = try FileSystem.list(target).isEmpty
+            isFresh = try FileSystem.listStored(target).isEmpty
             for name in ["state", "wal", "snapshots"] where isFresh {
                 try FileSystem.makeDirectory("\(target)/\(name)")
             }

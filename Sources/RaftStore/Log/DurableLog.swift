@@ -1,7 +1,6 @@
 package import Raft
 
-/// A replica's log. Implemented by `WriteAheadLog`, and by the simulator, which simulates power
-/// failures.
+/// A replica's log. Implemented by `WriteAheadLog`, and by the simulator's observer around one.
 ///
 /// When `write`, `record` or `collectGarbage` returns, its effect survives a power failure; when it
 /// throws `diskFull`, nothing was changed.
@@ -14,6 +13,10 @@ package protocol DurableLog: LogStorage {
     /// Whether dropped entries still use space.
     var hasGarbage: Bool { get }
 
+    /// Sets space aside for an entry of the next write.
+    /// - Parameter freesRoom: whether the entry may use the reserve; asked only if space is short.
+    /// - Returns: why there is no space; nil if there is.
+    func reserve(entryBytes: Int, freesRoom: () -> Bool) -> String?
     /// Stores `write` atomically.
     func write(_ write: LogWrite) throws(StoreError)
     /// Records a durable snapshot, and drops the records of all but the newest ones.

@@ -22,50 +22,154 @@ struct NewLog {
         self.memberships = memberships
     }
 
-    fileprivate func records() throws(StoreError) -> StateRecords {
+    /// Has the log begin behind a snapshot.
+    mutating func begin(behind manifest: SnapshotManifest) {
+        manifests = [manifest]
+        memberships = [manifest.membership]
+        commit.restart(after: manifest.index, term: manifest.term)
+        commit.hardState = HardState(term: manifest.term, vote: nil, commit: manifest.index)
+    }
+
+    /// Writes the records, the first slot and its first frame to an empty disk.
+    fileprivate func write(
+        to disk: any LogDisk,
+        salt: UInt64,
+        _ settings: LogSettings
+    ) throws(StoreError) {
         var records = StateRecords()
-        var salt = ByteWriter()
-        salt.integer(UInt64.random(in: 1...UInt64.max))
+        var saltBody = ByteWriter()
+        saltBody.integer(salt)
         try records.seal(identity.body, under: StoreKey.identity)
         try records.seal(standing.body, under: StoreKey.standing)
-        try records.seal(salt.bytes, under: StoreKey.salt)
+        try records.seal(saltBody.bytes, under: StoreKey.salt)
         for manifest in manifests { try records.seal(manifest.body, under: manifest.key) }
-        return records
+        // First: a commit with records and no slot is one of format 1.
+        let slot = try disk.addSlot(key: 0, byteCount: settings.segmentBytes)
+        try disk.store(records, replacing: StateRecords())
+        var writer = LogFrameWriter()
+        _ = writer.encode(
+            commit,
+            [],
+            memberships: memberships,
+            opening: SegmentOpening(number: 1, older: []),
+            at: 0,
+            mark: SegmentFile.mark(of: 1, salt: salt),
+            previous: 0
+        )
+        let frame = writer.bytes
+        try disk.write(frame.rawSpan, at: slot.place)
+        try disk.mark(.clean, lastWrite: commit.transaction)
     }
 }
 
+// MARK: - On any disk
+
+extension WriteAheadLog {
+    /// Writes a new log to an empty disk.
+    /// - Parameter salt: random; see `SegmentFile`.
+    package static func create(
+        on disk: any LogDisk,
+        identity: NodeIdentity,
+        memberships: [MembershipRecord],
+        salt: UInt64,
+        settings: LogSettings
+    ) throws(StoreError) {
+        try NewLog(identity, nil, memberships).write(to: disk, salt: salt, settings)
+    }
+
+    /// Opens the log on a disk, and drops a last write that is incomplete.
+    /// - Parameter writing: opens the disk for writes; a damaged log is left as it is.
+    package static func open(
+        _ stored: StoredLog,
+        reading: any LogReading,
+        applied: AppliedPosition?,
+        settings: LogSettings,
+        carried: CarriedLog? = nil,
+        writing: () throws(StoreError) -> any LogDisk
+    ) throws(StoreError) -> WriteAheadLog {
+        let start = monotonicNanoseconds()
+        var report = RecoveryReport(stored.marker.verdict)
+        report.carried = carried
+        let file = SegmentFile(reading, salt: stored.records.salt)
+        let loaded = try LoadedLog.load(
+            file,
+            stored.slots,
+            isTrusted: report.outcome != .verified,
+            evidence: LogEvidence(marker: stored.marker, applied: applied)
+        )
+        report.finish(loaded, since: start)
+        return try WriteAheadLog(
+            directory: parentDirectory(of: reading.path),
+            disk: writing(),
+            file: file,
+            records: stored.records,
+            loaded: loaded,
+            settings: settings,
+            recovery: report
+        )
+    }
+}
+
+// MARK: - In a directory
+
+/// The directory may be a mount point: it is never renamed, and files of others in it stay.
 extension WriteAheadLog {
     /// Whether the directory has a log.
     package static func exists(_ directory: String) -> Bool {
         FileSystem.exists("\(directory)/data.mdb")
     }
 
-    /// Creates a log with its initial records, atomically: after a power failure the directory is
-    /// complete or missing.
+    /// Creates a log with its initial records, atomically: after a power failure it is complete or
+    /// missing.
     /// - Parameters:
     ///   - standing: nil for a single-node cluster.
     ///   - firstIndex: that of the first entry.
+    ///   - snapshot: a durable snapshot behind which the log begins, with its membership.
     package static func create(
         _ directory: String,
         identity: NodeIdentity,
         standing: BootstrapRecord? = nil,
         memberships: [MembershipRecord],
         firstIndex: LogIndex = LogIndex(1),
+        behind snapshot: SnapshotManifest? = nil,
         settings: LogSettings = .init()
     ) throws(StoreError) {
-        let temporary = "\(directory).new"
+        guard !exists(directory) else { throw .system("\(directory): has a log already") }
+        let temporary = "\(directory)/\(unfinished)"
         do {
+            try FileSystem.makeDirectory(directory)
+            try FileSystem.syncDirectory(parentDirectory(of: directory))
             try FileSystem.removeDirectory(temporary)
             try FileSystem.makeDirectory(temporary)
         } catch { throw StoreError(error) }
         var new = NewLog(identity, standing, memberships)
         new.commit.firstIndex = firstIndex
         new.commit.lastIndex = firstIndex.previous
+        if let snapshot { new.begin(behind: snapshot) }
         try fill(temporary, with: new, settings)
         do {
-            try FileSystem.syncDirectory(temporary)
-            try FileSystem.rename(temporary, to: directory)
-            try FileSystem.syncDirectory(parentDirectory(of: directory))
+            // The marker first: that of a lost log must not be read as this one's.
+            for name in ["trust", "data.mdb"] {
+                try FileSystem.rename("\(temporary)/\(name)", to: "\(directory)/\(name)")
+                try FileSystem.syncDirectory(directory)
+            }
+            try FileSystem.removeDirectory(temporary)
+        } catch { throw StoreError(error) }
+    }
+
+    /// The folder in which `create` writes.
+    private static let unfinished = "new"
+
+    /// Deletes the log, and its directory unless that is a mount point or has other files.
+    package static func remove(_ directory: String) throws(StoreError) {
+        guard FileSystem.exists(directory) else { return }
+        do {
+            for name in ["data.mdb", "lock.mdb", "trust"] {
+                try FileSystem.remove("\(directory)/\(name)")
+            }
+            try FileSystem.removeDirectory("\(directory)/\(unfinished)")
+            try FileSystem.syncDirectory(directory)
+            try FileSystem.removeIfEmpty(directory)
         } catch { throw StoreError(error) }
     }
 
@@ -75,90 +179,83 @@ extension WriteAheadLog {
         with new: NewLog,
         _ settings: LogSettings
     ) throws(StoreError) {
-        let path = "\(directory)/data.mdb"
-        let records = try new.records()
-        let table = try openTable(directory, settings)
-        let slot = try table.begin(records, slotBytes: settings.segmentBytes)
-        let file = try SegmentWriter(path, salt: records.salt, isSynced: settings.isSynced)
-        var writer = LogFrameWriter()
-        _ = writer.encode(
-            new.commit,
-            [],
-            memberships: new.memberships,
-            opening: SegmentOpening(number: 1, older: []),
-            at: 0,
-            mark: file.reading.mark(of: 1),
-            previous: 0
+        let file = try LogFile(
+            openTable(directory, settings),
+            slots: [],
+            marker: IntegrityMarker(directory: directory),
+            isSynced: settings.isSynced
         )
-        do { try file.append(writer.bytes.rawSpan, at: 0, of: slot) } catch {
-            throw StoreError(error)
-        }
+        try new.write(to: file, salt: UInt64.random(in: 1...UInt64.max), settings)
     }
 
     /// Opens the log, and drops a last write that is incomplete. A log of format 1 is carried over
     /// first.
+    /// - Parameter applied: by the state; a log that lacks the entry is damaged.
     package static func open(
         _ directory: String,
-        settings: LogSettings = .init()
+        settings: LogSettings = .init(),
+        applied: AppliedPosition? = nil
     ) throws(StoreError) -> WriteAheadLog {
-        try open(directory, settings: settings, bootID: SystemIdentity.bootID())
+        try open(directory, settings: settings, bootID: SystemIdentity.bootID(), applied: applied)
     }
 
     static func open(
         _ directory: String,
         settings: LogSettings,
-        bootID: String
+        bootID: String,
+        applied: AppliedPosition? = nil
     ) throws(StoreError) -> WriteAheadLog {
-        let start = monotonicNanoseconds()
         let path = "\(directory)/data.mdb"
         let marker = IntegrityMarker(directory: directory, bootID: bootID)
-        let verdict = try marker.verdict()
-        if case .untrusted = verdict {
-            // The page cache may show what a failed flush did not write.
-            do { try File(path, .readOnly).dropCachedPages() } catch { throw StoreError(error) }
-        }
-        var report = RecoveryReport(verdict)
+        var marked = try marker.read()
+        if settings.isSynced { try settle(path, marker) }
+        var carried: CarriedLog?
         if try LogTableContents.isFirstFormat(path) {
-            report.carried = try FirstFormat.carryOver(
-                directory,
-                settings: settings,
-                mayBeTorn: verdict.mayBeTorn
-            )
+            let mayBeTorn = marked.verdict.mayBeTorn
+            carried = try FirstFormat.carryOver(directory, settings: settings, mayBeTorn: mayBeTorn)
+            marked.lastWrite = nil
         }
         let contents = try LogTableContents.read(path)
-        let file = try SegmentWriter(
-            path,
-            salt: contents.records.salt,
-            isSynced: settings.isSynced
-        )
-        let isTrusted = report.outcome != .verified
-        let loaded = try LoadedLog.load(file.reading, contents.slots, isTrusted: isTrusted)
-        report.finish(loaded, since: start)
-        // Makes the last write of a crashed process durable before it is used.
-        do { try file.sync() } catch { throw marker.flushFailed(error) }
-        try contents.meta.extend(path)
-        let table = try openTable(directory, settings)
-        if settings.isSynced { try marker.markOpen() }
-        let log = try WriteAheadLog(
-            directory: directory,
-            table: table,
-            file: file,
-            contents: contents,
-            loaded: loaded,
+        let stored = StoredLog(records: contents.records, slots: contents.slots, marker: marked)
+        return try open(
+            stored,
+            reading: LogFileReader(path),
+            applied: applied,
             settings: settings,
-            marker: marker,
-            recovery: report
-        )
-        try log.slots.growAhead()
-        return log
+            carried: carried
+        ) { () throws(StoreError) -> any LogDisk in
+            try contents.meta.extend(path)
+            return try LogFile(
+                openTable(directory, settings),
+                slots: contents.slots,
+                marker: marker,
+                isSynced: settings.isSynced
+            )
+        }
+    }
+
+    /// Makes the last write of a crashed process durable, and has recovery read the disk: the page
+    /// cache may show what a failed flush did not write, or what a direct write has replaced.
+    private static func settle(_ path: String, _ marker: IntegrityMarker) throws(StoreError) {
+        do throws(DiskError) {
+            let file = try File(path, .readOnly)
+            try file.syncData()
+            try file.dropCachedPages()
+        } catch {
+            throw error.operation == .sync ? marker.flushFailed(error) : StoreError(error)
+        }
     }
 
     /// Drops an incomplete last write, as `open` does. The caller holds the directory's lock.
-    package static func recover(_ directory: DataDirectory) throws(StoreError) {
-        try open(directory.logPath).close()
+    package static func recover(
+        _ directory: DataDirectory,
+        applied: AppliedPosition?
+    ) throws(StoreError) {
+        try directory.distrustStateOfUnsyncedLog()
+        try open(directory.logPath, applied: applied).close()
     }
 
-    private static func openTable(
+    static func openTable(
         _ directory: String,
         _ settings: LogSettings
     ) throws(StoreError) -> LogTable {

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Disk
 internal import LMDB
 internal import Synchronization
 
@@ -26,7 +27,7 @@ final class LogTable: Sendable {
 
     private let state: Mutex<State>
     private let open: @Sendable () throws(StoreError) -> Environment
-    private let path: String
+    let path: String
 
     init(
         path: String,
@@ -55,34 +56,14 @@ final class LogTable: Sendable {
         }
     }
 
-    /// Stores the first records, with the first slot.
-    func begin(_ records: StateRecords, slotBytes: Int) throws(StoreError) -> Slot {
-        try change { transaction, table throws(LMDBError) in
-            for record in records.all {
-                try transaction.put(record.key.rawSpan, record.value.rawSpan, in: table)
-            }
-            try add(slot: 0, slotBytes, &transaction, table)
-        }
-        return try slot(0)
-    }
-
     /// Adds a slot, written with zeros, that takes `byteCount` bytes of the file.
     func addSlot(_ key: UInt32, _ byteCount: Int) throws(StoreError) -> Slot {
         try change { transaction, table throws(LMDBError) in
-            try add(slot: key, byteCount, &transaction, table)
+            // Whole pages, one of which begins with LMDB's header.
+            let valueBytes = byteCount - PageBytes.headerBytes
+            try transaction.put(StoreKey.slot(key).rawSpan, zeros: valueBytes, in: table)
         }
         return try slot(key)
-    }
-
-    private func add(
-        slot key: UInt32,
-        _ byteCount: Int,
-        _ transaction: inout WriteTransaction,
-        _ table: Table
-    ) throws(LMDBError) {
-        // Whole pages, one of which begins with LMDB's header.
-        let valueBytes = byteCount - PageBytes.headerBytes
-        try transaction.put(StoreKey.slot(key).rawSpan, zeros: valueBytes, in: table)
     }
 
     private func slot(_ key: UInt32) throws(StoreError) -> Slot {
@@ -111,6 +92,14 @@ final class LogTable: Sendable {
         }
     }
 
+    /// A meta page that failed may be on the disk all the same, and name pages that the next commit
+    /// overwrites. LMDB has put the old one back, but only in the page cache.
+    private func settleFailedCommit() throws(StoreError) {
+        do throws(DiskError) { try File(path, .readWrite).syncData() } catch {
+            throw .fsyncFailed(path: path, reason: error.description)
+        }
+    }
+
     private func withHandles<Result: Sendable>(
         _ body: (Handles, _ lastTransaction: inout UInt64) throws -> Result
     ) throws(StoreError) -> Result {
@@ -120,7 +109,10 @@ final class LogTable: Sendable {
                 state.handles = handles
                 return try body(handles, &state.transaction)
             } catch let error as LMDBError {
-                if error == .diskFull(.commit) { state.handles = nil }
+                if error == .diskFull(.commit) {
+                    state.handles = nil
+                    try settleFailedCommit()
+                }
                 throw StoreError(error, path)
             } catch let error as StoreError {
                 throw error
@@ -142,6 +134,11 @@ struct LogTableContents {
         guard let newest = metas.first, torn.isEmpty else { throw .damaged(path: path, torn) }
         let found = LogTableContents(path, newest)
         guard found.damage.isEmpty else { throw .damaged(path: path, found.damage) }
+        let fileBytes: Int
+        do { fileBytes = try FileSystem.status(path).size } catch { throw StoreError(error) }
+        if let cut = found.slots.first(where: { $0.end > fileBytes }) {
+            throw .damaged(path: path, [Damage(.page, "slot \(cut.key) ends beyond the file")])
+        }
         return found
     }
 

@@ -1,6 +1,5 @@
 internal import Bytes
 internal import Disk
-internal import LMDB
 package import Raft
 package import ServerMetrics
 
@@ -20,9 +19,10 @@ package final class WriteAheadLog {
     /// Flush times in microseconds.
     package let flushes = SharedDistribution()
 
-    private let table: LogTable
-    private let file: SegmentWriter
-    private let marker: IntegrityMarker
+    private let disk: any LogDisk
+    private let file: SegmentFile
+    /// The error of a write that failed; nothing is written after it.
+    private var failure: StoreError?
     private var records: StateRecords
     private var segments: SegmentList
     private var writer = LogFrameWriter()
@@ -32,17 +32,17 @@ package final class WriteAheadLog {
     /// The recorded snapshots, oldest first.
     package private(set) var manifests: [SnapshotManifest]
 
+    /// Clears away what `loaded` found of incomplete writes, and marks the log as open.
     init(
         directory: String,
-        table: LogTable,
-        file: SegmentWriter,
-        contents: LogTableContents,
+        disk: any LogDisk,
+        file: SegmentFile,
+        records: StateRecords,
         loaded: LoadedLog,
         settings: LogSettings,
-        marker: IntegrityMarker,
         recovery: RecoveryReport
     ) throws(StoreError) {
-        let known = try LogContents(loaded.segments.commit, contents.records, path: directory)
+        let known = try LogContents(loaded.segments.commit, records, path: directory)
         guard known.damage.isEmpty else { throw .damaged(path: directory, known.damage) }
         guard let identity = known.identity else {
             throw .damaged(path: directory, [Damage(.record, "node identity is missing")])
@@ -50,23 +50,25 @@ package final class WriteAheadLog {
         self.directory = directory
         self.settings = settings
         self.recovery = recovery
-        self.table = table
+        self.disk = disk
         self.file = file
-        self.marker = marker
         self.identity = identity
+        self.records = records
         standing = known.standing ?? BootstrapRecord(singleNode: identity)
         manifests = known.manifests
-        records = contents.records
         segments = loaded.segments
         slots = try SlotPool(
-            table,
+            disk,
             free: loaded.free,
-            nextKey: (contents.slots.map(\.key).max() ?? 0) + 1,
-            path: file.reading.path,
-            settings: settings,
-            marker: marker
+            used: loaded.segments.all.map(\.slot),
+            path: file.path,
+            settings: settings
         )
         updateSizes()
+        let zeros = [UInt8](repeating: 0, count: 8)
+        for place in loaded.remnants { try writeDurably(zeros.rawSpan, at: place) }
+        try disk.mark(.open, lastWrite: segments.commit.transaction)
+        try slots.growAhead()
     }
 
     // MARK: What is stored
@@ -86,12 +88,17 @@ package final class WriteAheadLog {
     /// Whether there is space for writes.
     package var room: Room { slots.room }
 
+    package func reserve(entryBytes: Int, freesRoom: () -> Bool) -> String? {
+        slots.reserve(entryBytes: entryBytes, freesRoom: freesRoom)
+    }
+
     // MARK: Writing
 
     /// Stores `write`. Durable when it returns. A crash leaves all of it or nothing; of more than
     /// `LogSettings.frameBytes` it may leave the first entries. After `diskFull` the call can be
     /// repeated.
     package func write(_ write: LogWrite) throws(StoreError) {
+        if let failure { throw failure }
         try check(write)
         var part = write
         var rest = write.entries[...]
@@ -145,6 +152,8 @@ package final class WriteAheadLog {
         var commit = segments.commit
         if let snapshot = write.snapshot {
             commit.restart(after: snapshot.index, term: snapshot.term)
+            // A refill's snapshot may be older than the one that covered the target.
+            compactionTarget = min(compactionTarget, snapshot.index)
         }
         if let last = write.entries.last {
             commit.lastIndex = last.index
@@ -169,32 +178,38 @@ package final class WriteAheadLog {
         _ memberships: [MembershipRecord]?
     ) throws(StoreError) {
         var frame = encode(next, entries, memberships)
+        guard try disk.canWrite(byteCount: frame.byteCount) else {
+            throw .diskFull(path: file.path, reason: "\(file.path): no space for a write")
+        }
         if frame.offset + frame.byteCount > segments.newest.slot.byteCount {
-            try beginSegment(for: frame.byteCount)
+            // The number of the write may take a byte more.
+            try beginSegment(for: frame.byteCount + 8)
             frame = encode(next, entries, memberships)
         }
-        try writeFrame(at: frame.offset, of: segments.newest.slot)
-        let freed = segments.prepare(
-            for: frame.commit,
-            first: entries.first?.index,
-            beginsSegment: false
-        )
-        segments.add(frame)
-        slots.release(freed)
+        segments.requireNext(frame)
+        try writeFrame(at: segments.newest.slot.place + frame.offset)
+        slots.release(segments.append(frame))
         updateSizes()
     }
 
     /// Writes the frame in `writer`. Durable when it returns.
-    /// - Throws: `fsyncFailed`; the disk's content is unknown then, and the process must exit.
-    private func writeFrame(at offset: Int, of slot: Slot) throws(StoreError) {
+    private func writeFrame(at place: Int) throws(StoreError) {
         let began = monotonicNanoseconds()
-        do throws(DiskError) {
-            try file.append(writer.bytes.rawSpan, at: offset, of: slot)
-        } catch {
-            // Blocks exist; only a file system that copies on write needs new ones.
-            throw error.isDiskFull ? StoreError(error) : marker.flushFailed(error)
-        }
+        let bytes = writer.bytes
+        try writeDurably(bytes.rawSpan, at: place)
         flushes.add((monotonicNanoseconds() - began) / 1_000)
+    }
+
+    /// - Throws: `fsyncFailed`, also for lack of space: a flush reports that after the bytes have
+    ///   landed (fsync(2)). The disk's content is unknown, and the process must exit.
+    private func writeDurably(_ bytes: RawSpan, at place: Int) throws(StoreError) {
+        do throws(StoreError) { try disk.write(bytes, at: place) } catch {
+            let failed = StoreError.flushFailed(path: directory, error) { () throws(StoreError) in
+                try disk.mark(.unsynced, lastWrite: segments.commit.transaction)
+            }
+            failure = failed
+            throw failed
+        }
     }
 
     private func encode(
@@ -210,7 +225,7 @@ package final class WriteAheadLog {
             entries,
             memberships: memberships,
             at: segment.end,
-            mark: file.reading.mark(of: segment.number),
+            mark: file.mark(of: segment.number),
             previous: segment.chain
         )
     }
@@ -222,7 +237,7 @@ package final class WriteAheadLog {
         let before = segments.newest
         var commit = segments.commit
         commit.transaction += 1
-        let unused = next.prepare(for: commit, first: nil, beginsSegment: true)
+        let unused = next.endSegment()
         let number = before.number + 1
         let frame = writer.encode(
             commit,
@@ -230,16 +245,12 @@ package final class WriteAheadLog {
             memberships: segments.memberships,
             opening: SegmentOpening(number: number, older: next.all.compactMap(\.record)),
             at: 0,
-            mark: file.reading.mark(of: number),
+            mark: file.mark(of: number),
             previous: before.chain
         )
         let slot = try slots.take(frame.byteCount + byteCount)
-        do throws(StoreError) { try writeFrame(at: 0, of: slot) } catch {
-            slots.release([slot])
-            throw error
-        }
-        next.begin(Segment(number: number, slot: slot, after: before.chain))
-        next.add(frame)
+        next.begin(Segment(number: number, slot: slot, after: before.chain), with: frame)
+        try writeFrame(at: slot.place)
         segments = next
         slots.release(unused)
     }
@@ -278,8 +289,10 @@ package final class WriteAheadLog {
     }
 
     private func store(_ changed: StateRecords) throws(StoreError) {
-        do throws(StoreError) { try table.store(changed, replacing: records) } catch {
-            throw marker.commitFailed(error)
+        if let failure { throw failure }
+        do throws(StoreError) { try disk.store(changed, replacing: records) } catch {
+            if error.isFatal { failure = error }
+            throw error
         }
         records = changed
         manifests = try LogContents(segments.commit, changed, path: directory).manifests
@@ -309,12 +322,15 @@ package final class WriteAheadLog {
     /// Marks the log as closed cleanly. It must not be used afterwards.
     ///
     /// The last frame is an empty one, so that damage to the last entries is told from an
-    /// incomplete write.
+    /// incomplete write even without the marker.
     package func close() throws(StoreError) {
-        if segments.newest.end + LogFrame.headerBytes * 8 < segments.newest.slot.byteCount {
-            try write(LogWrite(id: .zero, hardState: hardState))
+        if let failure { throw failure }
+        if segments.newest.end + LogEvidence.closingBytes < segments.newest.slot.byteCount {
+            do throws(StoreError) { try write(LogWrite(id: .zero, hardState: hardState)) } catch {
+                guard case .diskFull = error else { throw error }
+            }
         }
-        if settings.isSynced { try marker.markClean() }
+        try disk.mark(.clean, lastWrite: segments.commit.transaction)
     }
 
     private func updateSizes() {
@@ -337,8 +353,19 @@ package final class WriteAheadLog {
         from: LogIndex,
         _ body: (LogIndex, Term, Entry.Kind, RawSpan) -> Bool
     ) throws(LogStorageError) {
+        var next = from
         do throws(StoreError) {
-            try segments.forEachEntry(from: from, in: file.reading, body)
+            do throws(StoreError) {
+                try segments.forEachEntry(from: from, in: file) { index, term, kind, payload in
+                    next = index.next
+                    return body(index, term, kind, payload)
+                }
+            } catch {
+                // A read beside a direct write may have left an old page in the cache.
+                guard !error.damage.isEmpty else { throw error }
+                try file.dropCache()
+                try segments.forEachEntry(from: next, in: file, body)
+            }
         } catch {
             guard case .damaged(_, let damage) = error, let first = damage.first else {
                 throw .failed(code: 0, error.description)

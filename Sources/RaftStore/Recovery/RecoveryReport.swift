@@ -8,7 +8,8 @@ package struct RecoveryReport: Hashable, Sendable {
         case processCrash
         /// All segments were checked, and are intact.
         case verified
-        /// The last write was incomplete and never acknowledged; the log ends before it.
+        /// The last write is incomplete, and nothing shows that it ever was whole; the log ends
+        /// before it.
         case fellBack
     }
 
@@ -50,11 +51,11 @@ extension RecoveryReport: CustomStringConvertible {
     private var state: String {
         let cause = reason.isEmpty ? "" : "\(reason); "
         return switch outcome {
-        case .closedCleanly: "log closed cleanly"
+        case .closedCleanly: transaction == 0 ? "log is new" : "log closed cleanly"
         case .processCrash: "log intact after a process crash"
         case .verified: "\(cause)verified the log up to write \(transaction)"
         case .fellBack:
-            "\(cause)dropped the incomplete, unacknowledged last write; write \(transaction) is "
+            "\(cause)dropped the incomplete last write; write \(transaction) is "
                 + "intact (\(damage?.description ?? ""))"
         }
     }

@@ -1,31 +1,47 @@
 internal import Raft
 
 /// A log's segments when it is opened.
+///
+/// A frame is written only when all before it are durable, so a crash can leave only the last one
+/// incomplete. That one is dropped unless something shows that it was whole once: a later frame,
+/// its own bytes (`SegmentTail`), the marker or the state (`LogEvidence`).
 struct LoadedLog {
+    /// Of a trusted log, this much of each free slot is searched for a segment's later frames.
+    private static let searchedBytes = 32 << 10
+
     private(set) var segments: SegmentList
     /// The slots that hold nothing.
-    private(set) var free: [Slot]
-    /// The last write, if it did not reach the disk whole; it was never acknowledged.
+    private(set) var free: [Slot] = []
+    /// The last write, if it may not have reached the disk whole.
     private(set) var torn: Damage?
     /// What is unreadable; an inspection passes it over.
-    private(set) var damage: [Damage]
+    private(set) var damage: [Damage] = []
+    /// Places in the file with the remains of writes that do not count. They are overwritten before
+    /// the next write, so that a later recovery cannot take them for a part of that.
+    private(set) var remnants: [Int] = []
+    private var endsWithEntries = false
 
     /// Finds the newest segment, and follows its frames to the last whole one.
-    ///
-    /// A frame is written only when all before it are durable. So a crash can only leave the last
-    /// one incomplete, and a whole frame behind an incomplete one tells of another damage.
     /// - Parameters:
-    ///   - isTrusted: false also reads the older segments, and what free slots hold.
+    ///   - isTrusted: false also reads the older segments, and all that free slots hold.
+    ///   - evidence: nil while a server writes to the log; its end is not judged then.
     ///   - isInspection: returns what is readable instead of throwing what is not.
     static func load(
         _ file: SegmentFile,
         _ slots: [Slot],
         isTrusted: Bool,
+        evidence: LogEvidence? = nil,
         isInspection: Bool = false
     ) throws(StoreError) -> LoadedLog {
-        var loaded = try LoadedLog(file, slots)
-        try loaded.followNewest(file)
+        if let flaw = Slot.flaw(of: slots) {
+            throw .damaged(path: file.path, [Damage(.page, flaw)])
+        }
+        var loaded = try newest(file, slots)
         while try loaded.findNext(file, slots, isTrusted: isTrusted) {}
+        if loaded.damage.isEmpty, let flaw = loaded.segments.flaw {
+            loaded.damage.append(Damage(.gap, flaw))
+        }
+        if loaded.damage.isEmpty, let evidence { try loaded.judgeEnd(file, evidence) }
         let used = Set(loaded.segments.all.map(\.slot.key))
         loaded.free = slots.filter { !used.contains($0.key) }
         guard !isInspection else { return loaded }
@@ -34,37 +50,65 @@ struct LoadedLog {
         return loaded
     }
 
-    /// Begins with the newest segment whose first frame is whole.
-    private init(_ file: SegmentFile, _ slots: [Slot]) throws(StoreError) {
-        var newest: (slot: Slot, frame: LogFrame, opening: SegmentOpening)?
+    /// Follows the newest segment whose first frame is whole. After a failed flush version 0.6.0
+    /// began a segment again in another slot: the twin that was written to counts.
+    private static func newest(
+        _ file: SegmentFile,
+        _ slots: [Slot]
+    ) throws(StoreError) -> LoadedLog {
+        var begun: [(slot: Slot, frame: LogFrame, opening: SegmentOpening)] = []
         for slot in slots {
-            guard case .segment(let frame) = try file.start(of: slot), let opening = frame.opening,
-                opening.number > newest?.opening.number ?? 0
+            guard case .segment(let frame) = try file.start(of: slot), let opening = frame.opening
             else { continue }
-            newest = (slot, frame, opening)
+            let number = begun.first?.opening.number ?? 0
+            if opening.number > number { begun = [] }
+            if opening.number >= number { begun.append((slot, frame, opening)) }
         }
-        guard let newest else {
+        var written: [LoadedLog] = []
+        var empty: [LoadedLog] = []
+        for (slot, frame, opening) in begun {
+            let twin = try LoadedLog(file, slots, slot: slot, first: frame, opening)
+            if twin.segments.newest.end > frame.byteCount || twin.torn != nil {
+                written.append(twin)
+            } else {
+                empty.append(twin)
+            }
+        }
+        let twins = written + empty
+        guard var loaded = twins.first else {
             throw .damaged(path: file.path, [Damage(.commit, "no segment is readable")])
         }
+        loaded.remnants = twins.dropFirst().map(\.segments.newest.slot.place)
+        loaded.damage += twins.dropFirst().flatMap(\.damage)
+        if written.count > 1 {
+            loaded.note(Damage(.chain, "was written in two places"), loaded.segments.newest)
+        }
+        return loaded
+    }
+
+    private init(
+        _ file: SegmentFile,
+        _ slots: [Slot],
+        slot: Slot,
+        first: LogFrame,
+        _ opening: SegmentOpening
+    ) throws(StoreError) {
         var older: [Segment] = []
         var missing: [Damage] = []
-        for record in newest.opening.older {
-            guard let slot = slots.first(where: { $0.key == record.slot }) else {
+        for record in opening.older {
+            guard let slot = slots.first(where: { $0.key == record.slot }),
+                record.end <= slot.byteCount
+            else {
                 let first = record.entries.lowerBound
                 missing.append(Damage(.gap, index: first, "segment \(record.number) is missing"))
                 continue
             }
             older.append(Segment(record, slot: slot))
         }
-        let segment = Segment(number: newest.opening.number, slot: newest.slot, after: 0)
-        segments = SegmentList(newest.frame, in: segment, older: older)
-        free = []
+        let segment = Segment(number: opening.number, slot: slot, after: 0)
+        segments = SegmentList(first, in: segment, older: older)
         damage = missing
-    }
-
-    private mutating func followNewest(_ file: SegmentFile) throws(StoreError) {
-        let segment = segments.newest
-        var walk = try file.frames(segment, 0..<segment.slot.byteCount)
+        var walk = try file.frames(segment, 0..<slot.byteCount)
         // The first one is known.
         _ = try? walk.next()
         follow(&walk, segment)
@@ -77,21 +121,17 @@ struct LoadedLog {
                 while let frame = try walk.next() { follow(frame, segment) }
             } catch { torn = error }
             guard walk.skip() else { return }
-            note(torn ?? Damage(.record, "a frame is unreadable, and later ones are not"), segment)
+            note(torn ?? Damage(.record, "a frame is unreadable, and later ones follow"), segment)
         }
     }
 
     private mutating func follow(_ frame: LogFrame, _ segment: Segment) {
-        // Behind other damage it cannot.
-        if frame.previous != segments.newest.chain, damage.isEmpty {
-            note(Damage(.chain, "a frame does not follow the one before it"), segment)
+        // Behind other damage it cannot fit.
+        if damage.isEmpty, let flaw = segments.flaw(ofNext: frame) {
+            note(Damage(.chain, flaw), segment)
         }
-        _ = segments.prepare(
-            for: frame.commit,
-            first: frame.count > 0 ? frame.first : nil,
-            beginsSegment: false
-        )
-        segments.add(frame)
+        segments.follow(frame)
+        endsWithEntries = frame.count > 0
     }
 
     private mutating func note(_ found: Damage, _ segment: Segment) {
@@ -102,25 +142,48 @@ struct LoadedLog {
         damage.append(found)
     }
 
-    /// Whether a later segment was begun, whose first frame cannot be read although others can.
+    /// Whether a later segment was begun, whose first frame cannot be read although others follow.
     private mutating func findNext(
         _ file: SegmentFile,
         _ slots: [Slot],
         isTrusted: Bool
     ) throws(StoreError) -> Bool {
         let number = segments.newest.number + 1
-        let used = segments.all.map(\.slot.key)
+        let used = Set(segments.all.map(\.slot.key))
         for slot in slots where !used.contains(slot.key) {
             let next = Segment(number: number, slot: slot, after: 0)
-            if isTrusted, try !file.isBegun(next) { continue }
+            if isTrusted, try !file.hasMark(of: next, within: Self.searchedBytes) { continue }
             var walk = try file.frames(next, 0..<slot.byteCount)
-            do throws(Damage) { _ = try walk.next() } catch { torn = error }
+            do throws(Damage) { _ = try walk.next() } catch {
+                // A first frame repeats what the log holds, so nothing is lost with it alone.
+                torn = error
+                remnants.append(slot.place)
+            }
             guard walk.skip() else { continue }
-            note(Damage(.record, "the first frame is unreadable, and later ones are not"), next)
-            segments.begin(next)
+            note(Damage(.record, "the first frame is unreadable, and later ones follow"), next)
+            segments.followSegment(next)
             follow(&walk, next)
             return true
         }
         return false
+    }
+
+    /// Decides whether the last whole frame is the last that was durable.
+    private mutating func judgeEnd(
+        _ file: SegmentFile,
+        _ evidence: LogEvidence
+    ) throws(StoreError) {
+        let newest = segments.newest
+        let tail = try SegmentTail(of: newest, in: file)
+        let hasRoom = newest.end + LogEvidence.closingBytes < newest.slot.byteCount
+        var text = evidence.loss(
+            behind: segments.commit,
+            lacksClosingFrame: endsWithEntries && hasRoom
+        )
+        if text == nil, !evidence.endsWith(segments.commit) {
+            text = tail.damage(isPadded: evidence.isPadded)
+        }
+        if let text { return note(Damage(.record, text), newest) }
+        if !tail.isBlank { remnants.append(newest.slot.place + newest.end) }
     }
 }

@@ -1,11 +1,35 @@
 internal import Raft
 
 /// A place for a segment: one large value of the log's table. LMDB never moves or rewrites it.
-struct Slot: Hashable, Sendable {
-    var key: UInt32
+package struct Slot: Hashable, Sendable {
+    package var key: UInt32
     /// Where the value lies in the data file.
-    var place: Int
-    var byteCount: Int
+    package var place: Int
+    package var byteCount: Int
+
+    package init(key: UInt32, place: Int, byteCount: Int) {
+        self.key = key
+        self.place = place
+        self.byteCount = byteCount
+    }
+
+    var end: Int { place + byteCount }
+
+    /// Why these cannot be the slots of one file; nil if they can. LMDB's pages have no checksums.
+    static func flaw(of slots: [Slot]) -> String? {
+        var keys: Set<UInt32> = []
+        var end = 0
+        for slot in slots.sorted(by: { $0.place < $1.place }) {
+            guard slot.key < 1 << 31, keys.insert(slot.key).inserted else {
+                return "slot \(slot.key) has an invalid key"
+            }
+            guard slot.place >= end, slot.byteCount >= LogFrame.headerBytes,
+                slot.end % DiskUnits.blockBytes == 0
+            else { return "slot \(slot.key) has an invalid place or size" }
+            end = slot.end
+        }
+        return nil
+    }
 }
 
 /// A part of the log: frames one behind the other in a slot.

@@ -1,5 +1,4 @@
 internal import Bytes
-internal import Disk
 internal import Raft
 
 /// The segments of the log's data file, read without LMDB.
@@ -12,28 +11,35 @@ final class SegmentFile: Sendable {
         case other
     }
 
-    private static let blockBytes = 4_096
-    private let file: File
+    private let file: any LogReading
     /// Eight random bytes of this log, so that no client can store what looks like a frame.
     private let salt: UInt64
 
     var path: String { file.path }
 
-    init(_ path: String, salt: UInt64) throws(StoreError) {
-        do { file = try File(path, .readOnly) } catch { throw StoreError(error) }
+    init(_ file: any LogReading, salt: UInt64) {
+        self.file = file
         self.salt = salt
     }
 
+    convenience init(_ path: String, salt: UInt64) throws(StoreError) {
+        self.init(try LogFileReader(path), salt: salt)
+    }
+
+    func dropCache() throws(StoreError) { try file.dropCache() }
+
     /// The mark of a segment's frames.
-    func mark(of number: UInt64) -> UInt64 { XXH64.combine(salt, number) }
+    func mark(of number: UInt64) -> UInt64 { Self.mark(of: number, salt: salt) }
+
+    static func mark(of number: UInt64, salt: UInt64) -> UInt64 { XXH64.combine(salt, number) }
 
     /// Reads the beginning of a slot.
     func start(of slot: Slot) throws(StoreError) -> Start {
         // Most first frames fit into one block.
-        var bytes = try read(slot, 0..<min(Self.blockBytes, slot.byteCount))
+        var bytes = try read(slot, 0..<min(DiskUnits.blockBytes, slot.byteCount))
         guard bytes.count >= LogFrame.headerBytes else { return .other }
         let mark = bytes.rawSpan[word: 0]
-        let end = LogFrame.headerBytes + Int(bytes.rawSpan[word: 24] >> 32)
+        let end = LogFrame.paddedBytes(LogFrame.headerBytes + Int(bytes.rawSpan[word: 24] >> 32))
         guard end <= slot.byteCount else { return .other }
         if end > bytes.count { bytes = try read(slot, 0..<end) }
         guard let frame = try? LogFrame.read(bytes.rawSpan, at: 0, mark: mark),
@@ -42,11 +48,10 @@ final class SegmentFile: Sendable {
         return .segment(frame)
     }
 
-    /// Whether a first frame of the segment was written to its slot, whole or not.
-    func isBegun(_ segment: Segment) throws(StoreError) -> Bool {
-        let header = try read(segment.slot, 0..<LogFrame.headerBytes)
-        guard header.count == LogFrame.headerBytes else { return false }
-        return header.rawSpan[word: 0] == mark(of: segment.number)
+    /// Whether a frame of the segment, whole or not, begins in the first bytes of its slot.
+    func hasMark(of segment: Segment, within byteCount: Int) throws(StoreError) -> Bool {
+        let bytes = try read(segment.slot, 0..<min(byteCount, segment.slot.byteCount))
+        return FrameWalk.firstMark(mark(of: segment.number), in: bytes.rawSpan, from: 0) != nil
     }
 
     /// Reads a part of a segment, which must begin with a frame.
@@ -86,10 +91,8 @@ final class SegmentFile: Sendable {
         return .damaged(path: path, [damage])
     }
 
-    private func read(_ slot: Slot, _ offsets: Range<Int>) throws(StoreError) -> [UInt8] {
-        do {
-            return try file.read(at: slot.place + offsets.lowerBound, count: offsets.count)
-        } catch { throw StoreError(error) }
+    func read(_ slot: Slot, _ offsets: Range<Int>) throws(StoreError) -> [UInt8] {
+        try file.read(at: slot.place + offsets.lowerBound, count: offsets.count)
     }
 }
 
@@ -114,24 +117,26 @@ struct FrameWalk {
         return frame
     }
 
-    /// Goes on to the next whole frame; false if there is none.
+    /// Goes on to where the next frame begins, whole or not; false if none does.
     mutating func skip() -> Bool {
-        guard let place = nextWhole() else { return false }
+        guard let place = Self.firstMark(mark, in: bytes.rawSpan, from: position + 8) else {
+            return false
+        }
         position = place
         return true
     }
 
-    private func nextWhole() -> Int? {
-        let all = bytes.rawSpan
-        var place = position + 8
-        while place + LogFrame.headerBytes <= all.byteCount {
-            if all[word: place] == mark, (try? frame(at: place)) != nil { return place }
+    static func firstMark(_ mark: UInt64, in bytes: RawSpan, from start: Int) -> Int? {
+        var place = start
+        while place + LogFrame.headerBytes <= bytes.byteCount {
+            if bytes[word: place] == mark { return place }
             place += 8
         }
         return nil
     }
 
     private func frame(at place: Int) throws(Damage) -> LogFrame? {
+        guard place < bytes.count else { return nil }
         let rest = bytes.rawSpan.extracting(place..<bytes.count)
         return try LogFrame.read(rest, at: start + place, mark: mark)
     }

@@ -2,6 +2,14 @@ internal import Raft
 
 /// The segments in use, and what the log holds after its last frame. The same steps follow a frame
 /// when it is written and when it is read again.
+///
+/// Invariants:
+/// - Segments ascend by number, and each has a slot of its own.
+/// - Their entries are contiguous, from the log's first to its last.
+/// - A frame lies behind the one before, names its checksum, and is the next write.
+///
+/// For a write they are preconditions. What is read is checked by `flaw` and `flaw(ofNext:)`, and
+/// followed even where it breaks them, so that an inspection gets past damage.
 struct SegmentList {
     private(set) var commit: LogCommit
     private(set) var memberships: [MembershipRecord]
@@ -22,12 +30,97 @@ struct SegmentList {
         all[all.count - 1].add(frame)
     }
 
+    // MARK: Invariants
+
+    /// The invariant that the segments break; nil if there is none.
+    var flaw: String? {
+        var slots: Set<UInt32> = []
+        var number: UInt64 = 0
+        var next: LogIndex?
+        for segment in all {
+            guard segment.number > number, slots.insert(segment.slot.key).inserted else {
+                return "segment \(segment.number) is out of order, or shares its slot"
+            }
+            number = segment.number
+            guard let held = segment.entries, held.upperBound >= commit.firstIndex else { continue }
+            guard max(held.lowerBound, commit.firstIndex) == next ?? commit.firstIndex else {
+                return "segment \(number) does not continue the entries before it"
+            }
+            next = held.upperBound.next
+        }
+        guard next ?? commit.firstIndex != commit.lastIndex.next else { return nil }
+        return "the segments do not end with entry \(commit.lastIndex.rawValue)"
+    }
+
+    /// The invariant that `frame` would break as the newest segment's next; nil if there is none.
+    func flaw(ofNext frame: LogFrame) -> String? {
+        let place = all.count - 1
+        guard frame.offset == all[place].end, frame.previous == all[place].chain,
+            frame.commit.transaction == commit.transaction + 1
+        else { return "a frame does not follow the one before it" }
+        guard frame.offset + frame.byteCount <= all[place].slot.byteCount else {
+            return "a frame ends beyond its slot"
+        }
+        let isRestart = frame.commit.era != commit.era
+        let next = isRestart ? frame.commit.firstIndex : commit.lastIndex.next
+        guard frame.last == frame.commit.lastIndex,
+            frame.count > 0 ? frame.first <= next : frame.first == next
+        else { return "a frame's entries do not continue the log" }
+        return nil
+    }
+
+    private static func require(_ flaw: String?) {
+        if let flaw { preconditionFailure(flaw) }
+    }
+
+    // MARK: Writes
+
+    /// Call before the frame is written, so that a wrong one never reaches the disk.
+    func requireNext(_ frame: LogFrame) { Self.require(flaw(ofNext: frame)) }
+
+    /// Follows a frame that was written to the newest segment.
+    /// - Returns: the slots in which nothing is left.
+    mutating func append(_ frame: LogFrame) -> [Slot] {
+        let isPlain =
+            frame.first == commit.lastIndex.next && frame.commit.firstIndex == commit.firstIndex
+        let freed = follow(frame)
+        if !isPlain { Self.require(flaw) }
+        return freed
+    }
+
+    /// Drops the segments without entries, before the next one is begun.
+    /// - Returns: their slots; they may be reused when its first frame is durable.
+    mutating func endSegment() -> [Slot] { prepare(for: commit, first: nil, beginsSegment: true) }
+
+    /// Begins the next segment with its first frame.
+    mutating func begin(_ segment: Segment, with frame: LogFrame) {
+        all.append(segment)
+        requireNext(frame)
+        add(frame)
+        Self.require(flaw)
+    }
+
+    // MARK: Following
+
+    /// Follows a frame of the newest segment.
+    /// - Returns: the slots in which nothing is left.
+    @discardableResult
+    mutating func follow(_ frame: LogFrame) -> [Slot] {
+        let first = frame.count > 0 ? frame.first : nil
+        let freed = prepare(for: frame.commit, first: first, beginsSegment: false)
+        add(frame)
+        return freed
+    }
+
+    /// Goes on with a segment whose first frame is unreadable.
+    mutating func followSegment(_ segment: Segment) { all.append(segment) }
+
     /// Removes what a write replaces or drops, before the write is followed.
     /// - Parameters:
     ///   - first: its first entry.
     ///   - beginsSegment: `begin` comes next.
     /// - Returns: the slots in which nothing is left; they may be reused when the write is durable.
-    mutating func prepare(
+    private mutating func prepare(
         for next: LogCommit,
         first: LogIndex?,
         beginsSegment: Bool
@@ -53,14 +146,11 @@ struct SegmentList {
     }
 
     /// Follows a frame of the newest segment, for which the list was prepared.
-    mutating func add(_ frame: LogFrame) {
+    private mutating func add(_ frame: LogFrame) {
         commit = frame.commit
         if let memberships = frame.memberships { self.memberships = memberships }
         all[all.count - 1].add(frame)
     }
-
-    /// Begins a new segment; its first frame is added next.
-    mutating func begin(_ segment: Segment) { all.append(segment) }
 
     // MARK: Entries
 

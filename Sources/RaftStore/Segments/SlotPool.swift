@@ -1,10 +1,9 @@
-internal import Bytes
-internal import Disk
-internal import LMDB
 internal import Synchronization
 
 /// The slots that no segment uses. They are written with zeros before their use, so that appending
 /// to the log changes no file system metadata and cannot fail for lack of space.
+///
+/// Invariant: each slot is either free or used, and is released only by whoever took it.
 ///
 /// `growAhead` may run on another thread than the log's.
 package final class SlotPool: Sendable {
@@ -21,50 +20,60 @@ package final class SlotPool: Sendable {
 
     private struct Content {
         var free: [Slot]
+        var used: Set<UInt32>
         var nextKey: UInt32
+        /// What the entries accepted since the last write may take.
+        var promisedBytes = 0
         /// Left in the segment that is written to.
         var restBytes = 0
         /// Free on the disk, where each write needs new blocks.
         var spaceBytes = Int.max
         var sizes = Sizes()
+
+        var freeBytes: Int { free.reduce(0) { $0 + $1.byteCount } }
+        var reusableBytes: Int { min(restBytes + freeBytes, spaceBytes) }
     }
+
+    /// What a frame may add to an entry's payload.
+    private static let entryOverheadBytes = 128
 
     private let path: String
     private let settings: LogSettings
-    private let marker: IntegrityMarker
-    private let table: LogTable
-    /// Whether a slot can be written to when the disk is full.
-    private let keepsBlocks: Bool
+    private let disk: any LogDisk
     private let content: Mutex<Content>
 
     init(
-        _ table: LogTable,
+        _ disk: any LogDisk,
         free: [Slot],
-        nextKey: UInt32,
+        used: [Slot],
         path: String,
-        settings: LogSettings,
-        marker: IntegrityMarker
+        settings: LogSettings
     ) throws(StoreError) {
+        if let flaw = Slot.flaw(of: free + used) { preconditionFailure(flaw) }
+        var initial = Content(
+            free: free,
+            used: Set(used.map(\.key)),
+            nextKey: ((free + used).map(\.key).max() ?? 0) + 1
+        )
+        initial.sizes.fileBytes = try disk.space().fileBytes
         self.path = path
         self.settings = settings
-        self.marker = marker
-        self.table = table
-        var initial = Content(free: free, nextKey: nextKey)
-        do {
-            initial.sizes.fileBytes = try FileSystem.status(path).size
-            keepsBlocks = try FileSystemKind(at: path).keepsAllocatedBlocks
-        } catch { throw StoreError(error) }
+        self.disk = disk
         content = Mutex(initial)
     }
 
     package var sizes: Sizes {
         content.withLock { content in
             var sizes = content.sizes
-            let reusable = content.free.reduce(content.restBytes) { $0 + $1.byteCount }
-            sizes.reusableBytes = min(reusable, content.spaceBytes)
+            sizes.reusableBytes = content.reusableBytes
             return sizes
         }
     }
+
+    /// Whether a segment is in the slot.
+    package func isUsed(key: UInt32) -> Bool { content.withLock { $0.used.contains(key) } }
+
+    // MARK: Room
 
     /// Whether there is space for writes.
     package var room: Room {
@@ -74,24 +83,67 @@ package final class SlotPool: Sendable {
         return sizes.reusableBytes < settings.noneBytes ? .none(reason) : .low(reason)
     }
 
+    /// See `DurableLog.reserve`. An entry that is accepted and then finds no space holds up all
+    /// behind it, deletes too.
+    func reserve(entryBytes: Int, freesRoom: () -> Bool) -> String? {
+        // A frame that does not fit leaves less than its own size of a segment unused.
+        let cost = 2 * (entryBytes + Self.entryOverheadBytes)
+        // The rest is for the segment's first frame.
+        let fitsSlot = entryBytes <= settings.segmentBytes - settings.segmentBytes / 16
+        let (reusable, promised, isAmple) = content.withLock { content in
+            let (reusable, promised) = (content.reusableBytes, content.promisedBytes + cost)
+            let isAmple = fitsSlot && reusable - promised >= settings.lowBytes
+            if isAmple { content.promisedBytes = promised }
+            return (reusable, promised, isAmple)
+        }
+        if isAmple { return nil }
+        let isDelete = freesRoom()
+        switch room {
+        case .normal: break
+        case .low(let reason): if !isDelete { return reason }
+        case .none(let reason): return reason
+        }
+        let kept = ((isDelete ? 0 : settings.lowBytes) + settings.noneBytes) / 2
+        let fits = fitsSlot && reusable - promised >= kept
+        guard fits || canGrow(by: promised + settings.segmentBytes) else {
+            return "\(path): no space for an entry of \(entryBytes) bytes"
+        }
+        content.withLock { $0.promisedBytes = promised }
+        return nil
+    }
+
+    /// If the disk cannot be asked, the write is left to fail with the error.
+    private func canGrow(by bytes: Int) -> Bool {
+        do throws(StoreError) { return try keepsReserve(after: bytes) } catch { return true }
+    }
+
+    /// Whether enough space stays free for the state, snapshots and markers.
+    private func keepsReserve(after bytes: Int) throws(StoreError) -> Bool {
+        try disk.space().freeBytes - bytes >= settings.leftFreeBytes
+    }
+
+    // MARK: Slots
+
     /// Adds slots until the minimum is free, if the disk keeps its reserve. A full disk is no
     /// error: it shows in `sizes`, and the next call retries.
     /// - Parameter hasSpare: false while what is free on the disk is that of `SpareSpace`.
     package func growAhead(hasSpare: Bool = true) throws(StoreError) {
-        if !keepsBlocks { try updateSpace(hasSpare: hasSpare) }
+        updateSpace(try disk.space(), hasSpare: hasSpare)
         guard hasSpare else { return }
-        while content.withLock({ content in
-            content.free.reduce(0) { $0 + $1.byteCount } < settings.aheadBytesMin
-        }) {
+        while content.withLock({ $0.freeBytes < settings.aheadBytesMin }) {
             guard let slot = try grow(settings.segmentBytes) else { return }
             release([slot])
         }
     }
 
-    private func updateSpace(hasSpare: Bool) throws(StoreError) {
-        let free: Int
-        do { free = try FileSystem.space(at: path).freeBytes } catch { throw StoreError(error) }
+    private func updateSpace(_ space: LogSpace, hasSpare: Bool) {
+        let free = space.freeBytes
         content.withLock {
+            if space.hasBlocks {
+                if $0.spaceBytes != .max { $0.sizes.isDiskFull = false }
+                $0.spaceBytes = .max
+                return
+            }
             // A spare file is room for deletes, also in the moment before it is removed.
             $0.spaceBytes = hasSpare ? max(free, settings.noneBytes) : min(free, settings.noneBytes)
             $0.sizes.isDiskFull = $0.spaceBytes < settings.leftFreeBytes
@@ -106,16 +158,29 @@ package final class SlotPool: Sendable {
             let smallest = fitting.min { content.free[$0].byteCount < content.free[$1].byteCount }
             return smallest.map { content.free.remove(at: $0) }
         }
-        if let found { return found }
+        if let found { return use(found) }
         // With LMDB's header, and in whole pages of any machine.
         let rounded = (byteCount + PageBytes.headerBytes + 65_535) & ~65_535
-        if let new = try grow(max(rounded, settings.segmentBytes)) { return new }
+        let fitsSlot = byteCount + PageBytes.headerBytes <= settings.segmentBytes
+        if let new = try grow(fitsSlot ? settings.segmentBytes : rounded) { return new }
         throw .diskFull(path: path, reason: "\(path): no space for a segment of the log")
+    }
+
+    private func use(_ slot: Slot) -> Slot {
+        let isNew = content.withLock { $0.used.insert(slot.key).inserted }
+        precondition(isNew, "slot \(slot.key) is both free and used")
+        return slot
     }
 
     func release(_ slots: [Slot]) {
         guard !slots.isEmpty else { return }
-        content.withLock { $0.free += slots }
+        content.withLock { content in
+            for slot in slots {
+                let wasUsed = content.used.remove(slot.key) != nil
+                precondition(wasUsed, "slot \(slot.key) is released twice")
+                content.free.append(slot)
+            }
+        }
     }
 
     /// Updates the sizes after a write.
@@ -123,41 +188,30 @@ package final class SlotPool: Sendable {
         content.withLock {
             $0.sizes.usedBytes = usedBytes
             $0.restBytes = restBytes
+            $0.promisedBytes = 0
         }
     }
 
-    /// - Returns: nil if the disk is full.
+    /// - Returns: a new slot, which counts as used; nil if the disk is full.
     private func grow(_ byteCount: Int) throws(StoreError) -> Slot? {
-        let key = content.withLock { content in
-            defer { content.nextKey += 1 }
-            return content.nextKey
-        }
         var slot: Slot?
-        do throws(StoreError) {
-            if try keepsReserve(after: byteCount) { slot = try table.addSlot(key, byteCount) }
-        } catch {
-            guard case .diskFull = error else { throw marker.commitFailed(error) }
+        if try keepsReserve(after: byteCount) {
+            let key = content.withLock { content in
+                defer { content.nextKey += 1 }
+                return content.nextKey
+            }
+            do throws(StoreError) {
+                slot = use(try disk.addSlot(key: key, byteCount: byteCount))
+            } catch {
+                guard case .diskFull = error else { throw error }
+            }
         }
-        let fileBytes: Int
-        do { fileBytes = try FileSystem.status(path).size } catch { throw StoreError(error) }
+        let fileBytes = try disk.space().fileBytes
         content.withLock { content in
             content.sizes.isDiskFull = slot == nil
             content.sizes.fileBytes = fileBytes
         }
         return slot
-    }
-
-    /// Whether enough space stays free for the state, snapshots and markers.
-    private func keepsReserve(after bytes: Int) throws(StoreError) -> Bool {
-        do {
-            // XFS sets blocks aside behind a growing file, until others need them.
-            let status = try FileSystem.status(path)
-            let setAside = keepsBlocks ? max(0, status.allocatedBytes - status.size) : 0
-            return try FileSystem.space(at: path).freeBytes + setAside - bytes
-                >= settings.leftFreeBytes
-        } catch {
-            throw StoreError(error)
-        }
     }
 }
 

@@ -28,7 +28,11 @@ extension SnapshotStore {
         at path: String,
         bytesPerSecondMax: Int?
     ) throws(SnapshotError) {
-        do throws(DiskError) { try File(path, .readOnly).dropCachedPages() } catch {
+        do throws(DiskError) {
+            let file = try File(path, .readOnly)
+            try file.syncData()
+            try file.dropCachedPages()
+        } catch {
             throw .disk(error)
         }
         try verify(manifest, at: path, bytesPerSecondMax: bytesPerSecondMax)

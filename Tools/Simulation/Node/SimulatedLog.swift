@@ -78,6 +78,10 @@ final class SimulatedLog: DurableLog {
     }
     var hasGarbage: Bool { false }
 
+    func reserve(entryBytes: Int, freesRoom: () -> Bool) -> String? {
+        isFull || isLow && !freesRoom() ? "the simulated disk is full" : nil
+    }
+
     func write(_ write: LogWrite) throws(StoreError) {
         try prepare()
         if let snapshot = write.snapshot { restart(after: snapshot) }

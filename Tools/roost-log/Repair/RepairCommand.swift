@@ -1,4 +1,5 @@
 import ArgumentParser
+import Backup
 import ConsulProtocol
 import Raft
 import RaftStore
@@ -22,7 +23,7 @@ struct RepairCommand: ParsableCommand {
 
             LIMITS
               Stop the server first. Other damage may affect acknowledged entries and is not
-              removed: remove the node and join it again.
+              removed: verify says what to do.
             """
     )
 
@@ -76,7 +77,7 @@ struct TornTail {
     static func look(at path: String) throws -> TornTail {
         let directory = try InspectedDirectory(path)
         guard !directory.isServed else { throw StoreError.directoryInUse(path: path) }
-        let found = try directory.log.verify()
+        let found = try directory.log.verify(applied: AppliedPosition.read(dataDirectory: path))
         guard found.damage.isEmpty else {
             return TornTail(verdict: .damaged, damage: found.damage)
         }
@@ -89,7 +90,7 @@ struct TornTail {
     /// Drops the incomplete write, as a server does at startup.
     static func cut(_ path: String) throws {
         let directory = try DataDirectory(existing: path)
-        try WriteAheadLog.recover(directory)
+        try WriteAheadLog.recover(directory, applied: AppliedPosition.read(dataDirectory: path))
     }
 
     var word: String {
@@ -104,7 +105,7 @@ struct TornTail {
         switch verdict {
         case .whole: "log is intact; nothing to repair"
         case .torn(let left):
-            "the last write is incomplete and was never acknowledged; without it the log ends at "
+            "the last write is incomplete, as a crash leaves it; without it the log ends at "
                 + "entry \(left.lastIndex.rawValue)"
         case .damaged: "nothing removed: the damage may affect acknowledged entries"
         }

@@ -1,3 +1,4 @@
+import Backup
 import Raft
 import RaftStore
 import StateMachine
@@ -21,6 +22,18 @@ struct DirectoryCheck {
     /// The worst class of the findings.
     var worst: Finding.Class? {
         Finding.Class.allCases.first { group in findings.contains { $0.group == group } }
+    }
+
+    /// What the findings mean, and what to do. A state is given up only if it can be rebuilt.
+    var advice: String {
+        guard worst == .stateMismatch, !canRebuildState else { return worst?.meaning ?? "clean" }
+        return "state is damaged or missing, and snapshots and log cannot rebuild it; "
+            + Finding.Class.replacement
+    }
+
+    private var canRebuildState: Bool {
+        guard let commit = log?.commit else { return false }
+        return (newestSnapshot?.index ?? commit.beginning) >= commit.firstIndex.previous
     }
 
     mutating func run() throws {
@@ -112,7 +125,9 @@ struct DirectoryCheck {
     private mutating func checkLog() throws {
         let verdict: LogVerdict
         do throws(StoreError) {
-            verdict = try directory.log.verify()
+            let applied =
+                directory.isServed ? nil : try AppliedPosition.read(dataDirectory: directory.path)
+            verdict = try directory.log.verify(applied: applied)
         } catch {
             for damage in try Self.damage(error) { record(.logDamage, "log", damage) }
             report.append(("log", "damaged"))
@@ -226,8 +241,8 @@ struct DirectoryCheck {
         if let state {
             checkFit(state, commit, reached)
         } else if !findings.contains(where: { $0.place == "state" }) {
+            guard !canRebuildState else { return }
             let base = newestSnapshot?.index ?? .zero
-            guard !reached.contains(base) else { return }
             let text =
                 "cannot be rebuilt: the newest intact snapshot ends at entry \(base.rawValue), "
                 + "the log has \(commit.firstIndex.rawValue) to "

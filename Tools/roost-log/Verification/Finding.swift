@@ -21,19 +21,24 @@ struct Finding {
             }
         }
 
+        /// What to do with a node that cannot repair itself.
+        static let replacement =
+            "keep the directory, it may hold the only copy. In a cluster remove the node, and join "
+            + "it again with a new directory; otherwise see what roost-log recover saves, or "
+            + "restore a backup"
+
         /// The meaning, and what to do.
         var meaning: String {
             switch self {
             case .logDamage:
-                "acknowledged entries may be damaged; do not start the node: remove it and join "
-                    + "again, or restore a backup"
+                "acknowledged entries may be damaged; do not start the node; \(Self.replacement)"
             case .stateMismatch:
                 "state does not match the log; move the state folder away, and the node rebuilds "
                     + "it from snapshot and log"
             case .snapshotDamage:
                 "damaged snapshot; the node can run but not rebuild its state from it"
             case .tornTail:
-                "last commit is torn and was never acknowledged; the node drops it at startup"
+                "last write is incomplete, as a crash leaves it; the node drops it at startup"
             }
         }
     }

@@ -16,8 +16,8 @@ struct VerifyCommand: ParsableCommand {
               0   clean
               1   read error: no data directory, no permission, newer format, or a server
                   started during the check
-              2   torn last commit, never acknowledged; the node drops it at startup
-              3   damaged log
+              2   incomplete last write, as a crash leaves it; the node drops it at startup
+              3   damaged log, or one that lacks entries which the state has applied
               4   damaged or missing snapshot
               5   damaged state, or state does not match the log
               64  wrong usage
@@ -101,7 +101,7 @@ struct VerifyCommand: ParsableCommand {
         for finding in check.findings {
             output.line("\(finding.group.rawValue): \(finding.place): \(finding.damage)")
         }
-        output.line(check.worst?.meaning ?? "clean")
+        output.line(check.advice)
     }
 
     private func json(_ check: DirectoryCheck, _ output: Output) {

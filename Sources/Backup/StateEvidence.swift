@@ -1,0 +1,41 @@
+internal import Bytes
+internal import Raft
+package import RaftStore
+internal import StateMachine
+
+extension AppliedPosition {
+    /// What the state of a stopped node has applied from its log. It is read without LMDB, and also
+    /// where the next start would delete the state.
+    /// - Returns: nil if the state is missing or unreadable, or says nothing about the log.
+    package static func read(dataDirectory path: String) throws(StoreError) -> AppliedPosition? {
+        // A corrupt state stays while the log begins again behind an older snapshot.
+        guard let state = try InspectedState.stopped(in: path),
+            try DivergenceMarker(directory: state.directory).read() == nil,
+            let summary = try readableSummary(of: state)
+        else { return nil }
+        let entry = AppliedPosition(
+            index: LogIndex(summary.appliedIndex),
+            term: Term(summary.appliedTerm),
+            mayBeTorn: state.trust.mayBeTorn
+        )
+        // A leader's snapshot can reach the state before it reaches the log (`StartRepair`).
+        let isOfSnapshot = try InspectedSnapshot.list(DataDirectory.snapshotsPath(path)).contains {
+            $0.manifest?.index == entry.index && $0.manifest?.term == entry.term
+        }
+        return isOfSnapshot ? nil : entry
+    }
+
+    private static func readableSummary(
+        of state: InspectedState
+    ) throws(StoreError) -> StateSummary? {
+        let place = StateTables.summaryPlace
+        let record: [UInt8]?
+        do throws(StoreError) { record = try state.value(table: place.table, key: place.key) } catch
+        {
+            guard case .damaged = error else { throw error }
+            return nil
+        }
+        guard let record else { return nil }
+        return try? StateSummary(decoding: record.rawSpan)
+    }
+}

@@ -1,0 +1,72 @@
+/// Reads the log's data file.
+package protocol LogReading: AnyObject, Sendable {
+    var path: String { get }
+
+    /// Fewer bytes at the end of the file.
+    func read(at place: Int, count: Int) throws(StoreError) -> [UInt8]
+    /// Has the next reads come from the disk.
+    func dropCache() throws(StoreError)
+}
+
+/// All that a `WriteAheadLog` does to its disk. Implemented by `LogFile` and by the simulator.
+///
+/// `space` and `addSlot` may be called on any thread, the others on the log's.
+package protocol LogDisk: AnyObject, Sendable {
+    /// Writes into a slot, with zeros up to the end of the last block. Durable when it returns.
+    /// After an error, whichever it is, any of the sectors may be written.
+    func write(_ bytes: RawSpan, at place: Int) throws(StoreError)
+    /// False if such a write would need blocks that the disk does not have.
+    func canWrite(byteCount: Int) throws(StoreError) -> Bool
+    func space() throws(StoreError) -> LogSpace
+    /// Adds a slot of zeros that takes `byteCount` bytes of the file. Durable when it returns.
+    func addSlot(key: UInt32, byteCount: Int) throws(StoreError) -> Slot
+    /// Replaces the records atomically. Durable when it returns.
+    func store(_ records: StateRecords, replacing old: StateRecords) throws(StoreError)
+    /// Writes the integrity marker.
+    /// - Parameter lastWrite: the number of the last durable write.
+    func mark(_ state: IntegrityMarker.State, lastWrite: UInt64) throws(StoreError)
+}
+
+/// The units in which the log's file is written.
+package enum DiskUnits {
+    /// A power failure leaves a sector as it was or as it was to become.
+    package static let sectorBytes = 512
+    /// A write covers whole blocks.
+    package static let blockBytes = 4_096
+
+    /// The end of the sector that holds the byte at `place`.
+    package static func sectorEnd(of place: Int) -> Int { (place | (sectorBytes - 1)) + 1 }
+
+    /// The first block boundary at or behind `place`.
+    package static func blockBoundary(from place: Int) -> Int {
+        (place + blockBytes - 1) & ~(blockBytes - 1)
+    }
+}
+
+/// The log's file, and the space around it.
+package struct LogSpace: Sendable {
+    package var fileBytes: Int
+    /// What the file can grow by.
+    package var freeBytes: Int
+    /// Whether the slots can be written to when the disk is full.
+    package var hasBlocks: Bool
+
+    package init(fileBytes: Int, freeBytes: Int, hasBlocks: Bool) {
+        self.fileBytes = fileBytes
+        self.freeBytes = freeBytes
+        self.hasBlocks = hasBlocks
+    }
+}
+
+/// What a disk holds beside the frames.
+package struct StoredLog: Sendable {
+    package var records: StateRecords
+    package var slots: [Slot]
+    package var marker: IntegrityMarker.Reading
+
+    package init(records: StateRecords, slots: [Slot], marker: IntegrityMarker.Reading) {
+        self.records = records
+        self.slots = slots
+        self.marker = marker
+    }
+}

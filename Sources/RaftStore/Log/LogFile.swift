@@ -1,0 +1,176 @@
+internal import Bytes
+internal import Disk
+internal import Synchronization
+
+/// The log's data file, open for reading.
+final class LogFileReader: LogReading {
+    private let file: File
+
+    var path: String { file.path }
+
+    init(_ path: String) throws(StoreError) {
+        do { file = try File(path, .readOnly) } catch { throw StoreError(error) }
+    }
+
+    func read(at place: Int, count: Int) throws(StoreError) -> [UInt8] {
+        do { return try file.read(at: place, count: count) } catch { throw StoreError(error) }
+    }
+
+    func dropCache() throws(StoreError) {
+        do { try file.dropCachedPages() } catch { throw StoreError(error) }
+    }
+}
+
+/// The log's data file, open for writing: frames go into the slots, all else through LMDB.
+final class LogFile: LogDisk {
+    /// What a write needs on top of its bytes where it takes new blocks: the file system's own
+    /// trees are copied too.
+    private static let marginBytes = 256 << 10
+
+    private let table: LogTable
+    private let marker: IntegrityMarker
+    private let file: File
+    /// Nil where the file system has no direct writes, and for a copy.
+    private let direct: Mutex<DirectFile?>
+    private let isSynced: Bool
+    private let keepsBlocks: Bool
+    /// The slots in which a sparse copy may have left holes.
+    private let sparse: Mutex<[Slot]>
+
+    /// - Parameter isSynced: false for a copy, which is synced when it is whole.
+    init(
+        _ table: LogTable,
+        slots: [Slot],
+        marker: IntegrityMarker,
+        isSynced: Bool
+    ) throws(StoreError) {
+        let path = table.path
+        let keepsBlocks: Bool
+        do { keepsBlocks = try FileSystemKind(at: path).keepsAllocatedBlocks } catch {
+            throw StoreError(error)
+        }
+        var sparse: [Slot] = []
+        do { if keepsBlocks { sparse = try Self.sparse(slots, of: path) } } catch {
+            throw StoreError(error)
+        }
+        let file = try Self.open(path)
+        let direct = try Self.openDirect(path, isWanted: isSynced)
+        self.table = table
+        self.marker = marker
+        self.isSynced = isSynced
+        self.keepsBlocks = keepsBlocks
+        self.file = file
+        self.direct = Mutex(direct)
+        self.sparse = Mutex(sparse)
+        try fillHoles()
+    }
+
+    private static func open(_ path: String) throws(StoreError) -> File {
+        do { return try File(path, .readWrite) } catch { throw StoreError(error) }
+    }
+
+    private static func openDirect(
+        _ path: String,
+        isWanted: Bool
+    ) throws(StoreError) -> sending DirectFile? {
+        guard isWanted else { return nil }
+        do { return try DirectFile(path) } catch { throw StoreError(error) }
+    }
+
+    // MARK: Frames
+
+    func write(_ bytes: RawSpan, at place: Int) throws(StoreError) {
+        do throws(DiskError) {
+            guard try !writeDirectly(bytes, at: place) else { return }
+            // In one write, so that no sector has the frame's end without the zeros.
+            let end = place + bytes.byteCount
+            var padded = bytes.copiedBytes()
+            padded += repeatElement(0, count: DiskUnits.blockBoundary(from: end) - end)
+            try file.write(padded.rawSpan, at: place)
+            if isSynced { try file.syncData() }
+        } catch { throw StoreError(error) }
+    }
+
+    private func writeDirectly(_ bytes: RawSpan, at place: Int) throws(DiskError) -> Bool {
+        try direct.withLock { direct throws(DiskError) in
+            guard direct != nil else { return false }
+            do throws(DiskError) { try direct?.write(bytes, at: place) } catch {
+                // Some file systems refuse such writes only when they come, as for larger blocks.
+                guard error.isUnsupported else { throw error }
+                direct = nil
+                return false
+            }
+            return true
+        }
+    }
+
+    // MARK: Space
+
+    private var hasBlocks: Bool { keepsBlocks && sparse.withLock { $0.isEmpty } }
+
+    func canWrite(byteCount: Int) throws(StoreError) -> Bool {
+        if hasBlocks { return true }
+        try fillHoles()
+        if hasBlocks { return true }
+        return try space().freeBytes >= byteCount + Self.marginBytes
+    }
+
+    private static func sparse(_ slots: [Slot], of path: String) throws(DiskError) -> [Slot] {
+        let file = try File(path, .readOnly)
+        var end = try file.allocatedEnd()
+        guard end > 0 else {
+            let status = try file.status()
+            return status.allocatedBytes < status.size ? slots : []
+        }
+        var found: [Slot] = []
+        for slot in slots.sorted(by: { $0.place < $1.place }) where slot.end > end {
+            end = try file.allocatedEnd(from: slot.place)
+            if slot.end > end { found.append(slot) }
+        }
+        return found
+    }
+
+    /// Allocates the slots' blocks, as far as the disk has them. Not beside a write: where the
+    /// file system cannot allocate, glibc writes zeros.
+    private func fillHoles() throws(StoreError) {
+        while let slot = sparse.withLock({ $0.last }) {
+            do throws(DiskError) { try file.allocate(at: slot.place, count: slot.byteCount) } catch
+            {
+                guard error.isDiskFull else { throw StoreError(error) }
+                return
+            }
+            sparse.withLock { _ = $0.removeLast() }
+        }
+    }
+
+    func space() throws(StoreError) -> LogSpace {
+        do throws(DiskError) {
+            let status = try file.status()
+            // XFS sets blocks aside behind a growing file, until others need them.
+            let setAside = keepsBlocks ? max(0, status.allocatedBytes - status.size) : 0
+            return LogSpace(
+                fileBytes: status.size,
+                freeBytes: try FileSystem.space(at: file.path).freeBytes + setAside,
+                hasBlocks: hasBlocks
+            )
+        } catch { throw StoreError(error) }
+    }
+
+    // MARK: Table and marker
+
+    func addSlot(key: UInt32, byteCount: Int) throws(StoreError) -> Slot {
+        do throws(StoreError) { return try table.addSlot(key, byteCount) } catch {
+            throw marker.commitFailed(error)
+        }
+    }
+
+    func store(_ records: StateRecords, replacing old: StateRecords) throws(StoreError) {
+        do throws(StoreError) { try table.store(records, replacing: old) } catch {
+            throw marker.commitFailed(error)
+        }
+    }
+
+    func mark(_ state: IntegrityMarker.State, lastWrite: UInt64) throws(StoreError) {
+        if isSynced { try marker.mark(state, lastWrite: lastWrite) }
+    }
+}

@@ -1,0 +1,66 @@
+package import Raft
+
+/// The last entry that the state has applied. The log had it on disk before.
+package struct AppliedPosition: Hashable, Sendable {
+    /// What a torn state names may be other bytes of its page: it is believed only this far beyond
+    /// the log.
+    private static let entriesAheadMax = 1 << 20
+    private static let termsAheadMax: UInt64 = 1 << 10
+
+    package var index: LogIndex
+    package var term: Term
+    /// Whether a power failure may have torn the state's pages.
+    package var mayBeTorn: Bool
+
+    package init(index: LogIndex, term: Term, mayBeTorn: Bool) {
+        self.index = index
+        self.term = term
+        self.mayBeTorn = mayBeTorn
+    }
+
+    /// Whether a log that ends as `commit` says has lost the entry.
+    func isAhead(of commit: LogCommit) -> Bool {
+        guard index > commit.lastIndex || term > commit.lastTerm else { return false }
+        guard mayBeTorn else { return true }
+        let termsAhead = term.rawValue - min(term, commit.hardState.term).rawValue
+        let entriesAhead = index.rawValue - min(index, commit.lastIndex).rawValue
+        return term >= commit.lastTerm && index >= commit.firstIndex
+            && termsAhead <= Self.termsAheadMax && entriesAhead <= UInt64(Self.entriesAheadMax)
+    }
+}
+
+/// What is known of a log's end from outside its frames.
+struct LogEvidence {
+    /// `WriteAheadLog.close` ends with an empty frame if its segment has more than this left.
+    static let closingBytes = LogFrame.headerBytes * 8
+
+    var marker: IntegrityMarker.Reading
+    var applied: AppliedPosition?
+
+    /// Whether the rest of the last frame's block was zeros before the next write. Versions whose
+    /// markers name no write did not see to it.
+    var isPadded: Bool { marker.lastWrite != nil }
+
+    /// Whether the marker says that nothing behind this write was acknowledged.
+    func endsWith(_ commit: LogCommit) -> Bool {
+        marker.state != .open && marker.lastWrite == commit.transaction
+    }
+
+    /// What shows that durable writes are missing behind the last whole frame; nil if nothing does.
+    /// - Parameter lacksClosingFrame: that frame has entries, and there is room behind it.
+    func loss(behind commit: LogCommit, lacksClosingFrame: Bool) -> String? {
+        if let lastWrite = marker.lastWrite, lastWrite > commit.transaction {
+            return "the log ends with write \(commit.transaction), but write \(lastWrite) was "
+                + "on disk"
+        }
+        if marker.state == .clean, marker.lastWrite == nil, lacksClosingFrame {
+            return "the log was closed cleanly, but its last writes are missing"
+        }
+        if let applied, applied.isAhead(of: commit) {
+            return "the log ends at entry \(commit.lastIndex.rawValue) of term "
+                + "\(commit.lastTerm.rawValue), but the state has applied entry "
+                + "\(applied.index.rawValue) of term \(applied.term.rawValue)"
+        }
+        return nil
+    }
+}
