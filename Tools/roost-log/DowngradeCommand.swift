@@ -1,40 +1,69 @@
 import ArgumentParser
+import Backup
 import ConsulProtocol
 import RaftStore
 
 struct DowngradeCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "downgrade",
-        abstract: "Write the log as version 0.5.0 reads it.",
+        abstract: "Prepare a data directory for an older version.",
         discussion: """
-            A server writes the log of an older version anew when it starts on it. This is the way
-            back, for a node that returns to the older version while the cluster's level is held
-            (--hold-level). Stop the server, run this, and start the older one.
+            For a node that returns to an older version while the cluster's level is held
+            (--hold-level). Stop the server, run this, and start the older one. It checks that the
+            older version can use the directory, and for 0.5.0 writes the log in its format.
 
             EXAMPLES
-              roost-log downgrade --data-dir /var/lib/roost
+              roost-log downgrade --data-dir /var/lib/roost --to 0.6.0
+              roost-log downgrade --data-dir /var/lib/roost --to 0.5.0
 
             EXIT CODES
-              0 success; 1 failed, the log is as it was; 64 wrong usage
+              0 success; 1 refused or failed, the log is as it was; 3 damaged log; 64 wrong usage
 
             LIMITS
-              It needs free space for a second log. A state whose level has risen stays unreadable
-              for the older version, which says so.
+              It refuses if the cluster's level has risen above that version's; for 0.5.0 also if
+              the cluster began with --first-index, or the log has an entry above 2 MiB. For 0.5.0
+              it needs free space for a second log.
             """
     )
 
     @OptionGroup var place: DirectoryArgument
 
+    @Option(help: .init("The version to go back to.", valueName: "version"))
+    var to = OlderVersion.five
+
     func run() throws {
+        let path = place.options.path
         try place.options.run { output in
-            let directory = try DataDirectory(existing: place.options.path)
-            let entries = try FirstFormat.returnTo(directory)
+            // Before the lock, which would make the directory look served.
+            let inspected = try InspectedDirectory(path)
+            let directory = try DataDirectory(existing: path)
+            if let obstacle = try to.obstacle(in: inspected) {
+                throw InspectionFailure.other(
+                    "\(path): version \(to.rawValue) cannot use this directory: \(obstacle); "
+                        + "nothing was changed. Keep this version, or restore a snapshot that the "
+                        + "older one saved"
+                )
+            }
+            let entries = try prepare(directory, inspected)
             if place.options.json {
                 output.json { $0.member("entries", entries) }
-            } else {
+            } else if to.needsFirstFormat {
                 output.line("wrote \(entries) entries in format 1")
+            } else {
+                output.line("version \(to.rawValue) can use the directory as it is")
             }
             return .success
         }
+    }
+
+    /// - Returns: the number of entries that were written.
+    private func prepare(_ directory: DataDirectory, _ inspected: InspectedDirectory) throws -> Int
+    {
+        let applied = try AppliedPosition.read(dataDirectory: directory.path)
+        if to.needsFirstFormat { return try FirstFormat.returnTo(directory, applied: applied) }
+        // The older version would take some damage for an incomplete write.
+        let damage = try inspected.log.verify(applied: applied).damage
+        guard damage.isEmpty else { throw StoreError.damaged(path: directory.logPath, damage) }
+        return 0
     }
 }

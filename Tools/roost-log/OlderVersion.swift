@@ -1,0 +1,57 @@
+import ArgumentParser
+import Bytes
+import Commands
+import Raft
+import RaftStore
+import StateMachine
+
+/// A released version that a node can go back to, and what it can use.
+enum OlderVersion: String, CaseIterable, ExpressibleByArgument {
+    case five = "0.5.0"
+    case six = "0.6.0"
+
+    var needsFirstFormat: Bool { self == .five }
+    private var levelMax: ClusterLevel { self == .five ? .one : .two }
+    private var knowsFirstIndex: Bool { self != .five }
+    private var entryBytesMax: Int { self == .five ? 2 << 20 : .max }
+
+    /// Why this version cannot use the directory; nil if it can.
+    func obstacle(in directory: InspectedDirectory) throws -> String? {
+        let contents = try directory.log.contents()
+        guard let commit = contents.commit else {
+            throw InspectionFailure.noCommit(path: directory.path)
+        }
+        if !knowsFirstIndex, commit.beginning > .zero {
+            return "the cluster began with --first-index \(commit.beginning.next.rawValue)"
+        }
+        // A state's format is its level + 1.
+        let manifests = contents.manifests + (try directory.snapshots().compactMap(\.manifest))
+        var levels = manifests.map { ClusterLevel(UInt8(clamping: $0.formatVersion - 1)) }
+        if let summary = try directory.stateSummary() { levels.append(summary.level) }
+        if let level = levels.max(), level > levelMax { return obstacle(level) }
+        guard commit.firstIndex <= commit.lastIndex else { return nil }
+        var found: String?
+        try directory.log.forEachEntry(commit.firstIndex...commit.lastIndex) { item in
+            if case .entry(let entry) = item { found = obstacle(entry) }
+            return found == nil
+        }
+        return found
+    }
+
+    private func obstacle(_ level: ClusterLevel) -> String {
+        "the cluster has risen to level \(level), and it applies levels up to \(levelMax)"
+    }
+
+    /// An entry counts even if it is not known to be committed.
+    private func obstacle(_ entry: Entry) -> String? {
+        let bytes = entry.payload.count
+        guard bytes <= entryBytesMax else {
+            return "entry \(entry.index.rawValue) has \(bytes) bytes, and it reads \(entryBytesMax)"
+        }
+        guard entry.kind == .normal, CommandKind(of: entry.payload.rawSpan) == .raiseLevel,
+            case .raiseLevel(let raise)? = try? Command.decode(entry.payload.rawSpan).command,
+            raise.level > levelMax
+        else { return nil }
+        return obstacle(raise.level)
+    }
+}
