@@ -61,6 +61,7 @@ import Watches
         var firsts: [UInt64] = []
         for index: UInt64 in [20, 40, 42, 58] {
             try consensus.recordSnapshot(manifest(index, term: 1))
+            try consensus.collectGarbage()
             firsts.append(try log.firstIndex().rawValue)
         }
         #expect(firsts == [1, 21, 38, 43], "of one alone all is kept; then the older, or five")

@@ -18,7 +18,7 @@ import Testing
     @Test(
         arguments: [
             Mutant.losesTail, .appliesDifferently, .commitsTooMuch, .doublesEvents,
-            .expiresReturned,
+            .expiresReturned, .retriesFailedFlush, .dropsDamagedTail,
         ]
     )
     func `a deliberate bug is found`(_ mutant: Mutant) throws {

@@ -2,7 +2,7 @@
 ///
 /// Everything above the operating system is real: Raft, the replica and what its threads do, the
 /// state machine on LMDB, the peers' codec, and both front ends on embedded channels. Simulated are
-/// the network (`Network`), the clocks (`NodeClock`), the log's disk (`SimulatedLog`) and the
+/// the network (`Network`), the clocks (`NodeClock`), the log's disk (`SimulatedDisk`) and the
 /// threads themselves, whose turns `Schedule` orders.
 ///
 /// A seed determines the whole run. Its first part has faults; in the second there are none, and

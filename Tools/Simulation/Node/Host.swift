@@ -62,13 +62,13 @@ final class Host {
         precondition(process == nil, "a process runs already")
         generation += 1
         hasPower = true
-        log.spoilAtRestart()
         // An operator repairs a full or failing disk before the start.
         log.failsNextSync = false
         log.isFull = false
         log.isLow = false
         run.trace("node \(id.rawValue) starts; its log ends at \(log.contents.last.rawValue)")
         do {
+            try log.start(seed: run.dice.word())
             let process = try NodeProcess(host: self, run: run)
             self.process = process
             process.begin()
@@ -83,7 +83,7 @@ final class Host {
     static func isDamage(_ error: any Error) -> Bool {
         switch error {
         case ReplicaError.raft(.storage(.damaged)), RaftError.storage(.damaged),
-            LogStorageError.damaged:
+            LogStorageError.damaged, ReplicaError.log(.damaged), StoreError.damaged:
             true
         default: false
         }
@@ -100,10 +100,15 @@ final class Host {
         run.trace(
             "node \(id.rawValue) stops (\(end)); its log ends at \(log.contents.last.rawValue)"
         )
-        if let underWay, run.dice.chance(500) { log.tear(underWay) }
+        if let underWay {
+            if run.dice.chance(700) { log.tear(underWay, run.dice) }
+        } else if end == .processCrash, run.dice.chance(200) {
+            // As when it is told to stop; a log that fails to close is as after a crash.
+            try? log.close()
+        }
+        log.stop(end)
         if end == .powerCut {
             hasPower = false
-            log.cutPower()
             home.loseState()
         } else {
             home.keepState()
@@ -114,7 +119,7 @@ final class Host {
 
 /// A machine's log and snapshots at one moment.
 struct DiskCopy {
-    fileprivate let log: SimulatedLog.Contents
+    fileprivate let log: SimulatedLog.Copy
     fileprivate let snapshots: String
 }
 

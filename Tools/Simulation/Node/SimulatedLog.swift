@@ -1,51 +1,79 @@
 import Raft
 import RaftStore
 
-/// A log in memory whose disk can fail.
+/// The server's `WriteAheadLog` on a `SimulatedDisk`.
 ///
-/// `contents` is what the process sees; after a power cut, what was synced remains. Without a
-/// mutant every write is synced when it returns, as `DurableLog` demands.
+/// It follows the acknowledged writes in `contents`, which the checks read, and against which each
+/// recovery is compared.
 final class SimulatedLog: DurableLog {
-    /// What a log holds.
-    struct Contents {
-        var base = LogIndex.zero
-        var baseTerm = Term.zero
-        var entries: [Entry] = []
-        var hardState = HardState()
-        var memberships: [MembershipRecord] = []
-        var manifests: [SnapshotManifest] = []
-
-        var last: LogIndex { base.advanced(by: entries.count) }
+    /// A disk at one moment, and what its log must hold.
+    struct Copy {
+        fileprivate let image: SimulatedDisk.Image
+        fileprivate let contents: LogModel
+        fileprivate let underWay: LogWrite?
     }
 
-    private(set) var contents: Contents
-    /// What remains after a power cut, if less than `contents`.
-    private var synced: Contents?
+    /// Recovery found another log than the one that was acknowledged.
+    struct Mismatch: Error, CustomStringConvertible {
+        let description: String
+    }
+
+    private(set) var contents: LogModel
     private let mutant: Mutant?
-    private var writesUntilSync = 0
-    /// An entry whose record is damaged.
-    private var damaged: LogIndex?
+    private var disk: SimulatedDisk
+    /// That of the last process, which may have ended.
+    private var log: WriteAheadLog
+    private var isOpen = true
+    /// The write that failed or was cut short.
+    private var underWay: LogWrite?
 
-    /// Writes fail for want of space.
-    var isFull = false
-    /// The disk is full, but the log has its reserve: writes succeed.
-    var isLow = false
-    /// The next sync fails.
-    var failsNextSync = false
+    /// Small, so that runs begin and reuse many segments, and split writes.
+    private static let settings = {
+        var settings = LogSettings()
+        settings.segmentBytes = 8 << 10
+        settings.aheadBytesMin = 16 << 10
+        settings.leftFreeBytes = 12 << 10
+        settings.lowBytes = 12 << 10
+        settings.noneBytes = 4 << 10
+        settings.frameBytes = 2 << 10
+        return settings
+    }()
 
+    /// A new log, open.
     init(membership: Membership, mutant: Mutant?) {
-        contents = Contents()
-        contents.memberships = [MembershipRecord(index: .zero, membership: membership)]
+        let memberships = [MembershipRecord(index: .zero, membership: membership)]
+        let disk = SimulatedDisk(mutant: mutant)
+        let identity = NodeIdentity(
+            clusterID: [UInt8](repeating: 0, count: 16),
+            node: NodeID(1),
+            name: "simulated"
+        )
+        do throws(StoreError) {
+            try WriteAheadLog.create(
+                on: disk,
+                identity: identity,
+                memberships: memberships,
+                salt: 1,
+                settings: Self.settings
+            )
+            log = try Self.open(disk, seed: 0)
+        } catch { preconditionFailure("a new log on a sound disk: \(error)") }
+        self.disk = disk
         self.mutant = mutant
+        contents = LogModel(memberships: memberships)
     }
 
-    func restoredState(applied: LogIndex) -> RestoredState {
-        RestoredState(
-            hardState: contents.hardState,
-            memberships: contents.memberships,
-            applied: applied
-        )
+    private static func open(
+        _ disk: SimulatedDisk,
+        seed: UInt64
+    ) throws(StoreError) -> WriteAheadLog {
+        let stored = disk.attach(seed: seed)
+        return try WriteAheadLog.open(stored, reading: disk, applied: nil, settings: settings) {
+            () throws(StoreError) -> any LogDisk in disk
+        }
     }
+
+    func restoredState(applied: LogIndex) -> RestoredState { log.restoredState(applied: applied) }
 
     func membership(at index: LogIndex) -> MembershipRecord? {
         contents.memberships.last { $0.index <= index }
@@ -57,208 +85,208 @@ final class SimulatedLog: DurableLog {
         return contents.entries[index.count(after: contents.base) - 1]
     }
 
-    /// Whether the log still has a damaged record.
-    var isDamaged: Bool { damaged.map { $0 > contents.base && $0 <= contents.last } ?? false }
+    // MARK: Faults
 
-    /// Flips a bit in some entry's record; readers find it by the checksum. False if there is no
-    /// entry.
-    func damageEntry(_ dice: Dice) -> Bool {
-        guard !contents.entries.isEmpty else { return false }
-        damaged = contents.base.advanced(by: dice.number(1...contents.entries.count))
-        return true
+    /// Writes fail for want of space.
+    var isFull: Bool {
+        get { disk.faults.isFull }
+        set {
+            disk.faults.isFull = newValue
+            maintain()
+        }
+    }
+
+    /// The disk is full, but the log has its reserve: writes succeed.
+    var isLow = false
+
+    /// The next sync fails; any part of its write may be on the disk.
+    var failsNextSync: Bool {
+        get { disk.faults.failsNextSync }
+        set { disk.faults.failsNextSync = newValue }
+    }
+
+    /// Whether a segment in use has a flipped bit.
+    var isDamaged: Bool { disk.damagedSlot.map { log.slots.isUsed(key: $0) } ?? false }
+
+    /// Flips a bit in some frame. False if there is none.
+    func damageEntry(_ dice: Dice) -> Bool { disk.flipBit(dice) { log.slots.isUsed(key: $0) } }
+
+    /// As the server's maintenance thread.
+    private func maintain() {
+        guard isOpen else { return }
+        do throws(StoreError) { try log.slots.growAhead(hasSpare: !isFull) } catch {
+            preconditionFailure("the simulated disk grows or is full: \(error)")
+        }
     }
 
     // MARK: Writing
 
-    var hardState: HardState { contents.hardState }
-    var manifests: [SnapshotManifest] { contents.manifests }
-    var room: Room {
-        let reason = "the simulated disk is full"
-        return isFull ? .none(reason) : isLow ? .low(reason) : .normal
-    }
-    var hasGarbage: Bool { false }
+    var hardState: HardState { log.hardState }
+    var manifests: [SnapshotManifest] { log.manifests }
+    var hasGarbage: Bool { log.hasGarbage }
+    var room: Room { isLow && !isFull ? .low(Self.lowText) : log.room }
+
+    private static let lowText = "the simulated disk is full"
 
     func reserve(entryBytes: Int, freesRoom: () -> Bool) -> String? {
-        isFull || isLow && !freesRoom() ? "the simulated disk is full" : nil
+        if isLow, !freesRoom() { return Self.lowText }
+        return log.reserve(entryBytes: entryBytes, freesRoom: freesRoom)
     }
 
     func write(_ write: LogWrite) throws(StoreError) {
-        try prepare()
-        if let snapshot = write.snapshot { restart(after: snapshot) }
-        append(write.entries)
-        contents.hardState = write.hardState
-        if let memberships = write.memberships { contents.memberships = memberships }
-        settle()
+        var write = write
+        if mutant == .keepsConflicts, write.snapshot == nil {
+            write.entries.removeAll { $0.index <= contents.last }
+        }
+        do throws(StoreError) { try log.write(write) } catch {
+            if error.isFatal { underWay = underWay ?? write }
+            throw error
+        }
+        contents.apply(write)
+        follow()
     }
 
-    /// Just before a power cut or a failure: the pending write may be complete on disk.
-    func tear(_ write: LogWrite) {
-        if mutant == .tearsWrites {
-            append(write.entries)
-            contents.hardState = HardState()
-            return
+    /// Takes over what the log changes by itself.
+    private func follow() {
+        do throws(LogStorageError) { contents.drop(upTo: try log.firstIndex().previous) } catch {
+            preconditionFailure("the first index is in memory: \(error)")
         }
-        if let snapshot = write.snapshot {
-            guard contents.manifests.contains(where: { $0.descriptor == snapshot }) else { return }
-            restart(after: snapshot)
-        }
-        append(write.entries)
-        contents.hardState = write.hardState
-        if let memberships = write.memberships { contents.memberships = memberships }
-    }
-
-    private func restart(after snapshot: SnapshotDescriptor) {
-        contents.base = snapshot.index
-        contents.baseTerm = snapshot.term
-        contents.entries = []
-        damaged = nil
-    }
-
-    private func append(_ entries: [Entry]) {
-        guard let first = entries.first else { return }
-        if let found = damaged, found >= first.index { damaged = nil }
-        let kept = first.index.previous.count(after: contents.base)
-        precondition(kept <= contents.entries.count, "a write leaves a gap in the log")
-        if mutant == .keepsConflicts {
-            contents.entries += entries.filter { $0.index > contents.last }
-            return
-        }
-        contents.entries.removeLast(contents.entries.count - kept)
-        contents.entries += entries
+        contents.manifests = log.manifests
+        maintain()
     }
 
     func record(_ manifest: SnapshotManifest, keeping count: Int) throws(StoreError) {
-        try prepare()
-        contents.manifests.removeAll { $0.name == manifest.name }
-        contents.manifests.append(manifest)
-        contents.manifests.sort { $0.index < $1.index }
-        contents.manifests = contents.manifests.suffix(count)
-        settle()
+        try log.record(manifest, keeping: count)
+        follow()
     }
 
     func recordAlone(_ manifest: SnapshotManifest) throws(StoreError) {
-        try prepare()
-        contents.manifests = [manifest]
-        settle()
+        try log.recordAlone(manifest)
+        follow()
     }
 
     func compact(upTo index: LogIndex) throws(StoreError) {
-        let covered = contents.manifests.last?.index ?? .zero
-        guard index <= covered else { throw .notCovered(index: index, snapshot: covered) }
-        var target = min(index, contents.last)
-        if mutant == .compactsTooFar { target = min(index.advanced(by: 40), contents.last) }
-        guard target > contents.base else { return }
-        let count = target.count(after: contents.base)
-        contents.baseTerm = contents.entries[count - 1].term
-        contents.base = target
-        contents.entries.removeFirst(count)
+        try log.compact(upTo: index)
+        if mutant == .compactsTooFar { try compactUncovered(index.advanced(by: 40)) }
     }
 
-    func collectGarbage() throws(StoreError) {}
-
-    func close() throws(StoreError) {}
-
-    private func prepare() throws(StoreError) {
-        if isFull { throw .diskFull(path: "wal", reason: "simulated") }
-        if failsNextSync {
-            failsNextSync = false
-            throw .fsyncFailed(path: "wal", reason: "simulated")
-        }
-        if mutant == .skipsSync, synced == nil {
-            synced = contents
-            writesUntilSync = 3
-        }
+    /// Has a snapshot that does not exist on record for a moment.
+    private func compactUncovered(_ index: LogIndex) throws(StoreError) {
+        let recorded = log.manifests
+        guard var forged = recorded.last, min(index, contents.last) > forged.index else { return }
+        forged.index = min(index, contents.last)
+        try log.recordAlone(forged)
+        try log.compact(upTo: forged.index)
+        try log.collectGarbage()
+        try log.recordAlone(recorded[0])
+        for manifest in recorded { try record(manifest, keeping: recorded.count) }
     }
 
-    /// Syncs a write; the mutant only does so sometimes.
-    private func settle() {
-        guard synced != nil else { return }
-        writesUntilSync -= 1
-        if writesUntilSync <= 0 { synced = nil }
+    func collectGarbage() throws(StoreError) {
+        try log.collectGarbage()
+        follow()
+    }
+
+    func close() throws(StoreError) {
+        try log.close()
+        follow()
     }
 
     // MARK: Stopping
 
-    /// Replaces the disk by an empty one.
-    func empty(membership: Membership) {
-        contents = Contents()
-        contents.memberships = [MembershipRecord(index: .zero, membership: membership)]
-        synced = nil
-        damaged = nil
+    /// The process ends within this write: any of its sectors may be on the disk.
+    func tear(_ write: LogWrite, _ dice: Dice) {
+        if let snapshot = write.snapshot {
+            guard log.manifests.contains(where: { $0.descriptor == snapshot }) else { return }
+        }
+        var write = write
+        if mutant == .tearsWrites {
+            write.hardState = HardState()
+        } else {
+            // A write may begin a segment, and have several frames.
+            disk.faults.writesUntilCut = dice.pick([0, 0, 0, 1, 2])
+        }
+        // No process is left to see the error.
+        try? self.write(write)
     }
 
-    /// What a power cut would leave now.
-    func copy() -> Contents { synced ?? contents }
-
-    func restore(_ copy: Contents) {
-        contents = copy
-        synced = nil
-        damaged = nil
+    /// The process has ended. `contents` gets what reached the disk of a write under way.
+    func stop(_ end: ProcessEnd) {
+        isOpen = false
+        if end == .powerCut { disk.cutPower() }
+        guard underWay != nil else { return }
+        // What is wrong is reported by the next start.
+        let copy = SimulatedDisk(disk.image, mutant: nil)
+        if let log = try? Self.open(copy, seed: 0) { try? compare(log) }
     }
 
-    /// Drops what was not synced.
-    func cutPower() {
-        if let synced { contents = synced }
-        synced = nil
+    /// Recovers the log for the next process.
+    func start(seed: UInt64) throws {
+        let opened = try Self.open(disk, seed: seed)
+        try compare(opened)
+        log = opened
+        isOpen = true
+        try spoilAtRestart()
     }
 
-    /// Applies the disk mutants between two processes.
-    func spoilAtRestart() {
+    private func compare(_ recovered: WriteAheadLog) throws {
+        let found = try LogModel(recovered)
+        guard contents.allows(found, underWay: underWay) else {
+            throw Mismatch(
+                description: "its log has \(found.text), not the acknowledged \(contents.text): "
+                    + "\(recovered.recovery)"
+            )
+        }
+        contents = found
+        underWay = nil
+    }
+
+    /// Applies the mutants that act between two processes.
+    private func spoilAtRestart() throws(StoreError) {
+        var write = LogWrite(id: .zero, hardState: contents.hardState)
         switch mutant {
-        case .forgetsVote: contents.hardState.vote = nil
+        case .forgetsVote: write.hardState.vote = nil
         case .forgetsTerm:
-            contents.hardState.term = contents.entries.last?.term ?? contents.baseTerm
-            contents.hardState.vote = nil
-        case .losesTail:
-            if contents.last > contents.manifests.last?.index ?? .zero, !contents.entries.isEmpty {
-                contents.entries.removeLast()
-            }
-        case .forgetsMembership:
-            if let first = contents.memberships.first { contents.memberships = [first] }
+            write.hardState.term = contents.entries.last?.term ?? contents.baseTerm
+            write.hardState.vote = nil
+        case .losesTail where contents.last > contents.manifests.last?.index ?? .zero:
+            write.entries = Array(contents.entries.dropLast().suffix(1))
+        case .forgetsMembership: write.memberships = Array(contents.memberships.prefix(1))
         default: return
         }
+        try self.write(write)
+    }
+
+    // MARK: Other disks
+
+    /// What a power cut would leave now.
+    func copy() -> Copy { Copy(image: disk.image, contents: contents, underWay: underWay) }
+
+    /// Replaces the disk while no process runs.
+    func restore(_ copy: Copy) {
+        disk = SimulatedDisk(copy.image, mutant: mutant)
+        (contents, underWay, isOpen) = (copy.contents, copy.underWay, false)
+    }
+
+    /// Replaces the disk by one with a new log.
+    func empty(membership: Membership) {
+        restore(SimulatedLog(membership: membership, mutant: nil).copy())
     }
 }
 
 // MARK: - Reading
 
 extension SimulatedLog {
-    func firstIndex() throws(LogStorageError) -> LogIndex { contents.base.next }
-    func lastIndex() throws(LogStorageError) -> LogIndex { contents.last }
-
-    func term(at index: LogIndex) throws(LogStorageError) -> Term {
-        if index == contents.base { return contents.baseTerm }
-        return try held(index).term
-    }
+    func firstIndex() throws(LogStorageError) -> LogIndex { try log.firstIndex() }
+    func lastIndex() throws(LogStorageError) -> LogIndex { try log.lastIndex() }
+    func term(at index: LogIndex) throws(LogStorageError) -> Term { try log.term(at: index) }
+    func snapshot() throws(LogStorageError) -> SnapshotDescriptor? { try log.snapshot() }
 
     func entries(
         from: LogIndex,
         to: LogIndex,
         bytesMax: Int
     ) throws(LogStorageError) -> [Entry] {
-        var result: [Entry] = []
-        var bytes = 0
-        var index = from
-        while index < to {
-            let entry = try held(index)
-            bytes += entry.weightBytes
-            if !result.isEmpty, bytes > bytesMax { break }
-            result.append(entry)
-            index = index.next
-        }
-        return result
-    }
-
-    func snapshot() throws(LogStorageError) -> SnapshotDescriptor? {
-        contents.manifests.last?.descriptor
-    }
-
-    private func held(_ index: LogIndex) throws(LogStorageError) -> Entry {
-        if index <= contents.base { throw .compacted(index: index, first: contents.base.next) }
-        if index == damaged { throw .damaged(index: index, "simulated") }
-        guard let entry = entry(at: index) else {
-            throw .unavailable(index: index, last: contents.last)
-        }
-        return entry
+        try log.entries(from: from, to: to, bytesMax: bytesMax)
     }
 }
