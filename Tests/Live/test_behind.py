@@ -133,7 +133,14 @@ def test_with_all_disks_full_the_leader_stays_and_deletes_go_on(cluster, memory_
         assert write(leader, f"small/{number}") == 200
     for disk in disks:
         take_every_block(disk)
-    eventually(lambda: write(leader, "large", LARGE) != 200, 60, "a refusal", pause=0.05)
+    # The disks do not fill at the same write, so leadership may move while two have space.
+    statuses = []
+
+    def stays_refused():
+        statuses.append(write(leader, "large", LARGE))
+        return len(statuses) >= 30 and 200 not in statuses[-30:]
+
+    eventually(stays_refused, 60, "refusals", pause=0.05)
     leader = cluster.leader()
     changes = leader.log().count("leadership changed")
     keys = iter(range(30))

@@ -14,6 +14,8 @@ final class DiskRollback {
         let host: Host
         /// Where its log ended; index 0 if it had no entry of its term.
         let promised: LogPosition
+        /// The newest entries were committed by its acknowledgments.
+        let wasNeeded: Bool
         /// A leader has told it all of that.
         var knows = false
     }
@@ -41,15 +43,15 @@ final class DiskRollback {
         let age = run.dice.skewed(20_000...(kind == .lostTail ? 1_000_000 : 15_000_000))
         run.plan(at: run.now + age, kind: 30) { [unowned self] in
             guard let leader = run.hosts.first(where: \.isLeader) else { return }
-            if leader !== host, run.dice.chance(500) { starveFollower(of: leader, sparing: host) }
+            let isNeeded = leader !== host && run.dice.chance(500)
+            if isNeeded { starveFollower(of: leader, sparing: host) }
             run.plan(at: run.now + run.dice.number(1_000...400_000), kind: 31) { [unowned self] in
-                rollBack(host, to: copy, kind)
+                rollBack(host, to: copy, kind, isNeeded: isNeeded)
             }
         }
         return true
     }
 
-    /// So that the newest entries are committed by the victim's acknowledgments.
     private func starveFollower(of leader: Host, sparing host: Host) {
         guard !run.isCalm else { return }
         let follower = run.dice.pick(run.hosts.filter { $0 !== leader && $0 !== host })
@@ -59,7 +61,7 @@ final class DiskRollback {
         }
     }
 
-    private func rollBack(_ host: Host, to copy: DiskCopy, _ kind: FaultKind) {
+    private func rollBack(_ host: Host, to copy: DiskCopy, _ kind: FaultKind, isNeeded: Bool) {
         guard !run.isCalm, !host.isLost, run.isMember(host), run.replacements.canSpareVoter,
             let term = host.process?.status.term,
             run.hosts.contains(where: { $0.isLeader && $0.process?.status.term == term })
@@ -68,11 +70,13 @@ final class DiskRollback {
         run.trace("node \(host.id.rawValue) gets an older disk: \(kind.name)")
         host.stop(.powerCut, in: run)
         let promised = max(host.logEnd, LogPosition(term: term, index: .zero))
-        victim = Victim(host: host, promised: promised)
+        victim = Victim(host: host, promised: promised, wasNeeded: isNeeded)
         rolledBack.insert(host.id)
         markers[host.id] = nil
         if kind == .lostTail { host.restoreLog(copy) } else { host.restore(copy) }
-        run.plan(at: run.now + run.dice.skewed(1_000...3_000_000), kind: 33) { [unowned run] in
+        // A leader that needs it steps down unless it is back within an election timeout.
+        let downtime = run.dice.skewed(1_000...(isNeeded ? 400_000 : 3_000_000))
+        run.plan(at: run.now + downtime, kind: 33) { [unowned run] in
             if !host.isUp { host.start(in: run) }
         }
     }
@@ -118,7 +122,7 @@ final class DiskRollback {
         victim?.knows = true
         run.tally.lossesFound += 1
         run.trace("node \(host.id.rawValue) knows that it has lost entries")
-        if run.dice.chance(500) { interruptRefill(of: host) }
+        if run.dice.chance(current.wasNeeded ? 900 : 300) { interruptRefill(of: host) }
     }
 
     private func interruptRefill(of host: Host) {

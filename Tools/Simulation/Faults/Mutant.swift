@@ -206,9 +206,12 @@ package enum Mutant: String, CaseIterable, Sendable {
             settings.nodeCount = 3
             settings.outdatedCount = 0
             settings.entriesPerSnapshot = 100_000
+            settings.raft.appendBytesMax = 4_000
+            settings.faultyMicroseconds = 30_000_000
             settings.faults = [.restoredDirectory, .lostTail]
         case .leadsWhenFull:
             settings.outdatedCount = 0
+            settings.faultyMicroseconds = 10_000_000
             settings.faults = [.leaderDiskFull]
         default: break
         }
