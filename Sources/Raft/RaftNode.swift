@@ -79,6 +79,8 @@ package struct RaftNode: ~Copyable {
     package var hasSpace = true
 
     var reports = ReportQueue()
+    /// Since the start.
+    var hasHeardLeader = false
     /// The newest committed entry that a peer has reported.
     var knownCommitted = LogPosition.zero
     /// The commit index in the leader's last append, also if this log ends before it.

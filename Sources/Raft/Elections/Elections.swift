@@ -6,6 +6,7 @@ extension RaftNode {
         memberships.current.isVoter(id) && !isRemoved && !isStorageFailed
             && !isUnfitToLead && writes.stalledTicks(now: now) < limits.storageStallTicks
             && pendingSnapshot == nil && forgotten == nil && log.end >= knownCommitted
+            && !awaitsReports
     }
 
     // MARK: Time
@@ -154,7 +155,9 @@ extension RaftNode {
         term: Term
     ) -> Bool {
         // Without a membership, this node's log is incomplete, and it cannot judge the candidate's.
-        guard !memberships.current.isEmpty, request.end >= leaderEndMin else { return false }
+        guard !memberships.current.isEmpty, request.end >= leaderEndMin, !awaitsReports else {
+            return false
+        }
         if request.isPreVote { return term > self.term }
         if vote == node { return true }
         // The term may come from a response, while the leader of the older term is still alive.
@@ -218,6 +221,7 @@ extension RaftNode {
         leaderSilence = 0
         electionElapsed = 0
         isRemoved = false
+        hasHeardLeader = true
     }
 
     /// Changes the role and clears the state of the previous one.

@@ -2,6 +2,17 @@
 struct ReportQueue {
     private var takers: [NodeID] = []
     private(set) var due: [NodeID] = []
+    /// Those that have sent one since the start.
+    private var senders: [NodeID] = []
+
+    /// Whether a connected peer that satisfies the condition has not reported since the start.
+    func hasUnheard(where condition: (NodeID) -> Bool) -> Bool {
+        takers.contains { !senders.contains($0) && condition($0) }
+    }
+
+    mutating func heard(_ peer: NodeID) {
+        if !senders.contains(peer) { senders.append(peer) }
+    }
 
     func isTaken(by peer: NodeID) -> Bool { takers.contains(peer) }
 

@@ -6,8 +6,17 @@
 // - Every report has the sender's last committed entry, and nodes without a leader report at each
 //   tick. Who has heard of a committed entry elects no log that lacks it. This refuses no candidate
 //   that could win if every disk were intact, since each leader has all committed entries.
+// - After its start a node takes part in no election before the voters that it can reach have
+//   reported, or a leader is heard.
 
 extension RaftNode {
+    /// Whether a voter may be about to tell this node that it has lost entries. The wait has a
+    /// limit, since that voter's disk may hang.
+    var awaitsReports: Bool {
+        !hasHeardLeader && now < UInt64(limits.startReportTicks)
+            && reports.hasUnheard(where: memberships.current.isVoter)
+    }
+
     // MARK: Sending
 
     /// Reports promise nothing, so they wait for no write: a node with a full disk must be heard.
@@ -31,6 +40,7 @@ extension RaftNode {
     // MARK: Receiving
 
     mutating func receiveReport(_ report: Message.Report, from node: NodeID, term: Term) {
+        reports.heard(node)
         knownCommitted = max(knownCommitted, report.committed)
         if role == .leader, term == self.term { return receiveFollowerReport(report, from: node) }
         if term >= self.term, report.acknowledged > .zero {

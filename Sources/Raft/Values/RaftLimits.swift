@@ -11,6 +11,8 @@ package struct RaftLimits: Hashable, Sendable {
     /// A write that takes this many ticks counts as stalled: a leader steps down if there are other
     /// voters, and other nodes start no election.
     package var storageStallTicks = 10
+    /// Ticks after its start for which a node may wait for other voters' reports before it votes.
+    package var startReportTicks = 40
     /// Pre-votes (thesis §9.6).
     package var isPreVoteEnabled = true
 
