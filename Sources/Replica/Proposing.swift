@@ -153,11 +153,8 @@ extension Consensus {
         if spaceControl.isQuorumFull, !Command.freesRoom(payload) {
             return .diskFull("too few voters have disk space")
         }
-        switch log.room {
-        case .normal: return nil
-        case .low(let reason): return Command.freesRoom(payload) ? nil : .diskFull(reason)
-        case .none(let reason): return .diskFull(reason)
-        }
+        return log.reserve(entryBytes: payload.count) { Command.freesRoom(payload) }
+            .map { .diskFull($0) }
     }
 
     func refusal(for error: RaftError) throws(ReplicaError) -> Refusal {
