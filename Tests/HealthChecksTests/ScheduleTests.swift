@@ -68,6 +68,15 @@ import Testing
         }
         #expect(statuses(probe, "pcccccp") == "p-wwccp")
     }
+
+    /// Programs write the largest number for "never"; counting on from it ended the process.
+    @Test func `thresholds may be the largest and the smallest number`() {
+        let never = probe { ($0.successesBeforePassing, $0.failuresBeforeCritical) = (.max, .max) }
+        #expect(statuses(never, "ccp") == "cc-")
+        #expect(statuses(never, "ppc") == "pp-")
+        let always = probe { ($0.successesBeforePassing, $0.failuresBeforeCritical) = (.min, .min) }
+        #expect(statuses(always, "cpc") == "cpc")
+    }
 }
 
 @Suite struct ReportGateTests {

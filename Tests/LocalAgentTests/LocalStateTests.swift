@@ -163,6 +163,18 @@ import Testing
         #expect(!memory.holds(for: check, boot: "b2", now: .after(0)))
     }
 
+    @Test(arguments: [Int.min, -1, .max])
+    func `a stored result may expire at any time`(seconds: Int) throws {
+        let json = JSONValue.object([
+            JSONMember(name: "CheckID", value: .string("c")),
+            JSONMember(name: "Status", value: .string("passing")),
+            JSONMember(name: "Expires", value: .number("\(seconds)")),
+        ])
+        let memory = try #require(CheckMemory(json))
+        let check = CheckDefinition(node: "", id: "c", ttlMilliseconds: 1)
+        #expect(memory.holds(for: check, boot: "", now: .after(1)) == (seconds > 0))
+    }
+
     @Test func `damaged files are named and left alone, and so is what the catalog has more`()
         throws
     {

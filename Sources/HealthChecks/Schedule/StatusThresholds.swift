@@ -6,6 +6,7 @@ struct StatusThresholds {
     private let successesBeforePassing: Int
     private let failuresBeforeWarning: Int
     private let failuresBeforeCritical: Int
+    /// Runs in a row. They begin at their thresholds, which may be the largest number.
     private var successes: Int
     private var failures: Int
 
@@ -23,12 +24,12 @@ struct StatusThresholds {
     /// The check's status after a run; nil: it keeps the old one. A warning counts as a success.
     mutating func status(after run: CheckStatus) -> CheckStatus? {
         if run == .critical {
-            failures += 1
+            if failures < .max { failures += 1 }
             successes = 0
             if failures >= failuresBeforeCritical { return .critical }
             return failures >= failuresBeforeWarning ? .warning : nil
         }
-        successes += 1
+        if successes < .max { successes += 1 }
         failures = 0
         return successes >= successesBeforePassing ? run : nil
     }

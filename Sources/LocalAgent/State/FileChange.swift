@@ -128,7 +128,8 @@ struct CheckMemory: Equatable, Sendable {
         self.id = id
         self.status = CheckStatus(status)
         output = json["Output"]?.text ?? ""
-        expires = Int64(json["Expires"]?.integer ?? 0) * 1_000
+        let seconds = Int64(json["Expires"]?.integer ?? 0)
+        expires = min(max(seconds, 0), .max / 1_000) * 1_000
         boot = json["Boot"]?.text?.text ?? ""
     }
 
