@@ -20,8 +20,10 @@ enum ProcessProbe {
 
     static func usage(dataDirectory: String) -> ProcessUsage {
         var usage = ProcessUsage()
-        usage.logBytes = bytes(below: DataDirectory.logPath(dataDirectory))
-        usage.dataBytes = bytes(below: dataDirectory) - usage.logBytes
+        let log = DataDirectory.logPath(dataDirectory)
+        usage.logBytes = bytes(below: log)
+        // Not a difference of two sums: files come and go between them.
+        usage.dataBytes = bytes(below: dataDirectory, except: log)
         usage.openFiles = names(in: "/proc/self/fd").count
         if let limit = SystemIdentity.openFilesMax() { usage.maxFiles = limit }
         return usage
@@ -63,17 +65,17 @@ enum ProcessProbe {
     }
 
     /// Allocated blocks, not file sizes as ZooKeeper adds up: LMDB's files are sparse and as long
-    /// as the map may grow.
-    private static func bytes(below directory: String) -> UInt64 {
-        let key = URLResourceKey.totalFileAllocatedSizeKey
-        let files = FileManager.default.enumerator(
-            at: URL(fileURLWithPath: directory),
-            includingPropertiesForKeys: [key]
-        )
+    /// as the map may grow. Symbolic links are followed.
+    /// - Parameter depth: levels of directories, which a link could continue for ever.
+    private static func bytes(below directory: String, except: String = "", depth: Int = 4)
+        -> UInt64
+    {
         var total: UInt64 = 0
-        while let file = files?.nextObject() as? URL {
-            let values = try? file.resourceValues(forKeys: [key])
-            total += UInt64(values?.totalFileAllocatedSize ?? 0)
+        for name in (try? FileSystem.list(directory)) ?? [] {
+            let path = "\(directory)/\(name)"
+            guard path != except, let status = try? FileSystem.status(path) else { continue }
+            total += UInt64(clamping: status.allocatedBytes)
+            if status.isDirectory, depth > 1 { total += bytes(below: path, depth: depth - 1) }
         }
         return total
     }
