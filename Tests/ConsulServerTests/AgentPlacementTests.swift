@@ -13,8 +13,15 @@ import VirtualReplica
     /// n1 is asked, n2 and n3 are its peers on other machines.
     private let node: TestNode
 
-    init() throws {
-        node = try TestNode { $0.address = "10.0.0.1" }
+    init() throws { try self.init(deniesByDefault: false) }
+
+    private init(deniesByDefault: Bool) throws {
+        node = try TestNode { settings in
+            settings.address = "10.0.0.1"
+            settings.allowsScripts = true
+            settings.tokens.isEnabled = deniesByDefault
+            settings.tokens.allowsByDefault = false
+        }
         try node.raiseLevel()
         node.replica.sharedStatus.update { status in
             status.servers = (1...3).map { number in
@@ -113,6 +120,38 @@ import VirtualReplica
             #expect(try client.ask("PUT", "/v1/agent/service/deregister/web").status == 200)
         }
         #expect(try places() == ["n2"])
+    }
+
+    /// The check of rights looked only at this server's node, and permitted what it did not find.
+    @Test(arguments: [
+        ("GET", "service/web", 403), ("GET", "health/service/id/web", 403),
+        ("GET", "service/own", 403), ("GET", "service/OWN", 404), ("GET", "service/WEB", 404),
+        ("GET", "health/service/id/OWN", 404), ("GET", "service/OWN?hash=1", 404),
+        ("PUT", "service/deregister/web", 403), ("PUT", "check/fail/SERVICE:WEB", 403),
+    ])
+    func `a client without rights gets no service, wherever it is and however it is spelled`(
+        method: String,
+        path: String,
+        status: Int
+    ) throws {
+        let guarded = try Self(deniesByDefault: true)
+        try guarded.registerElsewhere()
+        let own = ServiceDefinition(id: "own", name: "own")
+        try guarded.propose(
+            Register(node: NodeDefinition(name: "n1"), skipNodeUpdate: true, service: own)
+        )
+        let client = try guarded.node.connect(from: "10.0.0.7")
+        #expect(try client.ask(method, "/v1/agent/\(path)").status == status)
+    }
+
+    /// That server may be of a version that runs it though only its local commands are enabled.
+    @Test func `at level 2 no command is put on another server`() throws {
+        try registerElsewhere()
+        let client = try node.connect(from: "10.0.0.7")
+        let check = #"{"Name":"c","ServiceID":"web","Args":["true"],"Interval":"9s"}"#
+        let response = try client.ask("PUT", "/v1/agent/check/register", check)
+        #expect(response.status == 500)
+        #expect(response.body.hasSuffix("at its service's server, n2"))
     }
 
     @Test func `a service is deregistered through another server`() throws {

@@ -140,10 +140,9 @@ enum CatalogEvaluation {
         _ view: borrowing StateView
     ) throws(StateError) -> QueryResult {
         let index = try view.nodeIndex(node)
-        guard id != AgentHandler.ownService, let service = try view.service(node: node, id: id)
-        else {
+        guard let service = try AgentPlacement.service(id, on: node, view) else {
             return QueryResult(
-                response: .text(404, "unknown service ID: \(id)"),
+                response: AgentHandler.notFound(service: id),
                 index: index,
                 isMissing: true
             )

@@ -137,6 +137,10 @@ enum AgentHandler {
         return filter.matches(value)
     }
 
+    static func notFound(service id: ByteString) -> Response {
+        .text(404, "unknown service ID: \(id)")
+    }
+
     /// One service. `?hash=` waits until its contents change.
     private static func service(
         _ request: Request,

@@ -28,7 +28,6 @@ enum AgentHealth {
     }
 
     static func byID(_ request: Request, _ loop: ConsulLoop) throws(StateError) -> Response {
-        if request.suffix.isEmpty { return .text(500, "Bad request: Missing serviceID") }
         let id = request.suffixName
         guard let found = try AgentPlacement.service(id, request, loop) else {
             return notFound(id, request)
@@ -40,7 +39,8 @@ enum AgentHealth {
     }
 
     /// In text format the reason is a JSON string, as in Consul.
-    private static func notFound(_ id: ByteString, _ request: Request) -> Response {
+    static func notFound(_ id: ByteString, _ request: Request) -> Response {
+        if id.bytes.isEmpty { return .text(500, "Bad request: Missing serviceID") }
         let reason = "ServiceId \(id) not found"
         var json = JSONWriter()
         if request.parameters.first("format") == "text" {

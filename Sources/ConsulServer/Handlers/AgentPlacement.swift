@@ -19,14 +19,21 @@ enum AgentPlacement {
         _ request: Request,
         _ loop: ConsulLoop
     ) throws(StateError) -> ServiceRecord? {
-        if id == AgentHandler.ownService { return nil }
-        return try meant(request, loop) { node throws(StateError) -> ServiceRecord? in
-            let found = try loop.replica.read { view throws(StateError) in
-                try view.service(node: node, id: id)
-            }
-            // The catalog compares names without regard to case, the agent does not.
-            return found?.definition.id == id ? found : nil
+        try meant(request, loop) { node throws(StateError) -> ServiceRecord? in
+            try loop.replica.read { view throws(StateError) in try service(id, on: node, view) }
         }
+    }
+
+    /// The service of one server's node. The catalog compares IDs without regard to case, the agent
+    /// does not.
+    static func service(
+        _ id: ByteString,
+        on node: ByteString,
+        _ view: borrowing StateView
+    ) throws(StateError) -> ServiceRecord? {
+        if id == AgentHandler.ownService { return nil }
+        let found = try view.service(node: node, id: id)
+        return found?.definition.id == id ? found : nil
     }
 
     /// The check that a call means; nil: none.

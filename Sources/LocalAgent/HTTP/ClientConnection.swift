@@ -194,8 +194,11 @@ final class ClientConnection: ChannelInboundHandler {
     }
 
     private func perform(_ request: AgentRequest, if decision: TokenRights.Decision) {
-        guard case .refused(let text) = decision else { return perform(request) }
-        respond(RouteRights.refusal(of: request, text, agent.state))
+        switch decision {
+        case .allowed: perform(request)
+        case .refused(let text): respond(RouteRights.refusal(of: request, text, agent.state))
+        case .unknown: respond(.text(403, ErrorTexts.permissionDenied))
+        }
     }
 
     private func perform(_ request: AgentRequest) {
