@@ -98,13 +98,20 @@ package struct AgentConfiguration: Sendable {
 /// Secrets of ACL tokens; "": none.
 package struct AgentTokens: Sendable {
     /// For clients that send none.
-    package var standard: ByteString = ""
+    package var standard: ByteString = "" { didSet { standard = Self.trimmed(standard) } }
     /// For the agent's own requests; "": `standard`.
-    package var agent: ByteString = ""
+    package var agent: ByteString = "" { didSet { agent = Self.trimmed(agent) } }
 
     package init(standard: ByteString = "", agent: ByteString = "") {
-        self.standard = standard
-        self.agent = agent
+        self.standard = Self.trimmed(standard)
+        self.agent = Self.trimmed(agent)
+    }
+
+    /// Files and variables often leave a blank or a line's end around a secret.
+    private static func trimmed(_ secret: ByteString) -> ByteString {
+        var rest = secret.bytes.drop { " \t\r\n".utf8.contains($0) }
+        while let last = rest.last, " \t\r\n".utf8.contains(last) { rest.removeLast() }
+        return ByteString(Array(rest))
     }
 
     var own: ByteString { agent.bytes.isEmpty ? standard : agent }

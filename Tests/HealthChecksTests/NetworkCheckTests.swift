@@ -54,6 +54,12 @@ import Testing
         try await plain.stop()
     }
 
+    /// The resolver took the part before the NUL, and the whole went into a header.
+    @Test func `an address with control characters is not dialled`() async throws {
+        let found = try await Results.first(of: probe { $0.grpc = "127.0.0.1\0\r\nA: b:1" })
+        #expect(found.status == "critical" && found.output.hasSuffix("invalid character"))
+    }
+
     @Test func `an address that cannot be dialled is critical`() async throws {
         let reasons: [ByteString: String] = [
             "127.0.0.1": "missing port in address", "127.0.0.1:x": "invalid port",

@@ -160,6 +160,27 @@ import Testing
         }
     }
 
+    /// A token from a query or a body added lines, and whole requests, to those of the agent.
+    @Test(
+        arguments: [
+            ("a\r\nB: c", "a%0d%0aB: c"), ("a\n", "a%0a"), ("\0\t\u{7f}", "%00%09%7f"),
+            (" a b ", "%20a b%20"),
+        ] as [(ByteString, String)]
+    )
+    func `a token stays within its header`(token: ByteString, value: String) throws {
+        let field = "X-Consul-Token: \(value)\r\n"
+        let passed = try forwarded("GET /", token: token)
+        #expect(passed == "GET / HTTP/1.1\r\n\(field)Host: x\r\n\r\n")
+        let own = text(OwnRequest(target: "/", token: token).bytes())
+        #expect(own == "GET / HTTP/1.1\r\nHost: roost\r\n\(field)\r\n")
+    }
+
+    @Test func `configured tokens lose the blanks around them`() {
+        var tokens = AgentTokens(standard: " a\r\n")
+        tokens.agent = "b\t"
+        #expect(tokens.standard == "a" && tokens.agent == "b")
+    }
+
     @Test func `the agent's node stands for _agent`() throws {
         let sent = try forwarded("GET /v1/catalog/nodes?near=_agent&x=near=_agent")
         #expect(sent.hasPrefix("GET /v1/catalog/nodes?near=m+1&x=near=_agent HTTP/1.1\r\n"))

@@ -95,6 +95,10 @@ struct CheckPlan {
         _ text: String,
         _ network: String
     ) throws(CheckError) -> HostPort {
+        // The resolver would stop at a NUL, and the rest would reach gRPC's `:authority`.
+        guard text.utf8.allSatisfy({ $0 >= 0x20 && $0 != 0x7f }) else {
+            throw CheckError("dial \(network): address \(Strconv.quoted(text)): invalid character")
+        }
         if let address = HostPort(text.hasPrefix(":") ? "localhost\(text)" : text) {
             return address
         }

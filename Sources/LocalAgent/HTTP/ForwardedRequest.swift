@@ -27,7 +27,7 @@ struct ForwardedRequest {
         let head = HeadFields(Array(request.headBytes.readableBytesView))
         var writer = ByteWriter(reserving: head.bytes.count + request.body.readableBytes + 128)
         writer.append(namesAgent ? requestLine(head) : Array(head.bytes[head.firstLine]))
-        if addsToken { writer.append("X-Consul-Token: \(token)\r\n") }
+        if addsToken { TokenField.append(token, to: &writer) }
         for field in head.fields {
             if head.has(field, named: "expect") { continue }
             let frames =

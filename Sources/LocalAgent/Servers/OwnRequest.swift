@@ -5,7 +5,7 @@ import NIOCore
 /// A request of the agent itself. All of them may be executed twice.
 struct OwnRequest {
     var method = "GET"
-    /// With its query.
+    /// With its query; names in it are escaped.
     var target: String
     var body: [UInt8] = []
     /// "": none.
@@ -16,11 +16,7 @@ struct OwnRequest {
     func bytes() -> ByteBuffer {
         var writer = ByteWriter(reserving: 192 + body.count)
         writer.append("\(method) \(target) HTTP/1.1\r\nHost: roost\r\n")
-        if !token.bytes.isEmpty {
-            writer.append("X-Consul-Token: ")
-            writer.append(token.bytes)
-            writer.append("\r\n")
-        }
+        TokenField.append(token, to: &writer)
         if method != "GET" { writer.append("Content-Length: \(body.count)\r\n") }
         writer.append("\r\n")
         writer.append(body)
