@@ -13,9 +13,10 @@ import NIOPosix
 /// The module must never know the catalog: its owner says what to run, and stores the results. TTL
 /// and alias checks, which follow from the catalog, are the owner's.
 ///
-/// Map: `RunnableCheck` has what goes in and comes out. `Plans` is pure: definitions of checks,
-/// requests and responses. `Schedule` decides what runs when, and which results are reported.
-/// `Runs` has one file for each kind of check, over `ServiceConnection`.
+/// Map: `RunnableCheck` has what goes in and comes out, `ScriptPolicy` whose commands may run.
+/// `Plans` is pure: definitions of checks, requests and responses. `Schedule` decides what runs
+/// when, and which results are reported. `Runs` has one file for each kind of check, over
+/// `ServiceConnection`.
 package final class CheckRunner: Sendable {
     private let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
     private let entry: LoopEntry

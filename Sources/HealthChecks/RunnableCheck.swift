@@ -8,6 +8,7 @@ package struct RunnableCheck: Equatable, Sendable {
     /// Chosen by the owner; unique in its runner.
     package var id: ByteString
     package var probe: CheckProbe
+    package var source: CheckSource
     /// What the owner knows of the check. Only results that differ from it are reported.
     package var status: CheckStatus
     package var output: ByteString
@@ -15,11 +16,13 @@ package struct RunnableCheck: Equatable, Sendable {
     package init(
         id: ByteString,
         probe: CheckProbe,
+        source: CheckSource = .remote,
         status: CheckStatus = .critical,
         output: ByteString = ""
     ) {
         self.id = id
         self.probe = probe
+        self.source = source
         self.status = status
         self.output = output
     }
@@ -37,8 +40,7 @@ package struct CheckResult: Equatable, Sendable {
 }
 
 package struct CheckRunnerSettings: Sendable {
-    /// Whether script checks run; otherwise they are critical.
-    package var allowsScripts = false
+    package var scripts = ScriptPolicy.disabled
     /// `check_output_max_size`: the end of a longer output is kept. A check can lower it.
     package var outputBytesMax = 4_096
     /// `check_update_interval`: a change of the output alone is reported at most this often.

@@ -284,6 +284,7 @@ final class AgentLoop {
                 RunnableCheck(
                     id: check.definition.id,
                     probe: check.probe,
+                    source: check.isConfigured ? .file : .remote,
                     status: check.definition.status,
                     output: check.definition.output
                 )

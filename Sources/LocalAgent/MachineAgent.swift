@@ -128,8 +128,10 @@ package struct MachineAgent: Sendable {
 
     private var runnerSettings: CheckRunnerSettings {
         var settings = CheckRunnerSettings()
-        settings.allowsScripts =
-            configuration.enableScriptChecks || configuration.enableLocalScriptChecks
+        settings.scripts = ScriptPolicy(
+            enablesAll: configuration.enableScriptChecks,
+            enablesLocal: configuration.enableLocalScriptChecks
+        )
         settings.outputBytesMax = configuration.limits.http.checkOutputBytesMax
         // The agent's own routes show each output; only the catalog gets them later.
         settings.updateOutputAfterMilliseconds = 0

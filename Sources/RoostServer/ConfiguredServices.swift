@@ -12,6 +12,7 @@ struct ConfiguredServices: Service {
     private let replica: ReplicaClient
     private let status: SharedStatus
     private let consul: ConsulLoops
+    private let checks: ServerChecks
     private let loop: any EventLoop
     private let definitions: AsyncStream<ConsulDefinitions>
     private let logger: Logger
@@ -25,6 +26,7 @@ struct ConfiguredServices: Service {
         replica = engine.replicaClient
         status = engine.sharedStatus
         self.consul = consul
+        checks = engine.checks
         loop = engine.loops.contexts[0].loop
         self.definitions = definitions
         self.logger = logger
@@ -35,10 +37,8 @@ struct ConfiguredServices: Service {
         // Not awaited at shutdown: it may wait for a leader that does not respond.
         defer { task?.cancel() }
         for await definitions in definitions.cancelOnGracefulShutdown() {
-            let wanted = FileDefinitions(
-                services: definitions.services.map(\.body),
-                checks: definitions.checks.map(\.body)
-            )
+            let wanted = FileDefinitions(definitions)
+            checks.adopt(wanted)
             task?.cancel()
             task = Task { [earlier = task] in
                 await earlier?.value
@@ -97,6 +97,15 @@ struct ConfiguredServices: Service {
         logger.error(
             "catalog rejected a service of the configuration",
             metadata: ["error": "\(error)"]
+        )
+    }
+}
+
+extension FileDefinitions {
+    init(_ definitions: ConsulDefinitions) {
+        self.init(
+            services: definitions.services.map(\.body),
+            checks: definitions.checks.map(\.body)
         )
     }
 }

@@ -93,8 +93,7 @@ final class Engine: Sendable {
         checks = ServerChecks(
             parts.loops,
             nodeName: storage.log.identity.name,
-            allowsScripts: configuration.enableScriptChecks
-                || configuration.enableLocalScriptChecks,
+            configuration,
             logger: parts.logger
         )
         memory = parts.memoryThread(configuration)

@@ -146,6 +146,7 @@ import VirtualReplica
 
     /// That server may be of a version that runs it though only its local commands are enabled.
     @Test func `at level 2 no command is put on another server`() throws {
+        node.replica.sharedStatus.update { $0.level = .two }
         try registerElsewhere()
         let client = try node.connect(from: "10.0.0.7")
         let check = #"{"Name":"c","ServiceID":"web","Args":["true"],"Interval":"9s"}"#

@@ -13,7 +13,7 @@ import Testing
             $0.timeout = GoDuration(milliseconds: timeout)
             $0.outputBytesMax = 20
         }
-        return try await Results.first(of: probe) { $0.allowsScripts = true }
+        return try await Results.first(of: probe) { $0.scripts = .all }
     }
 
     @Test func `the exit code decides`() async throws {
@@ -62,14 +62,29 @@ import Testing
     @Test func `a program that does not exist is critical`() async throws {
         let probe = probe { $0.arguments = ["/no/program"] }
         #expect(
-            try await Results.first(of: probe) { $0.allowsScripts = true }
+            try await Results.first(of: probe) { $0.scripts = .all }
                 == .critical("exec: \"/no/program\": no such file or directory")
         )
     }
 
-    @Test func `scripts run only if the settings allow them`() async throws {
-        let found = try await Results.first(of: probe { $0.arguments = ["/bin/true"] })
-        #expect(found.status == "critical")
-        #expect(found.output.hasPrefix("Scripts are disabled on this agent"))
+    @Test(
+        arguments: [
+            (.disabled, .file, false), (.disabled, .remote, false), (.local, .file, true),
+            (.local, .remote, false), (.all, .file, true), (.all, .remote, true),
+        ] as [(ScriptPolicy, CheckSource, Bool)]
+    )
+    func `scripts run only if the settings allow their source`(
+        policy: ScriptPolicy,
+        source: CheckSource,
+        runs: Bool
+    ) async throws {
+        let results = Results { $0.scripts = policy }
+        var script = check("c", probe { $0.arguments = ["/bin/true"] })
+        script.source = source
+        results.runner.run([script])
+        let result = try await results.next().result
+        try await results.runner.stop()
+        #expect(result.status == (runs ? .passing : .critical))
+        #expect(result.output.text.hasPrefix("Scripts are disabled on this agent") == !runs)
     }
 }

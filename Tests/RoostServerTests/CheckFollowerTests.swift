@@ -1,6 +1,7 @@
 import Bytes
 import Commands
 import ConsulProtocol
+import ConsulServer
 import Foundation
 import HealthChecks
 import Logging
@@ -40,6 +41,7 @@ import VirtualReplica
             on: replica.eventLoop,
             node: "n1",
             logger: Logger(label: "test"),
+            fileCommands: { FileDefinitions(services: [], checks: []).commands },
             run: { checks, ended in
                 given.sets.append(checks)
                 given.ended.append(ended)

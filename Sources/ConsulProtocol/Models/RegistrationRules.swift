@@ -67,11 +67,14 @@ extension CheckProbe {
         return "FailuresBeforeWarning can't be higher than FailuresBeforeCritical"
     }
 
+    public static let remoteScriptRefusal =
+        "Scripts are disabled on this agent from remote calls; to enable, "
+        + "configure 'enable_script_checks' to true"
+
     /// Why a valid check of a request is not run here; nil: it is.
     public func refusal(allowsScripts: Bool) -> String? {
         if !arguments.isEmpty, type != "docker", !allowsScripts {
-            return "Scripts are disabled on this agent from remote calls; to enable, "
-                + "configure 'enable_script_checks' to true"
+            return Self.remoteScriptRefusal
         }
         return switch type {
         case "docker":

@@ -19,6 +19,12 @@ enum AgentCheckDefinition {
         return .respond(.text(500, "\(text); see roost members"))
     }
 
+    /// Whether commands may be put on a server's node. Before level 3 another server may run them
+    /// though only its local ones are enabled. May go when `ClusterLevel.oldest` is 3.
+    static func mayPlaceCommands(on node: ByteString, _ loop: ConsulLoop) -> Bool {
+        node == loop.place.node || loop.replica.status.level >= .three
+    }
+
     /// A check that exists keeps its status and output; a given status counts only for a new check.
     /// - Parameter old: from the newest state: a check that the leader has made critical must not
     ///   pass again without a heartbeat.
@@ -52,12 +58,19 @@ extension CheckProbe {
     /// Whether a server or an agent has to run the check, or to derive its status.
     var isRun: Bool { type != "ttl" }
 
-    /// Whether the result depends on the machine where the check is run.
-    var looksAtMachine: Bool { type == "script" || type == "os_service" }
+    /// Whether the result depends on the machine where the check is run. Its type does not tell:
+    /// one with `H2PING` and `Args` is called "h2ping", and runs the command.
+    var looksAtMachine: Bool { !arguments.isEmpty || !osService.bytes.isEmpty }
 }
 
 extension CheckDefinition {
-    var looksAtMachine: Bool { type == "script" || type == "os_service" }
+    var looksAtMachine: Bool { decodedProbe?.looksAtMachine ?? false }
+
+    var hasCommand: Bool { decodedProbe?.arguments.isEmpty == false }
+
+    fileprivate var decodedProbe: CheckProbe? {
+        probe.flatMap { try? CheckProbe(definition: $0.bytes) }
+    }
 }
 
 extension JSONWriter {
@@ -65,9 +78,7 @@ extension JSONWriter {
     /// secrets, and are left out.
     mutating func localCheck(_ record: CheckRecord) {
         let check = record.definition
-        guard let stored = check.probe, var probe = try? CheckProbe(definition: stored.bytes) else {
-            return agentCheck(record)
-        }
+        guard var probe = check.decodedProbe else { return agentCheck(record) }
         (probe.header, probe.body, probe.arguments) = ([], "", [])
         beginObject()
         member("Node", check.node)

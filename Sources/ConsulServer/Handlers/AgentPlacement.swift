@@ -111,7 +111,9 @@ enum AgentPlacement {
                 // replaced if the ID is taken everywhere.
                 server = try ServiceMove.free(for: service.id, among: others, view) ?? own
             }
-            guard let known, server != own || taken == nil else {
+            guard let known, server != own || taken == nil,
+                try mayMove(known.record, to: server, loop, view)
+            else {
                 return Target(server: server, machine: machine, oldNode: server.node)
             }
             return Target(
@@ -161,6 +163,16 @@ enum AgentPlacement {
         return nil
     }
 
+    private static func mayMove(
+        _ service: ServiceRecord,
+        to server: ServerPlace,
+        _ loop: ConsulLoop,
+        _ view: borrowing StateView
+    ) throws(StateError) -> Bool {
+        if AgentCheckDefinition.mayPlaceCommands(on: server.node, loop) { return true }
+        return try !view.checks(of: service).contains(where: \.definition.hasCommand)
+    }
+
     // MARK: Heartbeats
 
     /// The transaction by which the update of a check also moves its service away from a server
@@ -177,7 +189,8 @@ enum AgentPlacement {
         return try loop.replica.read { view throws(StateError) -> Transaction? in
             guard try !ServiceMove.isAlive(old, view),
                 let service = try view.service(node: old.node, id: check.serviceID),
-                let new = try ServiceMove.free(for: check.serviceID, among: places, view)
+                let new = try ServiceMove.free(for: check.serviceID, among: places, view),
+                try mayMove(service, to: new, loop, view)
             else { return nil }
             var operations = try ServiceMove.operations(service, from: old, to: new, view)
             operations.append(.check(.set, check.moved(from: old, to: new), index: 0))

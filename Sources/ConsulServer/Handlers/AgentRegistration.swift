@@ -95,6 +95,14 @@ enum AgentRegistration {
                 let id = Strconv.quoted(body.serviceID.text)
                 return .respond(.text(404, "ServiceID \(id) does not exist"))
             }
+            guard
+                body.probe.arguments.isEmpty
+                    || AgentCheckDefinition.mayPlaceCommands(on: service.node, loop)
+            else {
+                let text =
+                    "Until all servers are upgraded, register a command at its service's server"
+                return .respond(.text(500, "\(text), \(service.node)"))
+            }
             let old = try stored(body.id, on: service.node, loop)
             var check = AgentCheckDefinition.make(body, on: service.node, old: old, loop.limits)
             check.machine = service.definition.machine

@@ -1,5 +1,5 @@
-import Bytes
-import Commands
+package import Bytes
+package import Commands
 package import ConsulProtocol
 import Replica
 package import StateMachine
@@ -12,7 +12,21 @@ package struct FileDefinitions: Sendable {
 
     package init(services: [ServiceBody], checks: [CheckBody]) {
         self.services = services
-        self.checks = checks
+        self.checks = checks.map { check in
+            var check = check
+            if check.id.bytes.isEmpty { check.id = check.name }
+            if check.name.bytes.isEmpty { check.name = check.id }
+            return check
+        }
+    }
+
+    package var commands: FileCommands {
+        var probes: [ByteString: ByteString] = [:]
+        for check in services.flatMap({ $0.namedChecks(of: $0.definition().id) }) + checks {
+            let isCommand = !check.probe.arguments.isEmpty
+            probes[check.id] = isCommand ? ByteString(check.probe.definitionJSON()) : nil
+        }
+        return FileCommands(probes: probes)
     }
 
     /// What the catalog needs to have these definitions and no others of files.
@@ -81,11 +95,22 @@ package struct FileDefinitions: Sendable {
         on loop: ConsulLoop,
         _ stored: [CheckDefinition]
     ) -> CheckDefinition {
-        var check = check
-        if check.id.bytes.isEmpty { check.id = check.name }
-        if check.name.bytes.isEmpty { check.name = check.id }
         let old = stored.first { $0.id == check.id }
         return AgentCheckDefinition.make(check, on: loop.place.node, old: old, loop.limits)
+    }
+}
+
+/// The checks of this server's files that are commands.
+///
+/// The catalog's mark alone does not show that a command is this server's: it moves with its
+/// service to another server, and outlives the file. So a local command is taken from here.
+package struct FileCommands: Sendable {
+    /// By the checks' IDs, as `CheckDefinition.probe`.
+    fileprivate let probes: [ByteString: ByteString]
+
+    /// What the files say of a check of this server's node; nil: it is not one of their commands.
+    package func probe(of check: CheckDefinition) -> ByteString? {
+        check.isFromFile ? probes[check.id] : nil
     }
 }
 

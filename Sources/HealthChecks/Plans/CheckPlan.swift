@@ -29,9 +29,13 @@ struct CheckPlan {
     let skipsVerification: Bool
 
     /// nil for checks that are not the runner's: TTL, alias and Docker checks.
-    init?(_ probe: CheckProbe, _ settings: CheckRunnerSettings) {
+    init?(_ probe: CheckProbe, from source: CheckSource = .remote, _ settings: CheckRunnerSettings)
+    {
         do throws(CheckError) {
-            guard let action = try Self.action(probe, settings) else { return nil }
+            guard let action = try Self.action(probe) else { return nil }
+            if case .script = action, let refusal = settings.scripts.refusal(of: source) {
+                throw CheckError(refusal)
+            }
             self.action = action
         } catch {
             action = .invalid(error.text)
@@ -57,10 +61,7 @@ struct CheckPlan {
 
     /// If a definition has several targets, the first one in this order counts, as in Consul's
     /// agent.
-    private static func action(
-        _ probe: CheckProbe,
-        _ settings: CheckRunnerSettings
-    ) throws(CheckError) -> Action? {
+    private static func action(_ probe: CheckProbe) throws(CheckError) -> Action? {
         if probe.ttl.nanoseconds > 0 { return nil }
         if !probe.http.bytes.isEmpty {
             return .http(try HTTPRequest(probe), followsRedirects: !probe.disablesRedirects)
@@ -77,15 +78,7 @@ struct CheckPlan {
         }
         if !probe.containerID.bytes.isEmpty { return nil }
         if !probe.osService.bytes.isEmpty { return .unit(probe.osService.text) }
-        if !probe.arguments.isEmpty {
-            guard settings.allowsScripts else {
-                throw CheckError(
-                    "Scripts are disabled on this agent; to enable, configure "
-                        + "'enable_script_checks' or 'enable_local_script_checks' to true"
-                )
-            }
-            return .script(probe.arguments.map(\.text))
-        }
+        if !probe.arguments.isEmpty { return .script(probe.arguments.map(\.text)) }
         guard !probe.h2ping.bytes.isEmpty else { return nil }
         return .ping(try address(probe.h2ping.text, "tcp"), isSecured: probe.pingsOverTLS)
     }

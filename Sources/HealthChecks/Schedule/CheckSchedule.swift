@@ -27,6 +27,7 @@ final class CheckSchedule {
         let id: ByteString
         let number: Int
         let probe: CheckProbe
+        let source: CheckSource
         let plan: CheckPlan
         var thresholds: StatusThresholds
         var gate: ReportGate
@@ -38,6 +39,7 @@ final class CheckSchedule {
             id = check.id
             self.number = number
             probe = check.probe
+            source = check.source
             self.plan = plan
             thresholds = StatusThresholds(check.probe)
             gate = ReportGate(known: check.known)
@@ -73,13 +75,13 @@ final class CheckSchedule {
 
     private func keep(_ wanted: RunnableCheck) {
         if let old = check(wanted.id) {
-            if old.probe == wanted.probe {
+            if old.probe == wanted.probe, old.source == wanted.source {
                 old.gate.known = wanted.known
                 return
             }
             remove(old)
         }
-        guard let plan = CheckPlan(wanted.probe, settings) else { return }
+        guard let plan = CheckPlan(wanted.probe, from: wanted.source, settings) else { return }
         warnOfInterval(wanted, plan)
         let number = freeNumbers.popLast() ?? checks.count
         if number == checks.count { checks.append(nil) }

@@ -1,6 +1,7 @@
 import Bytes
 import Commands
 import ConsulProtocol
+import ConsulServer
 import HealthChecks
 import Logging
 import NIOCore
@@ -19,8 +20,9 @@ final class CheckFollower: LoopClient {
 
     private struct Followed {
         let id: ByteString
-        /// As the catalog has it.
+        /// The probe, encoded.
         let definition: ByteString
+        let source: CheckSource
         let probe: CheckProbe
         var result: CheckResult?
         /// Whether the result is on its way to the catalog.
@@ -31,6 +33,7 @@ final class CheckFollower: LoopClient {
     private let loop: any EventLoop
     private let node: ByteString
     private let logger: Logger
+    private let fileCommands: () -> FileCommands
     private let run: (_ checks: [RunnableCheck], _ ended: [ByteString]) -> Void
     private var slot: ClientSlot?
     /// These and the next two by ID in lower case, as the catalog compares them.
@@ -52,12 +55,14 @@ final class CheckFollower: LoopClient {
         on loop: any EventLoop,
         node: ByteString,
         logger: Logger,
+        fileCommands: @escaping () -> FileCommands,
         run: @escaping (_ checks: [RunnableCheck], _ ended: [ByteString]) -> Void
     ) {
         self.replica = replica
         self.loop = loop
         self.node = node
         self.logger = logger
+        self.fileCommands = fileCommands
         self.run = run
     }
 
@@ -129,13 +134,22 @@ final class CheckFollower: LoopClient {
     private func follow(_ checks: [CheckDefinition]) {
         var outdated = changed
         var new: [(check: CheckDefinition, entry: Followed)] = []
+        let commands = fileCommands()
         for check in checks {
-            guard let definition = check.probe else { continue }
+            let command = commands.probe(of: check)
+            guard let definition = command ?? check.probe else { continue }
+            let source: CheckSource = command == nil ? .remote : .file
             let old = followed[check.id.lowercased]
-            if old?.definition == definition, old?.id == check.id {
+            if old?.definition == definition, old?.source == source, old?.id == check.id {
                 outdated.remove(check.id.lowercased)
             } else if let probe = probe(definition, of: check) {
-                new.append((check, Followed(id: check.id, definition: definition, probe: probe)))
+                let entry = Followed(
+                    id: check.id,
+                    definition: definition,
+                    source: source,
+                    probe: probe
+                )
+                new.append((check, entry))
             }
         }
         aliases.subtract(outdated)
@@ -147,9 +161,14 @@ final class CheckFollower: LoopClient {
                 aliases.insert(check.id.lowercased)
                 continue
             }
-            let (id, status, output) = (check.id, check.status, check.output)
             runnable.append(
-                RunnableCheck(id: id, probe: entry.probe, status: status, output: output)
+                RunnableCheck(
+                    id: check.id,
+                    probe: entry.probe,
+                    source: entry.source,
+                    status: check.status,
+                    output: check.output
+                )
             )
         }
         if !runnable.isEmpty || !ended.isEmpty { run(runnable, ended) }

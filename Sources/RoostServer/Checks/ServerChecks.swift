@@ -1,4 +1,6 @@
 import Bytes
+import ConsulConfiguration
+import ConsulServer
 import HealthChecks
 import Logging
 import NIOCore
@@ -15,15 +17,24 @@ final class ServerChecks: Sendable {
     private let logger: Logger
     private let hasBegun = Atomic<Bool>(false)
     private let runner = Mutex<CheckRunner?>(nil)
+    private let fileCommands: Mutex<FileCommands>
     private let follower: NIOLoopBoundBox<CheckFollower?>
 
-    /// - Parameter allowsScripts: whether to run commands, also those that were registered while it
-    ///   was allowed.
-    init(_ loops: ClientLoops, nodeName: String, allowsScripts: Bool, logger: Logger) {
+    init(
+        _ loops: ClientLoops,
+        nodeName: String,
+        _ configuration: ServerConfiguration,
+        logger: Logger
+    ) {
         self.loops = loops
         node = ByteString(nodeName)
         var settings = CheckRunnerSettings()
-        settings.allowsScripts = allowsScripts
+        settings.scripts = ScriptPolicy(
+            enablesAll: configuration.enableScriptChecks,
+            enablesLocal: configuration.enableLocalScriptChecks
+        )
+        let files = FileDefinitions(configuration.consul?.definitions ?? ConsulDefinitions())
+        fileCommands = Mutex(files.commands)
         self.settings = settings
         self.logger = logger
         follower = NIOLoopBoundBox.makeEmptyBox(
@@ -38,6 +49,12 @@ final class ServerChecks: Sendable {
         loops.contexts[0].loop.execute { self.begin() }
     }
 
+    /// The files were read again. Call it before their definitions are written to the catalog.
+    func adopt(_ files: FileDefinitions) {
+        let commands = files.commands
+        fileCommands.withLock { $0 = commands }
+    }
+
     private func begin() {
         let loop = loops.contexts[0].loop
         let runner = CheckRunner(settings: settings, logger: logger) { [follower] id, result in
@@ -49,6 +66,7 @@ final class ServerChecks: Sendable {
             on: loop,
             node: node,
             logger: logger,
+            fileCommands: { self.fileCommands.withLock { $0 } },
             run: { runner.run($0, ending: $1) }
         )
         follower.value = new

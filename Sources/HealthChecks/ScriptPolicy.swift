@@ -1,0 +1,33 @@
+import ConsulProtocol
+
+/// Who defined a check.
+package enum CheckSource: Sendable {
+    /// A configuration file of the process that runs it.
+    case file
+    /// Anybody else: a client of the HTTP API, or a file of another server.
+    case remote
+}
+
+/// Whose commands are run. A check with any other command is critical, and says why.
+package enum ScriptPolicy: Sendable {
+    case disabled
+    /// `enable_local_script_checks`.
+    case local
+    /// `enable_script_checks`.
+    case all
+
+    package init(enablesAll: Bool, enablesLocal: Bool) {
+        self = enablesAll ? .all : enablesLocal ? .local : .disabled
+    }
+
+    /// Why a command is not run, in Consul's words; nil: it is.
+    func refusal(of source: CheckSource) -> String? {
+        switch (self, source) {
+        case (.all, _), (.local, .file): nil
+        case (.disabled, .file):
+            "Scripts are disabled on this agent; to enable, configure "
+                + "'enable_script_checks' or 'enable_local_script_checks' to true"
+        case (_, .remote): CheckProbe.remoteScriptRefusal
+        }
+    }
+}
