@@ -36,6 +36,9 @@ struct CheckPlan {
             if case .script = action, let refusal = settings.scripts.refusal(of: source) {
                 throw CheckError(refusal)
             }
+            guard !Self.hasControls(probe.tlsServerName.text) else {
+                throw CheckError("tls: invalid character in TLSServerName")
+            }
             self.action = action
         } catch {
             action = .invalid(error.text)
@@ -83,13 +86,17 @@ struct CheckPlan {
         return .ping(try address(probe.h2ping.text, "tcp"), isSecured: probe.pingsOverTLS)
     }
 
+    private static func hasControls(_ text: String) -> Bool {
+        text.utf8.contains { $0 < 0x20 || $0 == 0x7f }
+    }
+
     /// Parses HOST:PORT; an empty host is this machine, as in Go.
     private static func address(
         _ text: String,
         _ network: String
     ) throws(CheckError) -> HostPort {
         // The resolver would stop at a NUL, and the rest would reach gRPC's `:authority`.
-        guard text.utf8.allSatisfy({ $0 >= 0x20 && $0 != 0x7f }) else {
+        guard !hasControls(text) else {
             throw CheckError("dial \(network): address \(Strconv.quoted(text)): invalid character")
         }
         if let address = HostPort(text.hasPrefix(":") ? "localhost\(text)" : text) {
