@@ -230,6 +230,12 @@ import Testing
         CheckPlan(probe(everyMilliseconds: 1, change), CheckRunnerSettings())
     }
 
+    /// It made the stored check unreadable.
+    @Test func `the smallest timeout is read back`() throws {
+        let stored = probe { $0.timeout = GoDuration(nanoseconds: .min) }.definitionJSON()
+        #expect(try CheckProbe(definition: stored).timeout.nanoseconds < 0)
+    }
+
     @Test func `intervals, timeouts and outputs have Consul's limits`() throws {
         let http = try #require(plan { $0.http = "http://a" })
         #expect(http.intervalMilliseconds == 1_000)

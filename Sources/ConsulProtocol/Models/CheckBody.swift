@@ -288,6 +288,8 @@ public struct CheckProbe: Equatable, Sendable {
             json.string(value)
         }
         func duration(_ name: String, _ value: GoDuration) {
+            // The text of the smallest duration does not parse.
+            let value = GoDuration(nanoseconds: max(value.nanoseconds, -.max))
             if value.nanoseconds != 0 { text(name, ByteString(value.description)) }
         }
         func flag(_ name: String, _ value: Bool) {
