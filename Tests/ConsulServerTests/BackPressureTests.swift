@@ -83,6 +83,23 @@ struct BackPressureTests {
         #expect(!client.channel.isActive)
     }
 
+    /// Instances times their node's checks were gathered whole, until no memory was left.
+    @Test(arguments: ["health/service/web", "agent/health/service/name/web"])
+    func `a list is given up as soon as it is too long`(path: String) throws {
+        let node = try TestNode { $0.limits.responseBytesMax = 5_000 }
+        let client = try node.connect()
+        let notes = String(repeating: "n", count: 2_000)
+        let check = #"{"Name":"c","TTL":"1h","Notes":"\#(notes)"}"#
+        #expect(try client.ask("PUT", "/v1/agent/check/register", check).status == 200)
+        for number in 0..<20 {
+            let service = #"{"Name":"web","ID":"web\#(number)"}"#
+            #expect(try client.ask("PUT", "/v1/agent/service/register", service).status == 200)
+        }
+        let response = try client.ask("GET", "/v1/\(path)")
+        let made = try #require(response.body.split(separator: " ").compactMap { Int($0) }.first)
+        #expect(response.status == 500 && (5_001..<10_000).contains(made))
+    }
+
     /// A response of 4 GiB ended the process: no buffer can be that long.
     @Test func `an response that is too long is refused, also to who waited for it`() throws {
         let node = try TestNode { $0.limits.responseBytesMax = 200 }

@@ -27,6 +27,11 @@ public enum ErrorTexts {
 
     /// Of a request that no right is named for.
     public static let permissionDenied = "Permission denied"
+
+    /// - Parameter bytes: of a response, or of as much as was made of it.
+    public static func tooLarge(_ bytes: Int, _ limits: ConsulLimits) -> String {
+        "Answer of \(bytes) bytes too large, max size: \(limits.responseBytesMax) bytes"
+    }
     public static let unknownToken = "ACL not found"
 
     /// Of `allow_write_http_from`.

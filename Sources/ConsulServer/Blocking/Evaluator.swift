@@ -11,6 +11,8 @@ enum Evaluator {
         if let reason = loop.status.notServingReason {
             return QueryResult(response: .text(500, reason), index: 0)
         }
+        var query = query
+        query.bytesMax = loop.limits.responseBytesMax
         do throws(StateError) {
             var evaluation = try loop.replica.read { view throws(StateError) in
                 try evaluate(query, view)
@@ -64,6 +66,10 @@ enum Evaluator {
         evaluation.index = max(1, evaluation.index)
         evaluation.isComparedByBody = query.subject.isComparedByBody
         if query.isHidden { Hiding.hide(&evaluation, query) }
+        let bytes = evaluation.response.body.count
+        if bytes > query.bytesMax {
+            evaluation.response = .text(500, ErrorTexts.tooLarge(bytes, loop.limits))
+        }
         // The agent's own endpoints block by hash and send no index.
         if case .agentService = query.subject { return }
         evaluation.response.head.metadata = loop.metadata(
@@ -79,9 +85,11 @@ enum Evaluator {
 struct FilteredList {
     private var json = JSONWriter(reserving: 1024)
     private let filter: Filter?
+    private let bytesMax: Int
 
     init(_ query: StateQuery, _ schema: FilterSchema) {
         filter = try? Filter(query.filter, schema: schema, limits: ConsulLimits())
+        bytesMax = query.bytesMax
         json.beginArray()
     }
 
@@ -89,6 +97,8 @@ struct FilteredList {
 
     /// Appends an element if the filter matches it.
     mutating func append(_ write: (inout JSONWriter) -> Void) {
+        // Each instance repeats its node's checks, so a small catalog can make a list of any size.
+        guard json.bytes.count <= bytesMax else { return }
         if filter == nil {
             write(&json)
         } else {

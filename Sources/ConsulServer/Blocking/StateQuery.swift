@@ -70,6 +70,8 @@ struct StateQuery: Hashable {
     var tellsHiding = false
     /// The node whose rows come first (`?near=`). There are no coordinates to sort the others by.
     var near: ByteString?
+    /// A list stops growing beyond this size; `Evaluator` sets it, and refuses such a list.
+    var bytesMax = Int.max
 
     /// The parts of the state that the result depends on.
     var topics: [Topic] {

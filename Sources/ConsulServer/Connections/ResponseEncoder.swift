@@ -34,9 +34,7 @@ enum ResponseEncoder {
 
     /// Replaces a response that is longer than a buffer can be.
     private static func refusal(of response: Response, _ limits: ConsulLimits) -> Response {
-        let bytes = response.body.count
-        let text = "Answer of \(bytes) bytes too large, max size: \(limits.responseBytesMax) bytes"
-        var refusal = Response.text(500, text)
+        var refusal = Response.text(500, ErrorTexts.tooLarge(response.body.count, limits))
         refusal.head.connection = response.head.connection
         refusal.head.isVersion10 = response.head.isVersion10
         refusal.omitsBody = response.omitsBody

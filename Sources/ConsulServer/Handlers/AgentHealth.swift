@@ -69,7 +69,12 @@ enum AgentHealth {
         var worst = Status.passing
         var json = JSONWriter()
         json.beginArray()
-        for service in services { worst = max(worst, write(service, checks, loop, &json)) }
+        for service in services {
+            worst = max(worst, write(service, checks, loop, &json))
+            guard json.bytes.count <= loop.limits.responseBytesMax else {
+                return .text(500, ErrorTexts.tooLarge(json.bytes.count, loop.limits))
+            }
+        }
         json.endArray()
         if services.isEmpty {
             let reason = "ServiceName \(name) Not Found"

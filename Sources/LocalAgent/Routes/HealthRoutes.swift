@@ -79,6 +79,10 @@ enum HealthRoutes {
         json.beginArray()
         for service in services {
             worst = max(worst, write(service.definition, state, facts, &json))
+            // Each service repeats the node's checks.
+            guard json.bytes.count <= facts.limits.http.responseBytesMax else {
+                return .text(500, ErrorTexts.tooLarge(json.bytes.count, facts.limits.http))
+            }
         }
         json.endArray()
         if services.isEmpty {
