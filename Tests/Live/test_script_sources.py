@@ -63,7 +63,7 @@ def unequal(tmp_path):
     checks = [touching(tmp_path / "filed", ID="filed"), {"ID": "beat", "TTL": "1h"}]
     file.write_text(json.dumps({"service": {"Name": "filed", "Checks": checks}}))
     servers = Cluster(tmp_path / "cluster")
-    for node, arguments in zip(servers.nodes, ([ALL, f"-config-file={file}"], [LOCAL], [LOCAL])):
+    for node, arguments in zip(servers.nodes, ([ALL, f"-config-file={file}"], [LOCAL], [LOCAL]), strict=True):
         node.arguments += arguments
     try:
         yield servers.start().nodes
