@@ -5,7 +5,8 @@ internal import Glibc
 /// The module must never print, decide when something ends, or know what a command is for.
 ///
 /// Map: `TerminalModes` and `TerminalSize`, `SignalListener`, `ChildProcess` of the command line,
-/// `PipedProcess` of a server, `OwnChildren` of both, `ServiceProcess`, `HostLookup`, `SystemError`.
+/// `PipedProcess` of a server, `OwnChildren` of both, `ServiceProcess`, `HostLookup`,
+/// `SystemError`.
 package struct SystemError: Error, Sendable {
     package let code: Int32
 

@@ -10,8 +10,8 @@ import Synchronization
 /// Map: `Credentials` is one reading of the files, `CertificateFacts` what a certificate says.
 /// `TLSPortPolicy` has a port's TLS rules, `TLSDetectionHandler` applies them to a connection, and
 /// `TLSErrorText` explains errors. `PeerKey` is the secret that nodes may share instead of
-/// certificates, `KeyCredentials` its TLS, `PeerKeyPolicy` its rules, and `PeerKeyring` has the keys
-/// in use.
+/// certificates, `KeyCredentials` its TLS, `PeerKeyPolicy` its rules, and `PeerKeyring` has the
+/// keys in use.
 package final class CredentialStore: Sendable {
     private let files: CredentialFiles
     private let role: ClusterRole?

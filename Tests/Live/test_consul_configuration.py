@@ -92,12 +92,13 @@ def test_a_server_starts_with_files_as_they_are(tmp_path, started):
     server.start()
     status, body = http_get(f"{server.http}/v1/agent/self")
     assert status == 200 and json.loads(body)["Config"]["Datacenter"] == "east"
-    assert "loaded peer keys" in server.log() and "peer port is open" not in server.log()
+    assert "encrypt" not in server.log()
 
     shown = run("config", "check", "-config-dir", str(server.folder), "--json", "--changed")
     rows = {row["setting"]: (row["value"], row["source"]) for row in map(json.loads, shown.stdout.splitlines())}
     main, ports = server.folder / "main.hcl", server.folder / "ports.json"
     assert rows["datacenter"] == ("east", f"{main}:6")
+    assert rows["peerKey"] == ("(secret)", f"{main}:7")
     assert rows["dnsNodeTtlSeconds"] == ("30", f"{main}:12")
     assert rows["name"] == ("n1", f"{ports}:1")
     assert rows["logLevel"] == ("WARN", f"{server.folder / 'web.json'}:2")
