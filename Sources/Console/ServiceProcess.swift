@@ -12,8 +12,16 @@ package enum ServiceProcess {
     private static let arenasMax = 64
 
     /// Adapts the process to its limits; call it before threads are started.
-    package static func fitToLimits() {
+    package static func fitToLimits() async {
+        limitArenas()
         SystemIdentity.raiseOpenFilesMax(to: openFilesMax)
+        // libdispatch opens a clock's timer at its first use, and traps if no descriptor is left.
+        // These sleeps fail only if they are cancelled.
+        try? await Task.sleep(for: .milliseconds(1), clock: .continuous)
+        try? await Task.sleep(for: .milliseconds(1), clock: .suspending)
+    }
+
+    private static func limitArenas() {
         guard let bytes = SystemIdentity.addressSpaceBytesMax() else { return }
         let arenas = max(1, min(bytes / addressSpaceBytesPerArena, arenasMax))
         _ = mallopt(M_ARENA_MAX, Int32(arenas))

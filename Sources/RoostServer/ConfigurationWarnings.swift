@@ -95,6 +95,16 @@ extension ServerConfiguration {
         host == "localhost" || host == "::1" || host.hasPrefix("127.")
     }
 
+    /// Refuses a limit under which the process would trap when a thread gets no stack.
+    package static func checkAddressSpace() throws(ConfigurationError) {
+        let least = MapSize.addressSpaceBytesMin
+        guard let bytes = SystemIdentity.addressSpaceBytesMax(), bytes < least else { return }
+        throw .file(
+            path: "ulimit -v",
+            reason: "\(bytes >> 20) MiB of virtual memory are too few; allow \(least >> 20) or more"
+        )
+    }
+
     /// Reads peer keys, certificate, key and authorities as at startup; returns the warnings.
     package func checkCredentials() async throws(CredentialError) -> [String] {
         _ = try security.peerKeys.policy()

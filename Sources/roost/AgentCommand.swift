@@ -86,7 +86,7 @@ struct AgentCommand: AsyncParsableCommand {
     ]
 
     func run() async throws {
-        ServiceProcess.fitToLimits()
+        await ServiceProcess.fitToLimits()
         do {
             let environment = ProcessInfo.processInfo.environment
             let input = try AgentInput(self, environment)

@@ -34,8 +34,9 @@ struct ServerCommand: AsyncParsableCommand {
     func validate() throws { _ = try options.consulFlags() }
 
     func run() async throws {
-        ServiceProcess.fitToLimits()
+        await ServiceProcess.fitToLimits()
         do {
+            try ServerConfiguration.checkAddressSpace()
             let settings = try options.configuration()
             if settings.consul?.isServer == false {
                 throw ConfigurationError.file(

@@ -7,6 +7,7 @@ import resource
 import select
 import signal
 import socket
+import subprocess
 import urllib.request
 from pathlib import Path
 
@@ -135,9 +136,24 @@ def test_under_a_limit_of_virtual_memory_it_serves_and_names_the_limit(start):
     server = start("server", shell(f"ulimit -v {2 << 20}"), ["--snapshot-log-megabytes=1"])
     assert "ulimit -v" in server.log()
     connection = consul_connection(server.http)
-    for number in range(10):
-        assert put(connection, f"k{number}", bytes(400_000)) == (200, b"true")
+    for _ in range(20):
+        assert put(connection, "k", bytes(400_000)) == (200, b"true")
     eventually(lambda: list((server.data / "snapshots").glob("*.manifest")), what="a snapshot")
     assert http_get(f"{server.http}/v1/snapshot", 20)[0] == 200
     server.kill()
-    assert get_raw(consul_connection(server.start().http), "k9") == bytes(400_000)
+    assert get_raw(consul_connection(server.start().http), "k") == bytes(400_000)
+
+
+def test_deletes_make_room_in_a_full_map(start):
+    server = start("server", shell(f"ulimit -v {768 << 10}"))
+    connection = consul_connection(server.http)
+    assert any(put(connection, f"k{number}", bytes(500_000))[0] != 200 for number in range(400))
+    connection.request("DELETE", "/v1/kv/?recurse")
+    assert connection.getresponse().read() == b"true"
+    eventually(lambda: put(connection, "k", b"")[0] == 200, 30, "writes are accepted again")
+
+
+def test_too_little_virtual_memory_is_named(tmp_path):
+    command = [*shell(f"ulimit -v {500 << 10}"), *Roost(tmp_path).command()]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+    assert done.returncode == 4 and "ulimit -v" in done.stderr, done

@@ -10,6 +10,8 @@ package enum MapSize {
     /// While a snapshot replaces the state, it and two states are mapped. Heap and stacks get the
     /// remaining two parts.
     private static let addressSpaceParts = 5
+    /// Below this limit the program and its threads leave no room for the maps.
+    package static let addressSpaceBytesMin = 768 << 20
 
     /// The largest map under the process's limit of virtual memory; nil if there is no limit.
     package static var limitedBytes: Int? {

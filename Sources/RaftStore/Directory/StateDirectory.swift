@@ -289,14 +289,15 @@ package final class StateDirectory {
     // MARK: Shrinking
 
     /// Writes the state anew without its free pages, if they are most of the file and the disk has
-    /// no room for a snapshot. LMDB never shortens a file, so only this turns deletes into space.
+    /// no room for a snapshot, or half of the map is used. LMDB never shortens a file, so only this
+    /// turns deletes into space.
     /// - Returns: nil if it is not due. Otherwise this state stays readable, and must not be
     ///   written to or closed.
     /// - Throws: an error that is fatal unless this state is still the directory's.
     package func shrink() throws(StoreError) -> StateDirectory? {
         let directory = marker.directory
         let room = try freeBytes() - settings.shrinkingBytesMin
-        guard room < (try usedBytes()) else { return nil }
+        guard min(room, mapBytes / 2) < (try usedBytes()) else { return nil }
         let unused = try read { reader throws(LMDBError) in
             try reader.freePageCount() * environment.pageBytes
         }
