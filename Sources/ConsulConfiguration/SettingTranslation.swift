@@ -80,8 +80,11 @@ struct SettingTranslation {
             return "\(milliseconds)"
         case .inverted: return plain == "true" ? "false" : "true"
         case .headers:
-            return keys.map(assignment.key).map { "\($0.name): \($0.text)" }
-                .joined(separator: "\n")
+            let lines = keys.map(assignment.key).map { "\($0.name): \($0.text)" }
+            guard !lines.contains(where: { $0.utf8.contains(UInt8(ascii: "\n")) }) else {
+                throw invalid(assignment.key, "a header has a line break; remove it")
+            }
+            return lines.joined(separator: "\n")
         }
     }
 
