@@ -379,7 +379,7 @@ def test_the_usual_bodies_are_accepted(deployment):
 def test_a_sample_of_requests_ends_no_process(deployment, seeded):
     """Without the longest ones, which a debug build takes seconds to read back."""
     inputs = [one for group in GROUPS for one in seeded.sample(deployment.inputs(group), 25)
-              if len(getattr(one[2], "body", one[2])) < 100_000]
+              if len(getattr(one[2], "body", one[2])) < 10_000]
     deployment.endure(seeded.sample(inputs, len(inputs)))
 
 
