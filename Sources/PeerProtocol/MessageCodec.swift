@@ -18,7 +18,7 @@ import Raft
 ///     10 read response     | read id | 0, or 1 and index |
 ///     11 stale term        | |
 ///     12 report            | committed term, index | last term, index | acknowledged index
-///                          | flags 1: bit 0 has space, bit 1 may lead |
+///                          | flags 1: bit 0 has space, bit 1 may lead | longest entry |
 ///     entry: | kind 1 | term | payload: length varint, bytes |, indices go on from the previous
 ///
 /// Numbers without a width are varints. Raft's message for a received snapshot is not sent; the
@@ -92,6 +92,7 @@ enum MessageCodec {
         }
         writer.varint(report.acknowledged.rawValue)
         writer.integer(UInt8((report.fitness.hasSpace ? 1 : 0) | (report.fitness.mayLead ? 2 : 0)))
+        writer.varint(UInt64(clamping: report.fitness.entryBytesMax))
     }
 
     private static func write(_ append: Message.Append, to writer: inout ByteWriter) {
@@ -159,11 +160,16 @@ enum MessageCodec {
         let end = try position(&reader)
         let acknowledged = LogIndex(try reader.varint())
         let flags: UInt8 = try reader.integer()
+        let entryBytesMax = Int(clamping: try reader.varint())
         return Message.Report(
             committed: committed,
             end: end,
             acknowledged: acknowledged,
-            fitness: Fitness(hasSpace: flags & 1 != 0, mayLead: flags & 2 != 0)
+            fitness: Fitness(
+                hasSpace: flags & 1 != 0,
+                mayLead: flags & 2 != 0,
+                entryBytesMax: entryBytesMax
+            )
         )
     }
 

@@ -77,6 +77,8 @@ package struct RaftNode: ~Copyable {
     var isUnfitToLead = false
     /// Whether the disks have space for every kind of write; reported to the leader.
     package var hasSpace = true
+    /// The longest payload that the log could store now; reported to the leader.
+    package var entryBytesMax = Int.max
 
     var reports = ReportQueue()
     /// Since the start.

@@ -62,7 +62,8 @@ extension Consensus {
                 SpaceControl.Voter(
                     id: peer.id,
                     hasSpace: peer.fitness?.hasSpace,
-                    mayLead: peer.isCaughtUp && (peer.fitness?.mayLead ?? !peer.takesReports)
+                    mayLead: peer.isCaughtUp && (peer.fitness?.mayLead ?? !peer.takesReports),
+                    entryBytesMax: peer.fitness?.entryBytesMax ?? Int.max
                 )
             },
             membership: status.membership,

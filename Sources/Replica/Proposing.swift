@@ -153,6 +153,9 @@ extension Consensus {
         if spaceControl.isQuorumFull, !Command.freesRoom(payload) {
             return .diskFull("too few voters have disk space")
         }
+        if payload.count > spaceControl.entryBytesMax {
+            return .diskFull("too few voters have space for an entry of \(payload.count) bytes")
+        }
         return log.reserve(entryBytes: payload.count) { Command.freesRoom(payload) }
             .map { .diskFull($0) }
     }

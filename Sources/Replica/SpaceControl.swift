@@ -8,6 +8,8 @@ import Raft
 struct SpaceControl {
     /// Full disks leave no quorum with space, even if this node has it.
     private(set) var isQuorumFull = false
+    /// The longest entry that a quorum can store. A longer one would hold up all behind it.
+    private(set) var entryBytesMax = Int.max
     /// Since when each voter has had space without a break.
     private var spaceSince: [NodeID: Int64] = [:]
     private var nextTransfer = Int64.min
@@ -19,6 +21,7 @@ struct SpaceControl {
         var hasSpace: Bool?
         /// It has the log, and would start an election.
         var mayLead: Bool
+        var entryBytesMax = Int.max
     }
 
     /// - Returns: the voter to transfer leadership to.
@@ -36,6 +39,7 @@ struct SpaceControl {
         spaceSince = since
         isQuorumFull =
             since.count < voters.count && !membership.isQuorum { $0 == own || since[$0] != nil }
+        entryBytesMax = Self.longestEntry(own: own, voters: voters, membership: membership)
         guard !hasSpace, now >= nextTransfer else { return nil }
         func isSteady(_ node: NodeID) -> Bool {
             since[node].map { now - $0 >= ReplicaLimits.steadySpaceMilliseconds } ?? false
@@ -47,5 +51,15 @@ struct SpaceControl {
         }
         nextTransfer = now + ReplicaLimits.transferRetryMilliseconds
         return target.id
+    }
+
+    /// The leader's own log judges for itself. Without a quorum nothing is known.
+    private static func longestEntry(own: NodeID, voters: [Voter], membership: Membership) -> Int {
+        let lengths: [Int] = [Int.max] + voters.map(\.entryBytesMax).sorted(by: >)
+        for bytes in lengths {
+            let able: [NodeID] = voters.filter { $0.entryBytesMax >= bytes }.map(\.id)
+            if membership.isQuorum({ $0 == own || able.contains($0) }) { return bytes }
+        }
+        return Int.max
     }
 }

@@ -62,7 +62,7 @@ import Testing
                     committed: LogPosition(term: Term(1), index: LogIndex(300)),
                     end: LogPosition(term: Term(2), index: LogIndex(301)),
                     acknowledged: LogIndex(299),
-                    fitness: Fitness(hasSpace: false, mayLead: true)
+                    fitness: Fitness(hasSpace: false, mayLead: true, entryBytesMax: 4 << 20)
                 )
             )
         ),

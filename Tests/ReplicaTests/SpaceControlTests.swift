@@ -59,6 +59,34 @@ import Testing
         }
     }
 
+    /// Followers with full disks had free slots, but none for a long entry. The leader accepted it,
+    /// and every later delete waited behind it.
+    @Test func `an entry may be as long as a quorum can store`() {
+        func longest(_ lengths: [Int], of count: UInt64) -> Int {
+            var voters: [SpaceControl.Voter] = []
+            for bytes in lengths {
+                let id = NodeID(UInt64(voters.count + 2))
+                voters.append(
+                    SpaceControl.Voter(id: id, hasSpace: true, mayLead: true, entryBytesMax: bytes)
+                )
+            }
+            var control = SpaceControl()
+            _ = control.tick(
+                own: NodeID(1),
+                hasSpace: true,
+                voters: voters,
+                membership: Membership(voters: (1...count).map { NodeID($0) }),
+                now: 0
+            )
+            return control.entryBytesMax
+        }
+        #expect(longest([4, 4], of: 3) == 4)
+        #expect(longest([4, 9], of: 3) == 9)
+        #expect(longest([4], of: 3) == 4)
+        #expect(longest([4, 9, 7, 5], of: 5) == 7)
+        #expect(longest([], of: 1) == Int.max)
+    }
+
     @Test func `an older version is the second choice`() {
         var (one, other) = (Leader(), Leader())
         #expect(one.pass(2_000, others: [nil, true]) == [3])

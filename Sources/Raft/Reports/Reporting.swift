@@ -23,7 +23,11 @@ extension RaftNode {
     mutating func sendReports() throws(LogStorageError) {
         guard !reports.due.isEmpty else { return }
         let committed = try log.position(of: log.commit)
-        let fitness = Fitness(hasSpace: hasSpace && !isStorageFailed, mayLead: mayCampaign)
+        let fitness = Fitness(
+            hasSpace: hasSpace && !isStorageFailed,
+            mayLead: mayCampaign,
+            entryBytesMax: min(entryBytesMax, limits.payloadBytesMax)
+        )
         for peer in reports.due {
             let acknowledged = tracker.progress(of: peer)?.acknowledged ?? .zero
             let report = Message.Report(

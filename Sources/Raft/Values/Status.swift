@@ -54,15 +54,18 @@ package struct PeerStatus: Hashable, Sendable {
     package var hasForgotten: Bool
 }
 
-/// Whether a node would do as the leader.
+/// What a node can store, and whether it would do as the leader.
 package struct Fitness: Hashable, Sendable {
     /// Its disks have space for every kind of write.
     package var hasSpace: Bool
     /// It would start an election if asked to.
     package var mayLead: Bool
+    /// The longest payload that its log could store now.
+    package var entryBytesMax: Int
 
-    package init(hasSpace: Bool, mayLead: Bool) {
+    package init(hasSpace: Bool, mayLead: Bool, entryBytesMax: Int) {
         self.hasSpace = hasSpace
         self.mayLead = mayLead
+        self.entryBytesMax = entryBytesMax
     }
 }
