@@ -1,8 +1,10 @@
 """Clusters of Roost processes on this machine, one name and one set of ports each."""
 
 import json
+import shutil
 import subprocess
 import urllib.parse
+import urllib.request
 from pathlib import Path
 
 from servers import Roost, eventually, free_port, http_get, zookeeper_serves
@@ -37,6 +39,18 @@ class Node(Roost):
     def serves(self):
         return zookeeper_serves(self.zookeeper) and http_get(f"{self.http}/v1/kv/none?consistent")[0] == 404
 
+    def is_ready(self):
+        return http_get(f"{self.http}/readyz")[0] == 200
+
+    def wait_for_log(self, text, since=0, seconds=20):
+        """`since` is the log's length at an earlier time."""
+        eventually(lambda: text in self.log()[since:], seconds, f"{self.name} logs {text!r}")
+
+    def wipe(self):
+        """It loses its volume."""
+        self.discard()
+        shutil.rmtree(self.data)
+
     def leader(self):
         """The peer address that the node takes for the leader's, or ""."""
         status, body = http_get(f"{self.http}/v1/status/leader", 2)
@@ -48,23 +62,58 @@ class Node(Roost):
         return json.loads(body)[0]["ModifyIndex"] if status == 200 else None
 
 
-class Cluster:
-    """The first voters, told the same list."""
+def listing(node, nodes):
+    """All are told the same list."""
+    return ["--cluster=" + ",".join(f"{n.name}={n.peer}" for n in nodes)]
 
-    def __init__(self, directory, count=3, arguments=(), preload=None, kind=Node):
+
+def joining(node, nodes):
+    """The first is told nothing, and the others join it."""
+    return [] if node is nodes[0] else [f"--join={nodes[0].peer}"]
+
+
+def expecting(node, nodes):
+    """All are told how many they are, and where to look."""
+    return [f"--bootstrap-expect={len(nodes)}", "--retry-join=" + ",".join(n.peer for n in nodes)]
+
+
+class Cluster:
+    """The first voters; `flags` gives each the arguments by which it finds the others."""
+
+    def __init__(self, directory, count=3, arguments=(), preload=None, kind=Node, flags=listing):
         self.directory = directory
         self.nodes = [kind(directory / f"n{i}", f"n{i}", arguments, preload,
                            {"SYNCFAULT_TRIGGER": str(directory / f"n{i}.trigger")}) for i in range(1, count + 1)]
-        self.list = ",".join(f"{n.name}={n.peer}" for n in self.nodes)
-        for node in self.nodes:
-            node.arguments.append(f"--cluster={self.list}")
+        self.flags = flags
         self.joined = []
+        self.configure()
 
-    def start(self):
+    def configure(self):
+        """Tells the nodes of each other's present addresses, for their next start."""
         for node in self.nodes:
+            kept = [w for w in node.arguments
+                    if not w.startswith(("--cluster=", "--join=", "--retry-join=", "--bootstrap-expect="))]
+            node.arguments = [*kept, *self.flags(node, self.nodes)]
+
+    def add(self, name, arguments, kind=Node):
+        """One more node, which is not started yet, and ends with the cluster."""
+        self.joined.append(kind(self.directory / f"{name}-{len(self.joined)}", name, arguments))
+        return self.joined[-1]
+
+    def wait_for_voters(self, *nodes):
+        """Until each of these knows that they, and no others, vote."""
+        names = {n.name for n in nodes}
+        for node in nodes:
+            eventually(lambda node=node: voters(node) == names, 30, f"{node.name} knows the voters {sorted(names)}")
+
+    def start(self, nodes=None):
+        """These at once; all first voters unless told."""
+        for node in nodes or self.nodes:
             node.spawn()
-        for node in self.nodes:
+        for node in nodes or self.nodes:
             node.wait_until_serving()
+        if self.flags is joining:
+            self.wait_for_voters(*self.nodes)
         return self
 
     def alive(self):
@@ -110,3 +159,21 @@ def members(node):
     """By name; empty while the node does not answer."""
     code, text = roost(node, "members", "--json")
     return {m["Name"]: m for m in json.loads(text)["Members"]} if code == 0 else {}
+
+
+def voters(node):
+    """Their names; none while the node does not answer."""
+    status, body = http_get(f"{node.http}/v1/operator/raft/configuration?stale")
+    return {s["Node"] for s in json.loads(body)["Servers"] if s["Voter"]} if status == 200 else set()
+
+
+def remove(name, at):
+    """As soon as the cluster has a leader that is another node."""
+    eventually(lambda: roost(at, "raft", "remove", name)[0] == 0, 20, f"{name} is removed")
+
+
+def make_leader(node):
+    def leads():
+        request = urllib.request.Request(f"{node.http}/v1/roost/leader/transfer?member={node.name}", method="PUT")
+        return node.leader() == node.peer or http_get(request, 10)[0] == 200
+    eventually(leads, 20, f"{node.name} leads")

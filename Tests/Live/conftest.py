@@ -187,15 +187,21 @@ def root(session, name):
 
 
 @pytest.fixture
-def cluster(tmp_path):
-    """Starts clusters that end with the test: cluster(3), cluster(5, arguments=[...])."""
-    started = []
+def plan(tmp_path):
+    """Makes clusters that are not started yet, and end with the test."""
+    made = []
 
-    def start(count=3, **options):
-        started.append(Cluster(tmp_path / f"cluster{len(started)}", count, **options))
-        return started[-1].start()
+    def make(count=3, **options):
+        made.append(Cluster(tmp_path / f"cluster{len(made)}", count, **options))
+        return made[-1]
 
-    yield start
-    for one in started:
+    yield make
+    for one in made:
         print(one.log())
         one.discard()
+
+
+@pytest.fixture
+def cluster(plan):
+    """Starts clusters that end with the test: cluster(3), cluster(5, arguments=[...])."""
+    return lambda count=3, **options: plan(count, **options).start()

@@ -1,18 +1,14 @@
-"""Where members are, and whether they live: addresses that change, and what the catalog says."""
+"""Whether members live: what the catalog says, and what their clients are told."""
 
 import json
-import os
-import shlex
-import shutil
-import subprocess
 import time
 
 import pytest
 
-from cluster import Cluster, Node, members, roost
+from cluster import Node, members, roost
 from jute import Closed, Session, path_watch
-from load import consul_connection, get_raw, put
-from servers import eventually, free_port, http_get
+from load import consul_connection, put
+from servers import eventually, http_get
 
 pytestmark = pytest.mark.roost_only
 
@@ -21,103 +17,6 @@ def is_followed(cluster, node):
     """Whether the leader hears from the node, and it has all of the log."""
     there = members(cluster.leader()).get(node.name, {})
     return there and there["LastContactMilliseconds"] < 500 and there["Lag"] == 0
-
-
-# MARK: Addresses
-
-class Named(Node):
-    """Its peers know it by a name, which this file of hosts resolves."""
-
-    hosts = None
-    address = "127.0.0.1"
-
-    def command(self):
-        words = [w for w in super().command() if not w.startswith("--bind=")]
-        server = shlex.join([*words, f"--bind={self.address}"])
-        script = f"mount --bind {shlex.quote(str(self.hosts))} /etc/hosts && exec {server}"
-        return ["unshare", "-m", "sh", "-c", script]
-
-    def __init__(self, *arguments, **options):
-        super().__init__(*arguments, **options)
-        self.host = f"{self.name}.roost.test"
-
-    @property
-    def peer(self):
-        return f"{self.host}:{self.ports['peer']}"
-
-    def move(self, address):
-        self.address = address
-        self.zookeeper = f"{address}:{self.ports['zookeeper']}"
-        self.http = f"http://{address}:{self.ports['http']}"
-
-
-def write_hosts(path, nodes):
-    """In place, so that it is seen where it is mounted."""
-    path.write_text("127.0.0.1 localhost\n" + "".join(f"{n.address} {n.host}\n" for n in nodes))
-
-
-@pytest.fixture
-def named(tmp_path):
-    """Three nodes that know each other by names."""
-    if os.geteuid() or not shutil.which("unshare") or subprocess.run(["unshare", "-m", "true"]).returncode:
-        pytest.skip("needs root and mount namespaces (none in a chroot), for a file of hosts of its own")
-    three = Cluster(tmp_path / "named", kind=Named)
-    for number, node in enumerate(three.nodes, 1):
-        node.move(f"127.0.0.{10 + number}")
-        node.hosts = tmp_path / "hosts"
-    write_hosts(tmp_path / "hosts", three.nodes)
-    yield three.start()
-    print(three.log())
-    three.discard()
-
-
-def test_a_node_is_found_again_when_its_name_has_a_new_address(named, tmp_path):
-    for number, node in enumerate([named.followers()[0], named.leader()]):
-        node.stop()
-        connection = consul_connection(named.leader().http)
-        assert put(connection, f"while-away/{number}", b"x") == (200, b"true")
-        node.move(f"127.0.0.{20 + number}")
-        write_hosts(tmp_path / "hosts", named.nodes)
-        node.start()
-        eventually(lambda: is_followed(named, node), 10, f"{node.name} is found again")
-        assert get_raw(consul_connection(node.http), f"while-away/{number}") == b"x"
-
-
-def test_a_member_that_joined_may_come_back_at_another_address(cluster, tmp_path):
-    three = cluster()
-    fourth = Node(tmp_path / "n4", "n4", [f"--join={three.leader().peer}"])
-    three.joined.append(fourth)
-    fourth.start()
-    eventually(lambda: is_followed(three, fourth), 30, "it has joined")
-    number = members(fourth)["n4"]["ID"]
-    fourth.kill()
-    fourth.ports["peer"] = free_port()
-    assert put(consul_connection(three.leader().http), "while-away", b"x") == (200, b"true")
-    fourth.start()
-    eventually(lambda: is_followed(three, fourth), 10, "it is found again")
-    for node in three.alive():
-        eventually(lambda: members(node)["n4"]["Address"] == fourth.peer, 10, "all know where")
-    assert members(fourth)["n4"]["ID"] == number and len(members(fourth)) == 4
-    assert get_raw(consul_connection(fourth.http), "while-away") == b"x"
-    fourth.stop()
-    fourth.start()
-    assert get_raw(consul_connection(fourth.http), "while-away") == b"x"
-
-
-def test_a_removed_member_that_comes_back_at_another_address_is_not_taken_for_a_new_one(cluster, tmp_path):
-    three = cluster()
-    fourth = Node(tmp_path / "n4", "n4", [f"--join={three.leader().peer}"])
-    three.joined.append(fourth)
-    fourth.start()
-    eventually(lambda: members(three.leader()).get("n4", {}).get("Voter"), 30, "it votes")
-    fourth.stop()
-    code, text = roost(three.leader(), "raft", "remove", "n4")
-    assert code == 0, text
-    fourth.ports["peer"] = free_port()
-    fourth.spawn()
-    eventually(lambda: "failed to announce the new address" in fourth.log(), 20, "it gives up")
-    eventually(lambda: "was removed from the cluster" in fourth.log(), 10, "it says why")
-    assert sorted(members(three.leader())) == sorted(n.name for n in three.nodes)
 
 
 # MARK: Health

@@ -1,0 +1,187 @@
+"""Addresses are hints: members that come back elsewhere, and names that resolve late, slowly or never."""
+
+import functools
+import json
+import os
+import shutil
+import subprocess
+
+import pytest
+
+from cluster import Node, expecting, joining, listing, members, remove, roost
+from load import consul_connection, get_raw, put
+from names import Named, NameServer, Placed, Resolving
+from servers import eventually, free_port, http_get
+from test_cluster import put_anywhere
+from test_identity import check_serves_nobody
+from test_members import is_followed
+
+pytestmark = pytest.mark.roost_only
+
+
+def check_all_are_found(cluster):
+    """Each node writes, and knows where the others are."""
+    expected = {n.name: n.peer for n in cluster.nodes}
+
+    def addresses(node):
+        status, body = http_get(f"{node.http}/v1/operator/raft/configuration?stale")
+        return status == 200 and {s["Node"]: s["Address"] for s in json.loads(body)["Servers"]}
+    for node in cluster.nodes:
+        put_anywhere([node], f"found/{node.name}", b"x")
+        eventually(lambda node=node: addresses(node) == expected, 20, f"{node.name} knows the addresses {expected}")
+
+
+def move_at_once(cluster, nodes):
+    """To other peer ports. Only those that move are started with the new addresses."""
+    for node in nodes:
+        node.kill()
+        node.ports["peer"] = free_port()
+    cluster.configure()
+    cluster.start(nodes)
+    check_all_are_found(cluster)
+
+
+# MARK: Members that move
+
+@pytest.mark.parametrize("flags", [listing, joining, expecting])
+def test_the_first_member_moves_then_the_majority_then_all(cluster, flags):
+    """Only a member that had joined could move, and only while the others had a quorum."""
+    three = cluster(flags=flags)
+    put_anywhere(three.nodes, "kept", b"x")
+    numbers = {name: m["ID"] for name, m in members(three.leader()).items()}
+    for moving in (three.nodes[:1], three.nodes[1:], three.nodes):
+        move_at_once(three, moving)
+    assert {name: m["ID"] for name, m in members(three.leader()).items()} == numbers
+    assert get_raw(consul_connection(three.leader().http), "kept") == b"x"
+
+
+def test_servers_return_in_another_network(plan):
+    """As pods do: the volumes and ports are the same, and no address is."""
+    def hosts(node, nodes):
+        return ["--bootstrap-expect=3", *(f"--retry-join={n.address}" for n in nodes)]
+    three = plan(kind=Placed, flags=hosts)
+    port = free_port()
+
+    def start_in(network):
+        for number, node in enumerate(three.nodes, 1):
+            node.ports["peer"] = port
+            node.move(f"{network}.{number}")
+        three.configure()
+        three.start()
+
+    start_in("127.0.1")
+    put_anywhere(three.nodes, "kept", b"x")
+    for node in three.nodes:
+        assert node.stop() == 0
+    start_in("127.0.2")
+    check_all_are_found(three)
+    assert get_raw(consul_connection(three.leader().http), "kept") == b"x"
+
+
+def test_a_member_that_joined_may_come_back_at_another_address(cluster, tmp_path):
+    three = cluster()
+    fourth = Node(tmp_path / "n4", "n4", [f"--join={three.leader().peer}"])
+    three.joined.append(fourth)
+    fourth.start()
+    eventually(lambda: is_followed(three, fourth), 30, "it has joined")
+    number = members(fourth)["n4"]["ID"]
+    fourth.kill()
+    fourth.ports["peer"] = free_port()
+    assert put(consul_connection(three.leader().http), "while-away", b"x") == (200, b"true")
+    fourth.start()
+    eventually(lambda: is_followed(three, fourth), 10, "it is found again")
+    for node in three.alive():
+        eventually(lambda node=node: members(node)["n4"]["Address"] == fourth.peer, 10, "all know where")
+    assert members(fourth)["n4"]["ID"] == number and len(members(fourth)) == 4
+    assert get_raw(consul_connection(fourth.http), "while-away") == b"x"
+    fourth.stop()
+    fourth.start()
+    assert get_raw(consul_connection(fourth.http), "while-away") == b"x"
+
+
+def test_a_removed_member_that_comes_back_at_another_address_is_not_taken_for_a_new_one(cluster, tmp_path):
+    three = cluster()
+    fourth = Node(tmp_path / "n4", "n4", [f"--join={three.leader().peer}"])
+    three.joined.append(fourth)
+    fourth.start()
+    eventually(lambda: members(three.leader()).get("n4", {}).get("Voter"), 30, "it votes")
+    fourth.stop()
+    code, text = roost(three.leader(), "raft", "remove", "n4")
+    assert code == 0, text
+    fourth.ports["peer"] = free_port()
+    fourth.spawn()
+    fourth.wait_for_log("this node was removed from the cluster; not serving")
+    check_serves_nobody(fourth)
+    assert sorted(members(three.leader())) == sorted(n.name for n in three.nodes)
+
+
+# MARK: Names
+
+@pytest.fixture
+def names(tmp_path):
+    if os.geteuid() or not shutil.which("unshare") or subprocess.run(["unshare", "-m", "true"], check=False).returncode:
+        pytest.skip("needs root and mount namespaces (none in a chroot), for a resolv.conf of its own")
+    server = NameServer(tmp_path)
+    yield server
+    server.close()
+
+
+@pytest.fixture
+def named(names, plan):
+    """Three nodes that know each other by names; not started yet."""
+    three = plan(kind=functools.partial(Named, names=names))
+    for number, node in enumerate(three.nodes, 1):
+        node.move(f"127.0.0.{10 + number}")
+    return three
+
+
+def test_a_node_is_found_again_when_its_name_has_a_new_address(named):
+    named.start()
+    for number, node in enumerate([named.followers()[0], named.leader()]):
+        node.stop()
+        connection = consul_connection(named.leader().http)
+        assert put(connection, f"while-away/{number}", b"x") == (200, b"true")
+        node.move(f"127.0.0.{20 + number}")
+        node.start()
+        eventually(lambda node=node: is_followed(named, node), 10, f"{node.name} is found again")
+        assert get_raw(consul_connection(node.http), f"while-away/{number}") == b"x"
+
+
+def test_a_name_without_a_response_does_not_keep_the_others_apart(named, names):
+    """Lookups took turns, so that each one timed out behind that of the dead name."""
+    first, second, dead = named.start().nodes
+    names.silent.add(dead.host)
+    for node in named.nodes:
+        node.kill()
+    first.spawn()
+    eventually(lambda: dead.host in names.ignored, 20, "a lookup hangs")
+    second.move("127.0.0.22")
+    second.spawn()
+    # Sooner than the resolver gives up: it asks twice, and waits 5 s each time.
+    second.wait_until_serving(9)
+    put_anywhere([first], "goes-on", b"x")
+
+
+def test_a_cluster_forms_with_a_slow_name_server(named, names):
+    """A lookup had to fit into the second that a connection may take."""
+    names.delay_seconds = 1.5
+    check_all_are_found(named.start())
+
+
+def test_every_address_of_a_name_is_asked(names, plan):
+    """A replacement asked only the name's first address, which was its own."""
+    def service(node, nodes):
+        return ["--bootstrap-expect=3", "--retry-join=servers.roost.test"]
+    three = plan(kind=functools.partial(Resolving, names=names), flags=service)
+    port = free_port()
+    for number, node in enumerate(three.nodes, 1):
+        node.ports["peer"] = port
+        node.move(f"127.0.0.{number}")
+    names.addresses["servers.roost.test"] = [n.address for n in three.nodes]
+    replaced, other, _ = three.start().nodes
+    put_anywhere(three.nodes, "kept", b"x")
+    replaced.wipe()
+    remove(replaced.name, at=other)
+    replaced.start()
+    three.wait_for_voters(*three.nodes)
+    assert get_raw(consul_connection(replaced.http), "kept") == b"x"
