@@ -173,7 +173,7 @@ final class SimulatedLog: DurableLog {
     /// Has a snapshot that does not exist on record for a moment.
     private func compactUncovered(_ index: LogIndex) throws(StoreError) {
         let recorded = log.manifests
-        guard var forged = recorded.last, min(index, contents.last) > forged.index else { return }
+        guard var forged = recorded.last else { return }
         forged.index = min(index, contents.last)
         try log.recordAlone(forged)
         try log.compact(upTo: forged.index)
