@@ -51,6 +51,16 @@ import Testing
         #expect(try !downgrades(to: "0.5.0"))
     }
 
+    /// A new cluster has its level from its first command, and raises none.
+    @Test func `a command that the version does not know counts`() throws {
+        try node.fill(ScratchNode.entries(1...2))
+        var entry = raise(to: .one, at: 3)
+        entry.payload[1] = CommandKind.recordCluster.rawValue
+        try node.crash(writing: [entry])
+        #expect(try !downgrades(to: "0.5.0"))
+        #expect(try !downgrades(to: "0.6.0"))
+    }
+
     @Test func `version five reads no large entry`() throws {
         try node.fill(ScratchNode.entries(1...2))
         try node.crash(writing: ScratchNode.entries(3...3, valueBytes: 2 << 20))

@@ -15,6 +15,11 @@ enum OlderVersion: String, CaseIterable, ExpressibleByArgument {
     private var knowsFirstIndex: Bool { self != .five }
     private var entryBytesMax: Int { self == .five ? 2 << 20 : .max }
 
+    /// The numbers of its `CommandKind`.
+    private var kinds: [ClosedRange<UInt8>] {
+        [1...10, 32...45, 48...51, self == .five ? 64...65 : 64...66]
+    }
+
     /// Why this version cannot use the directory; nil if it can.
     func obstacle(in directory: InspectedDirectory) throws -> String? {
         let contents = try directory.log.contents()
@@ -48,10 +53,16 @@ enum OlderVersion: String, CaseIterable, ExpressibleByArgument {
         guard bytes <= entryBytesMax else {
             return "entry \(entry.index.rawValue) has \(bytes) bytes, and it reads \(entryBytesMax)"
         }
-        guard entry.kind == .normal, CommandKind(of: entry.payload.rawSpan) == .raiseLevel,
+        guard entry.kind == .normal, let kind = CommandKind(of: entry.payload.rawSpan) else {
+            return nil
+        }
+        if kind == .raiseLevel,
             case .raiseLevel(let raise)? = try? Command.decode(entry.payload.rawSpan).command,
             raise.level > levelMax
-        else { return nil }
-        return obstacle(raise.level)
+        {
+            return obstacle(raise.level)
+        }
+        if kinds.contains(where: { $0.contains(kind.rawValue) }) { return nil }
+        return "entry \(entry.index.rawValue) is a command that it does not know, \(kind.name)"
     }
 }
