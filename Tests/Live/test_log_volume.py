@@ -1,5 +1,6 @@
 """The log's volume: its own mount, a sparse copy, large entries on a full disk, and a damaged end."""
 
+import os
 import subprocess
 
 import pytest
@@ -7,7 +8,7 @@ from kazoo.client import KazooClient
 from kazoo.exceptions import KazooException
 
 from servers import eventually
-from test_disk_full import take_every_block
+from test_disk_full import disk, take_every_block  # noqa: F401
 from test_roost_log import roost_log
 
 pytestmark = pytest.mark.roost_only
@@ -65,6 +66,23 @@ def test_deletes_go_on_after_a_sparse_copy_and_large_writes(launch, memory_disk,
         except KazooException:
             refused += 1
     assert refused
+    for number in range(20):
+        client.delete_async(f"/kept/{number}").get(timeout=10)
+    client.stop()
+
+
+def test_a_sparse_copy_serves_on_a_disk_without_room_for_its_holes(launch, disk):  # noqa: F811
+    first = launch()
+    create_znodes(first, 20).stop()
+    assert first.stop() == 0
+    place = disk("ext4", 96)
+    subprocess.run(["cp", "-a", "--sparse=always", first.data, place / "data"], check=True)
+    os.sync()
+    space = os.statvfs(place)
+    taken = space.f_bavail * space.f_frsize - (14 << 20)
+    subprocess.run(["fallocate", "-l", str(taken), place / "others"], check=True)
+    server = launch(data=place / "data")
+    client = connect(server)
     for number in range(20):
         client.delete_async(f"/kept/{number}").get(timeout=10)
     client.stop()

@@ -27,7 +27,9 @@ private final class FaultyDisk: LogDisk {
         return space
     }
 
-    func canWrite(byteCount: Int) -> Bool { true }
+    func canWrite(byteCount: Int, in slot: Slot) -> Bool { true }
+
+    func fillHoles(first: Slot, leaving freeBytes: Int) {}
 
     func addSlot(key: UInt32, byteCount: Int) throws(StoreError) -> Slot {
         try file.addSlot(key: key, byteCount: byteCount)
@@ -140,7 +142,7 @@ private final class FaultyDisk: LogDisk {
         }
     }
 
-    @Test func `the holes of a sparse copy get their blocks at the start`() throws {
+    @Test func `the holes of a sparse copy get their blocks if the reserve stays free`() throws {
         try Sample.withNewLog(directory) { log in try log.close() }
         let whole = try FileSystem.status(dataPath)
         try #require(try FileSystemKind(at: path).keepsAllocatedBlocks)
@@ -149,6 +151,10 @@ private final class FaultyDisk: LogDisk {
             try File(dataPath, .readWrite).deallocate(at: start, count: slot.end - start)
         }
         try #require(try FileSystem.status(dataPath).allocatedBytes < whole.size / 2)
+        var short = Sample.settings
+        short.leftFreeBytes = 1 << 60
+        try WriteAheadLog.open(path, settings: short).write(write(entries(1...3)))
+        #expect(try FileSystem.status(dataPath).allocatedBytes < whole.size / 2)
         _ = try WriteAheadLog.open(path, settings: Sample.settings)
         #expect(try FileSystem.status(dataPath).allocatedBytes >= whole.size - (64 << 10))
     }

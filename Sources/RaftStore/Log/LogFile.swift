@@ -62,7 +62,6 @@ final class LogFile: LogDisk {
         self.file = file
         self.direct = Mutex(direct)
         self.sparse = Mutex(sparse)
-        try fillHoles()
     }
 
     private static func open(_ path: String) throws(StoreError) -> File {
@@ -108,10 +107,9 @@ final class LogFile: LogDisk {
 
     private var hasBlocks: Bool { keepsBlocks && sparse.withLock { $0.isEmpty } }
 
-    func canWrite(byteCount: Int) throws(StoreError) -> Bool {
-        if hasBlocks { return true }
-        try fillHoles()
-        if hasBlocks { return true }
+    func canWrite(byteCount: Int, in slot: Slot) throws(StoreError) -> Bool {
+        let isSparse = sparse.withLock { $0.contains(slot) }
+        if keepsBlocks, !isSparse { return true }
         return try space().freeBytes >= byteCount + Self.marginBytes
     }
 
@@ -130,16 +128,17 @@ final class LogFile: LogDisk {
         return found
     }
 
-    /// Allocates the slots' blocks, as far as the disk has them. Not beside a write: where the
-    /// file system cannot allocate, glibc writes zeros.
-    private func fillHoles() throws(StoreError) {
-        while let slot = sparse.withLock({ $0.last }) {
+    /// Not beside a write: where the file system cannot allocate, glibc writes zeros.
+    func fillHoles(first: Slot, leaving freeBytes: Int) throws(StoreError) {
+        while let slot = sparse.withLock({ $0.contains(first) ? first : $0.first }) {
+            // Asked before: ext4 keeps the blocks that a failed allocation got.
+            guard try space().freeBytes - slot.byteCount >= freeBytes else { return }
             do throws(DiskError) { try file.allocate(at: slot.place, count: slot.byteCount) } catch
             {
                 guard error.isDiskFull else { throw StoreError(error) }
                 return
             }
-            sparse.withLock { _ = $0.removeLast() }
+            sparse.withLock { slots in slots.removeAll { $0 == slot } }
         }
     }
 

@@ -65,6 +65,7 @@ package final class WriteAheadLog {
             settings: settings
         )
         updateSizes()
+        try disk.fillHoles(first: segments.newest.slot, leaving: settings.leftFreeBytes)
         let zeros = [UInt8](repeating: 0, count: 8)
         for place in loaded.remnants { try writeDurably(zeros.rawSpan, at: place) }
         try disk.mark(.open, lastWrite: segments.commit.transaction)
@@ -178,18 +179,24 @@ package final class WriteAheadLog {
         _ memberships: [MembershipRecord]?
     ) throws(StoreError) {
         var frame = encode(next, entries, memberships)
-        guard try disk.canWrite(byteCount: frame.byteCount) else {
-            throw .diskFull(path: file.path, reason: "\(file.path): no space for a write")
-        }
         if frame.offset + frame.byteCount > segments.newest.slot.byteCount {
             // The number of the write may take a byte more.
             try beginSegment(for: frame.byteCount + 8)
             frame = encode(next, entries, memberships)
         }
+        try requireBlocks(byteCount: frame.byteCount, in: segments.newest.slot)
         segments.requireNext(frame)
         try writeFrame(at: segments.newest.slot.place + frame.offset)
         slots.release(segments.append(frame))
         updateSizes()
+    }
+
+    /// A write that finds no space ends the process, so it is refused before.
+    private func requireBlocks(byteCount: Int, in slot: Slot) throws(StoreError) {
+        try disk.fillHoles(first: slot, leaving: settings.leftFreeBytes)
+        guard try disk.canWrite(byteCount: byteCount, in: slot) else {
+            throw .diskFull(path: file.path, reason: "\(file.path): no space for a write")
+        }
     }
 
     /// Writes the frame in `writer`. Durable when it returns.
@@ -249,6 +256,12 @@ package final class WriteAheadLog {
             previous: before.chain
         )
         let slot = try slots.take(frame.byteCount + byteCount)
+        do throws(StoreError) {
+            try requireBlocks(byteCount: frame.byteCount + byteCount, in: slot)
+        } catch {
+            slots.release([slot])
+            throw error
+        }
         next.begin(Segment(number: number, slot: slot, after: before.chain), with: frame)
         try writeFrame(at: slot.place)
         segments = next

@@ -242,7 +242,9 @@ final class SimulatedDisk: LogDisk, LogReading {
 
     // MARK: Space, records and marker
 
-    func canWrite(byteCount: Int) -> Bool { !faults.isFull }
+    func canWrite(byteCount: Int, in slot: Slot) -> Bool { !faults.isFull }
+
+    func fillHoles(first: Slot, leaving freeBytes: Int) {}
 
     func space() -> LogSpace {
         state.withLock { state in
