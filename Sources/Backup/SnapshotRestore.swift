@@ -7,8 +7,7 @@ package import StateMachine
 /// Creates the data directory of a new single-node cluster from a state. The log begins after the
 /// state. The cluster has a new ID, so that nodes of the old one refuse it; further nodes join it.
 package enum SnapshotRestore {
-    /// The log's name until the directory is complete: a server uses any directory that has a log,
-    /// and a crash must not leave one without its state.
+    /// Where an interrupted restore of 0.6.0 or older left its log.
     private static let unfinishedLog = "begun"
     private static let unpacked = "restoring"
 
@@ -57,7 +56,7 @@ package enum SnapshotRestore {
         else { throw .occupied(path: path, reason: "directory is in use by another process") }
         do throws(BackupError) { return try fill(directory) } catch {
             let cause = error
-            do throws(DiskError) { try undo(path, keepsDirectory: wasThere) } catch {
+            do { try undo(path, keepsDirectory: wasThere) } catch {
                 throw .store(.system("\(cause); failed to delete the partial directory: \(error)"))
             }
             throw cause
@@ -127,19 +126,13 @@ package enum SnapshotRestore {
                 )
             }
         } catch { throw StoreError(error) }
-        let unfinished = "\(directory.path)/\(unfinishedLog)"
+        // Last: a server uses any directory that has a log.
         try WriteAheadLog.create(
-            unfinished,
+            directory.logPath,
             identity: NodeIdentity(clusterID: randomID(), node: node, name: name),
-            memberships: [MembershipRecord(index: .zero, membership: voters)]
+            memberships: [],
+            behind: manifest
         )
-        let log = try WriteAheadLog.open(unfinished)
-        try log.beginBehind(manifest)
-        try log.close()
-        do throws(DiskError) {
-            try FileSystem.rename(unfinished, to: directory.logPath)
-            try FileSystem.syncDirectory(directory.path)
-        } catch { throw .system(error.description) }
         return manifest
     }
 
@@ -149,14 +142,19 @@ package enum SnapshotRestore {
 
     private static func checkIsNew(_ path: String) throws(BackupError) {
         guard FileSystem.exists(path) else { return }
-        let names: [String]
-        do throws(DiskError) { names = try FileSystem.listStored(path) } catch {
-            throw .disk(error)
-        }
+        var names: [String]
+        do throws(DiskError) {
+            names = try FileSystem.listStored(path)
+            // It may be a volume of its own.
+            if names.contains("wal"), try FileSystem.listStored("\(path)/wal").isEmpty {
+                names.removeAll { $0 == "wal" }
+            }
+        } catch { throw .disk(error) }
         guard !names.isEmpty else { return }
         // A directory with a log belongs to a node, whatever else it has.
         let isUnfinished =
-            !names.contains("wal") && (names.contains(unpacked) || names.contains(unfinishedLog))
+            !WriteAheadLog.exists("\(path)/wal")
+            && (names.contains(unpacked) || names.contains(unfinishedLog))
         throw .occupied(
             path: path,
             reason: isUnfinished
@@ -165,7 +163,7 @@ package enum SnapshotRestore {
         )
     }
 
-    /// Deletes what a restore left if it was killed after the log got its name, when the directory
+    /// Deletes what a restore left if it was killed after it wrote the log, when the directory
     /// was complete. For the server that holds the lock.
     package static func removeLeftovers(_ directory: DataDirectory) throws(BackupError) {
         guard WriteAheadLog.exists(directory.logPath) else { return }
@@ -175,9 +173,11 @@ package enum SnapshotRestore {
     }
 
     /// Deletes the log first: without one, no server uses the directory.
-    private static func undo(_ path: String, keepsDirectory: Bool) throws(DiskError) {
-        let made = ["wal", unpacked, unfinishedLog, "\(unfinishedLog).new", "state", "snapshots"]
-        for name in made { try FileSystem.removeDirectory("\(path)/\(name)") }
+    private static func undo(_ path: String, keepsDirectory: Bool) throws {
+        try WriteAheadLog.remove("\(path)/wal")
+        for name in [unpacked, "state", "snapshots"] {
+            try FileSystem.removeDirectory("\(path)/\(name)")
+        }
         try FileSystem.remove("\(path)/LOCK")
         if !keepsDirectory { try FileSystem.removeDirectory(path) }
     }

@@ -121,7 +121,7 @@ import Testing
             try? FileSystem.removeDirectory(found)
             ScratchNode.remove(target)
         }
-        for path in [target, found] { try FileSystem.makeDirectory(path) }
+        for path in [target, found, "\(target)/wal"] { try FileSystem.makeDirectory(path) }
         _ = try SnapshotRestore.restore(file, to: target, name: "n1")
         #expect(try isWhole(target) && FileSystem.exists(found))
     }
