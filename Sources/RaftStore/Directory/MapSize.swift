@@ -7,13 +7,15 @@ package enum MapSize {
     private static let growth = 4
     private static let bytesMin = 1 << 30
     private static let bytesMax = 1 << 43
-    /// While a snapshot replaces the state, it and two states are mapped. Heap and stacks get the
-    /// remaining two parts.
-    private static let addressSpaceParts = 5
+    /// Under a limit of virtual memory a state gets one part. The log gets three, since it reaches
+    /// back two snapshots, each after as much log as there is state. While a snapshot replaces the
+    /// state, it and two states are mapped. Heap and stacks get the remaining two.
+    private static let addressSpaceParts = 8
+    private static let logParts = 3
     /// Below this limit the program and its threads leave no room for the maps.
     package static let addressSpaceBytesMin = 768 << 20
 
-    /// The largest map under the process's limit of virtual memory; nil if there is no limit.
+    /// The largest state under the process's limit of virtual memory; nil if there is no limit.
     package static var limitedBytes: Int? {
         SystemIdentity.addressSpaceBytesMax().map { $0 / addressSpaceParts }
     }
@@ -22,14 +24,15 @@ package enum MapSize {
     /// - Parameter given: the only one, if a test sets it.
     static func choices(
         at directory: String,
-        given: Int? = nil
+        given: Int? = nil,
+        isState: Bool = false
     ) throws(StoreError) -> [Int] {
         if let given { return [given] }
         let total: Int
         do { total = try FileSystem.space(at: directory).totalBytes } catch {
             throw StoreError(error)
         }
-        let most = min(limitedBytes ?? bytesMax, bytesMax)
+        let most = min(limitedBytes.map { $0 * (isState ? 1 : logParts) } ?? bytesMax, bytesMax)
         return [min(total, bytesMax) * growth, total].map {
             min(max(bytesMin, $0), most) & ~((1 << 20) - 1)
         }

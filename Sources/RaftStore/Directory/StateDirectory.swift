@@ -104,7 +104,7 @@ package final class StateDirectory {
         options.isWriteMapped = settings.isWriteMapped
         options.tablesMax = settings.tablesMax
         options.readersMax = settings.readersMax
-        let sizes = try MapSize.choices(at: directory, given: settings.mapBytes)
+        let sizes = try MapSize.choices(at: directory, given: settings.mapBytes, isState: true)
         for mapBytes in sizes {
             options.mapBytes = mapBytes
             do throws(LMDBError) {
