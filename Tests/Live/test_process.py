@@ -145,7 +145,7 @@ def test_under_a_limit_of_virtual_memory_it_serves_and_names_the_limit(start):
 
 
 def test_deletes_make_room_in_a_full_map(start):
-    server = start("server", shell(f"ulimit -v {768 << 10}"))
+    server = start("server", shell(f"ulimit -v {1 << 20}"))
     connection = consul_connection(server.http)
     assert any(put(connection, f"k{number}", bytes(500_000))[0] != 200 for number in range(400))
     connection.request("DELETE", "/v1/kv/?recurse")

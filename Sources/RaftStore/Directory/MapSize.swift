@@ -9,15 +9,17 @@ package enum MapSize {
     private static let bytesMax = 1 << 43
     /// Under a limit of virtual memory a state gets one part. The log gets three, since it reaches
     /// back two snapshots, each after as much log as there is state. While a snapshot replaces the
-    /// state, it and two states are mapped. Heap and stacks get the remaining two.
-    private static let addressSpaceParts = 8
+    /// state, it and two states are mapped. The last part is for the heap to grow.
+    private static let addressSpaceParts = 7
+    /// Set aside first, for the program, its threads' stacks and its heap.
+    private static let programBytes = 512 << 20
     private static let logParts = 3
     /// Below this limit the program and its threads leave no room for the maps.
-    package static let addressSpaceBytesMin = 768 << 20
+    package static let addressSpaceBytesMin = 1 << 30
 
     /// The largest state under the process's limit of virtual memory; nil if there is no limit.
     package static var limitedBytes: Int? {
-        SystemIdentity.addressSpaceBytesMax().map { $0 / addressSpaceParts }
+        SystemIdentity.addressSpaceBytesMax().map { max(0, $0 - programBytes) / addressSpaceParts }
     }
 
     /// The size to try first, and the least that uses the whole disk.
