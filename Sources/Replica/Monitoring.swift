@@ -25,7 +25,8 @@ extension Consensus {
         node.hasSpace = stateDiskError == nil && log.room == .normal
         let status = node.status()
         monitorLag(status, &effects)
-        if status.role == .leader { try monitorSpace(status, &effects) }
+        if status.role == .leader { return try monitorSpace(status, &effects) }
+        do { node.entryBytesMax = try log.entryBytesMax() } catch { throw .log(error) }
     }
 
     mutating func publishForgotten(_ effects: inout [ConsensusEffect]) {

@@ -17,6 +17,8 @@ package protocol DurableLog: LogStorage {
     /// - Parameter freesRoom: whether the entry may use the reserve; asked only if space is short.
     /// - Returns: why there is no space; nil if there is.
     func reserve(entryBytes: Int, freesRoom: () -> Bool) -> String?
+    /// The longest entry that could be stored now, if `room` allows one.
+    func entryBytesMax() throws(StoreError) -> Int
     /// Stores `write` atomically.
     func write(_ write: LogWrite) throws(StoreError)
     /// Records a durable snapshot, and drops the records of all but the newest ones.

@@ -89,6 +89,8 @@ package final class WriteAheadLog {
     /// Whether there is space for writes.
     package var room: Room { slots.room }
 
+    package func entryBytesMax() throws(StoreError) -> Int { try slots.entryBytesMax() }
+
     package func reserve(entryBytes: Int, freesRoom: () -> Bool) -> String? {
         slots.reserve(entryBytes: entryBytes, freesRoom: freesRoom)
     }

@@ -88,8 +88,7 @@ package final class SlotPool: Sendable {
     func reserve(entryBytes: Int, freesRoom: () -> Bool) -> String? {
         // A frame that does not fit leaves less than its own size of a segment unused.
         let cost = 2 * (entryBytes + Self.entryOverheadBytes)
-        // The rest is for the segment's first frame.
-        let fitsSlot = entryBytes <= settings.segmentBytes - settings.segmentBytes / 16
+        let fitsSlot = entryBytes <= slotEntryBytesMax
         let (reusable, promised, isAmple) = content.withLock { content in
             let (reusable, promised) = (content.reusableBytes, content.promisedBytes + cost)
             let isAmple = fitsSlot && reusable - promised >= settings.lowBytes
@@ -110,6 +109,15 @@ package final class SlotPool: Sendable {
         }
         content.withLock { $0.promisedBytes = promised }
         return nil
+    }
+
+    /// The longest entry that a slot takes; the rest is for the segment's first frame.
+    private var slotEntryBytesMax: Int { settings.segmentBytes - settings.segmentBytes / 16 }
+
+    /// See `DurableLog.entryBytesMax`. Longer than a slot, it needs the growth that `reserve` asks.
+    func entryBytesMax() throws(StoreError) -> Int {
+        let spare = try disk.space().freeBytes - settings.leftFreeBytes - settings.segmentBytes
+        return max(slotEntryBytesMax, spare / 2 - Self.entryOverheadBytes)
     }
 
     /// If the disk cannot be asked, the write is left to fail with the error.

@@ -128,6 +128,8 @@ final class SimulatedLog: DurableLog {
 
     private static let lowText = "the simulated disk is full"
 
+    func entryBytesMax() throws(StoreError) -> Int { try log.entryBytesMax() }
+
     func reserve(entryBytes: Int, freesRoom: () -> Bool) -> String? {
         if isLow, !freesRoom() { return Self.lowText }
         return log.reserve(entryBytes: entryBytes, freesRoom: freesRoom)
