@@ -61,7 +61,7 @@ def test_a_failed_sync_stops_the_server_and_loses_nothing(faulty):
     assert not load.missing()
     again = server.log()[len(said):]
     assert len(re.findall("a flush failed", again)) == 2, again
-    assert (server.data / "wal" / "trust").read_text().endswith("\nopen\n")
+    assert (server.data / "wal" / "trust").read_text().splitlines()[-1].startswith("open write ")
 
 
 @pytest.mark.roost_only

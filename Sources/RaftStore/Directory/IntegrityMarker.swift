@@ -12,10 +12,10 @@ internal import Disk
 ///     roost-trust 1
 ///     boot BOOT-ID [write NUMBER]
 ///     file DEVICE INODE
-///     open | clean | unsynced
+///     open [write NUMBER] | clean | unsynced
 ///
-/// A log's marker names its last write that was durable then. Version 0.6.0 reads such a line as
-/// that of another boot.
+/// A log's marker names its last write that was durable then, on the line that older versions do
+/// not compare in that state.
 package struct IntegrityMarker: Sendable {
     package enum Verdict: Hashable, Sendable {
         case closedCleanly
@@ -83,15 +83,19 @@ package struct IntegrityMarker: Sendable {
         guard lines.count == 4, lines[0] == "roost-trust 1" else {
             return Reading(verdict: .untrusted("integrity marker is unreadable"))
         }
-        let state = State(rawValue: String(lines[3])) ?? .open
-        let words = lines[1].split(separator: " ")
-        let hasWrite = words.dropLast().last == "write"
-        let boot = words.dropLast(hasWrite ? 2 : 0).joined(separator: " ")
+        let (boot, last) = (Self.parts(of: lines[1]), Self.parts(of: lines[3]))
+        let state = State(rawValue: last.text) ?? .open
         return Reading(
-            verdict: verdict(state, boot: boot, isSameFile: lines[2] == place),
+            verdict: verdict(state, boot: boot.text, isSameFile: lines[2] == place),
             state: state,
-            lastWrite: hasWrite ? words.last.flatMap { UInt64($0) } : nil
+            lastWrite: boot.write ?? last.write
         )
+    }
+
+    private static func parts(of line: Substring) -> (text: String, write: UInt64?) {
+        let words = line.split(separator: " ")
+        guard words.dropLast().last == "write" else { return (String(line), nil) }
+        return (words.dropLast(2).joined(separator: " "), words.last.flatMap { UInt64($0) })
     }
 
     private func verdict(_ state: State, boot: String, isSameFile: Bool) -> Verdict {
@@ -155,8 +159,10 @@ package struct IntegrityMarker: Sendable {
     }
 
     private func text(_ state: State, lastWrite: UInt64?) throws(DiskError) -> [UInt8] {
-        let boot = "boot \(bootID)\(lastWrite.map { " write \($0)" } ?? "")"
-        return Array("roost-trust 1\n\(boot)\n\(try filePlace())\n\(state.rawValue)\n".utf8)
+        let write = lastWrite.map { " write \($0)" } ?? ""
+        let boot = "boot \(bootID)\(state == .open ? "" : write)"
+        let last = "\(state.rawValue)\(state == .open ? write : "")"
+        return Array("roost-trust 1\n\(boot)\n\(try filePlace())\n\(last)\n".utf8)
     }
 
     private func filePlace() throws(DiskError) -> String {
