@@ -13,7 +13,7 @@ package enum ServerLog {
             let handler: any LogHandler =
                 isJSON
                 ? JSONLineHandler(label: label) : StreamLogHandler.standardError(label: label)
-            return SharedLevelHandler(handler: handler, level: level)
+            return SharedLevelHandler(handler: handler, level: level, escapes: !isJSON)
         }
         return level
     }
@@ -44,9 +44,11 @@ package final class SharedLogLevel: Sendable {
 }
 
 /// A handler that follows the shared level.
-private struct SharedLevelHandler: LogHandler {
+struct SharedLevelHandler: LogHandler {
     var handler: any LogHandler
     let level: SharedLogLevel
+    /// Whether `handler` writes texts as they are, which may come from clients and peers.
+    let escapes: Bool
 
     var logLevel: Logger.Level {
         get { level.level }
@@ -63,7 +65,16 @@ private struct SharedLevelHandler: LogHandler {
         set { handler[metadataKey: key] = newValue }
     }
 
-    func log(event: LogEvent) { handler.log(event: event) }
+    func log(event: LogEvent) {
+        var event = event
+        if escapes {
+            event.message = "\(PrintableText.escaping(event.message.description))"
+            event.metadata = event.metadata?.mapValues {
+                .string(PrintableText.escaping($0.description))
+            }
+        }
+        handler.log(event: event)
+    }
 }
 
 /// Writes one JSON object per line: time (milliseconds since 1970), level, label, message, then the

@@ -2,6 +2,7 @@ import ArgumentParser
 import Bytes
 import Disk
 import Foundation
+import RoostServer
 
 /// Writes results to stdout and errors to stderr.
 enum Terminal {
@@ -60,17 +61,7 @@ enum Terminal {
     }
 
     /// Escapes control characters in a name.
-    static func printable(_ name: String) -> String {
-        var text = ""
-        for scalar in name.unicodeScalars {
-            if scalar.properties.generalCategory == .control {
-                text += "\\u{\(String(scalar.value, radix: 16))}"
-            } else {
-                text.unicodeScalars.append(scalar)
-            }
-        }
-        return text
-    }
+    static func printable(_ name: String) -> String { PrintableText.escaping(name) }
 
     /// A value as text, with other bytes escaped.
     static func shown(_ value: Data) -> String {

@@ -15,6 +15,24 @@ import Testing
             exit(9)
         }
     }
+
+    /// A server's name with a line break became a line of another server's log.
+    @Test func `a text from outside stays in its line`() async {
+        let result = await #expect(processExitsWith: .success, observing: [\.standardErrorContent])
+        {
+            let logger = Logger(label: "roost") {
+                let text = StreamLogHandler.standardError(label: $0)
+                return SharedLevelHandler(
+                    handler: text,
+                    level: SharedLogLevel(.info),
+                    escapes: true
+                )
+            }
+            logger.error("one\ntwo", metadata: ["name": "three\r\u{1b}four"])
+        }
+        let text = String(decoding: result?.standardErrorContent ?? [], as: UTF8.self)
+        #expect(text.contains("one\\u{a}two") && text.contains("three\\u{d}\\u{1b}four"))
+    }
 }
 
 @Suite struct StartProblemTests {
