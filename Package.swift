@@ -207,6 +207,7 @@ let package = Package(
             ]
         ),
         module("PeerProtocol", ["Replica", "StateMachine", "Raft", "Commands", "Bytes"]),
+        module("Membership", ["PeerProtocol", "StateMachine", "Raft", "Commands", "Bytes"]),
 
         // NIO from here up.
         module(
@@ -248,7 +249,8 @@ let package = Package(
             "PeerTransport",
             [
                 "TransportSecurity", "PeerProtocol", "Replica", "RaftStore", "Raft", "Commands",
-                "AcceptControl", "Disk", "Bytes", logging, nioCore, nioPosix, nioSSL, nioTLS,
+                "Membership", "AcceptControl", "Console", "Disk", "Bytes", logging, nioCore,
+                nioPosix, nioSSL, nioTLS,
             ]
         ),
         module(
@@ -257,7 +259,8 @@ let package = Package(
                 "ZooKeeperServer", "ZooKeeperProtocol", "ConsulServer", "ConsulProtocol",
                 "DNSServer", "DNSProtocol", "ConsulConfiguration", "PeerTransport",
                 "TransportSecurity",
-                "PeerProtocol", "Disk", "Console", "UnixSockets", "AcceptControl",
+                "PeerProtocol", "Disk", "Console", "UnixSockets",
+                "Membership", "AcceptControl",
                 "Replica", "RaftStore", "StateMachine", "Watches", "Backup", "HealthChecks",
                 "Raft", "LMDB", "Commands", "Bytes", "ServerMetrics", coreMetrics,
                 logging, nioConcurrency, nioCore,
@@ -298,9 +301,17 @@ let package = Package(
             ["PeerProtocol", "Replica", "StateMachine", "Raft", "Commands", "Bytes"]
         ),
         tests(
+            "MembershipTests",
+            [
+                "Membership", "PeerProtocol", "StateMachine", "Raft", "Commands", "Bytes",
+                "SeededRandom",
+            ]
+        ),
+        tests(
             "PeerTransportTests",
             [
                 "PeerTransport", "TransportSecurity", "PeerProtocol", "Replica", "RaftStore",
+                "Membership", "StateMachine", "Console",
                 "Raft", "Commands", "LMDB", "Disk", "Bytes", logging, nioCore, nioEmbedded,
                 nioPosix,
             ]
@@ -411,6 +422,7 @@ let package = Package(
             [
                 "ZooKeeperServer", "ZooKeeperProtocol", "ConsulServer", "PeerProtocol", "Replica",
                 "RaftStore", "StateMachine", "Raft", "LMDB", "Commands", "Bytes", "SeededRandom",
+                "Membership",
                 heap, logging, nioCore, nioEmbedded,
             ],
             path: "Tools/Simulation"
@@ -439,7 +451,7 @@ let package = Package(
             "RoostServerTests",
             [
                 "RoostServer", "ConsulServer", "ConsulProtocol", "HealthChecks", "StateMachine",
-                "ConsulConfiguration", "SeededRandom",
+                "ConsulConfiguration", "SeededRandom", "Membership", "PeerProtocol",
                 "Commands", "Bytes", "Replica", "RaftStore", "Raft", "ServerMetrics",
                 "Disk", "UnixSockets",
                 "VirtualReplica", coreMetrics, logging, nioCore, tracing, inMemoryTracing,

@@ -2,6 +2,8 @@
 public struct ConsulLimits: Sendable {
     /// `limits.kv_max_value_size`: the body of a KV PUT.
     public var valueBytesMax = 524_288
+    /// Lifetime of a connection to a node that is not in a cluster yet.
+    public var waitingMilliseconds: Int64 = 30_000
     /// `limits.txn_max_req_len`: the body of a transaction.
     public var transactionBytesMax = 524_288
     /// Operations of a transaction: 128 since Consul 1.11 (64 in 1.8.7).

@@ -5,26 +5,28 @@ package import Raft
 /// The first frame on a connection.
 ///
 ///     | cluster id 16 | from varint | to varint | directoryID 16 | name | address | purpose 1 |
+///     | `PeerCredentials`, in the full form |
 package struct PeerHello: Hashable, Sendable {
     package enum Purpose: UInt8, Sendable {
         /// Raft's messages, forwarded requests and their responses.
         case messages = 1
         /// One snapshot.
         case snapshot = 2
-        /// During the bootstrap: an initial voter asks whether the receiver is new too.
+        /// An initial voter of a version before level 3 asks whether the receiver is new too.
         case bootstrap = 3
     }
 
-    /// The same on all nodes of a cluster; 16 bytes.
+    /// The founding ID, which is the same on all nodes of a cluster; 16 bytes.
     package var clusterID: [UInt8]
     package var from: NodeID
     package var to: NodeID
     /// Identifies the sender's data directory; a node that lost its disk has a new one. 16 bytes.
     package var directoryID: [UInt8]
     package var name: String
-    /// HOST:PORT of the sender's peer port, for a receiver that does not know the sender yet.
+    /// HOST:PORT of the sender's peer port.
     package var address: String
     package var purpose: Purpose
+    package var credentials: PeerCredentials?
     /// The cluster levels that the sender can apply; in the frame's head.
     package var levels: ClosedRange<ClusterLevel>
 
@@ -57,6 +59,7 @@ package struct PeerHello: Hashable, Sendable {
         writer.varText(name)
         writer.varText(address)
         writer.integer(purpose.rawValue)
+        credentials?.write(to: &writer)
     }
 
     @_lifetime(reader: copy reader)
@@ -76,6 +79,7 @@ package struct PeerHello: Hashable, Sendable {
             throw .badTag(offset: reader.offset, tag: UInt64(tag))
         }
         self.purpose = purpose
+        credentials = try PeerCredentials(&reader)
     }
 }
 
@@ -83,6 +87,7 @@ package struct PeerHello: Hashable, Sendable {
 ///
 ///     | directoryID 16 | flags 1: bit 0 is new, bit 1 knows the directory ID,
 ///     |                  bit 2 understands frames about digests |
+///     | `PeerCredentials`, if the greeting had them |
 package struct PeerWelcome: Hashable, Sendable {
     package var directoryID: [UInt8]
     /// The sender has not finished the bootstrap; its log is empty.
@@ -91,6 +96,7 @@ package struct PeerWelcome: Hashable, Sendable {
     package var knowsDirectory: Bool
     /// Whether the sender understands frames about digests; older versions close the connection.
     package var comparesStates: Bool
+    package var credentials: PeerCredentials?
     /// The cluster levels that the sender can apply; in the frame's head.
     package var levels: ClosedRange<ClusterLevel>
 
@@ -113,6 +119,7 @@ package struct PeerWelcome: Hashable, Sendable {
         writer.append(directoryID)
         let flags = (isNew ? 1 : 0) | (knowsDirectory ? 2 : 0) | (comparesStates ? 4 : 0)
         writer.integer(UInt8(flags))
+        credentials?.write(to: &writer)
     }
 
     @_lifetime(reader: copy reader)
@@ -126,6 +133,7 @@ package struct PeerWelcome: Hashable, Sendable {
         isNew = flags & 1 != 0
         knowsDirectory = flags & 2 != 0
         comparesStates = flags & 4 != 0
+        credentials = try PeerCredentials(&reader)
     }
 }
 
@@ -145,10 +153,14 @@ package struct PeerRefusal: Error, Hashable, Sendable {
         case notMember = 6
         /// Retry with the leader, whose address is the text.
         case notLeader = 7
+        /// Another process responds as the caller. Only for a request in the full form.
+        case duplicate = 8
     }
 
     package var reason: Reason
     package var text: String
+    /// Not in the frame: the response to a request's short form, by a version before level 3.
+    package var isOfOlderVersion = false
 
     package init(_ reason: Reason, _ text: String) {
         self.reason = reason
@@ -171,8 +183,22 @@ package struct PeerRefusal: Error, Hashable, Sendable {
     }
 }
 
-/// A node's request to join, for any member. `| name | address | directoryID 16 |`
+/// A node's request to join, for any member. A member's tells the leader its new address.
+///
+///     | name | address | directoryID 16 | in the full form: datacenter | run 8 |
 package struct JoinRequest: Hashable, Sendable {
+    package struct Details: Hashable, Sendable {
+        package var datacenter: String
+        /// As in `PeerCredentials`.
+        package var run: UInt64
+
+        package init(datacenter: String, run: UInt64) {
+            self.datacenter = datacenter
+            self.run = run
+        }
+    }
+
+    package var details: Details?
     package var name: String
     /// HOST:PORT of its peer port.
     package var address: String
@@ -197,6 +223,9 @@ package struct JoinRequest: Hashable, Sendable {
         writer.varText(name)
         writer.varText(address)
         writer.append(directoryID)
+        guard let details else { return }
+        writer.varText(details.datacenter)
+        writer.integer(details.run)
     }
 
     @_lifetime(reader: copy reader)
@@ -208,30 +237,34 @@ package struct JoinRequest: Hashable, Sendable {
         name = try reader.text()
         address = try reader.text()
         directoryID = try reader.bytes(16).copiedBytes()
+        guard !reader.isAtEnd else { return }
+        let datacenter = try reader.text()
+        details = Details(datacenter: datacenter, run: try reader.integer())
     }
 }
 
 /// The node was admitted as a learner.
 ///
-///     | cluster id 16 | node varint | count varint, (node varint, name, address) * count |
+///     | founding ID 16 | node varint | count varint, (node varint, name, address) * count
+///     | in the full form: cluster ID: length varint, bytes | directoryID 16 * count
 package struct JoinGrant: Hashable, Sendable {
-    package struct Member: Hashable, Sendable {
-        package var node: NodeID
-        package var name: String
-        package var address: String
+    package struct Details: Hashable, Sendable {
+        /// Nil if the cluster has none yet.
+        package var clusterID: [UInt8]?
 
-        package init(node: NodeID, name: String, address: String) {
-            self.node = node
-            self.name = name
-            self.address = address
+        package init(clusterID: [UInt8]?) {
+            self.clusterID = clusterID
         }
     }
 
+    /// The founding ID.
     package var clusterID: [UInt8]
     package var node: NodeID
-    package var members: [Member]
+    /// Without `details` their directory IDs are not sent.
+    package var members: [MemberEntry]
+    package var details: Details?
 
-    package init(clusterID: [UInt8], node: NodeID, members: [Member]) {
+    package init(clusterID: [UInt8], node: NodeID, members: [MemberEntry]) {
         precondition(clusterID.count == 16, "16 bytes")
         self.clusterID = clusterID
         self.node = node
@@ -247,6 +280,9 @@ package struct JoinGrant: Hashable, Sendable {
             writer.varText(member.name)
             writer.varText(member.address)
         }
+        guard let details else { return }
+        writer.varBytes(details.clusterID ?? [])
+        for member in members { writer.append(member.directoryID) }
     }
 
     @_lifetime(reader: copy reader)
@@ -254,10 +290,19 @@ package struct JoinGrant: Hashable, Sendable {
         clusterID = try reader.bytes(16).copiedBytes()
         node = NodeID(try reader.varint())
         members = []
+        let unknown = [UInt8](repeating: 0, count: 16)
         for _ in 0..<(try reader.count(bytesMin: 3)) {
             let node = NodeID(try reader.varint())
             let name = try reader.text()
-            members.append(Member(node: node, name: name, address: try reader.text()))
+            let address = try reader.text()
+            members.append(
+                MemberEntry(node: node, name: name, address: address, directoryID: unknown)
+            )
+        }
+        guard !reader.isAtEnd else { return }
+        details = Details(clusterID: try reader.optionalID())
+        for place in members.indices {
+            members[place].directoryID = try reader.bytes(16).copiedBytes()
         }
     }
 }

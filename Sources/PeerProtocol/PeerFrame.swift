@@ -9,8 +9,8 @@ package import Replica
 /// that opened it. Any bytes decode to a frame or an error, never a trap: lengths are checked, and
 /// the checksum is verified before the body is read. The module opens no socket and keeps no state.
 ///
-/// Map: `PeerFrame` is a frame, `FrameHead` its header, `Greeting` the handshake; `MessageCodec`,
-/// `RequestCodec`, `StateCodec` and `AdminCodec` encode the bodies.
+/// Map: `PeerFrame` is a frame, `FrameHead` its header, `Greeting`, `Introduction` and `ShortForm`
+/// the handshake; `MessageCodec`, `RequestCodec`, `StateCodec` and `AdminCodec` encode the bodies.
 package enum PeerFrame: Sendable {
     case hello(PeerHello)
     case welcome(PeerWelcome)
@@ -32,6 +32,10 @@ package enum PeerFrame: Sendable {
     /// Digests of a member's state, for the leader; then the leader's comparison.
     case digestReport(DigestReport)
     case digestReply(DigestReply)
+    /// Asks for the full form of the first frame.
+    case elaborate
+    /// A request, and its response.
+    case introduction(Introduction)
 
     enum Kind: UInt8 {
         case hello = 1
@@ -50,6 +54,8 @@ package enum PeerFrame: Sendable {
         case operated = 14
         case digestReport = 15
         case digestReply = 16
+        case elaborate = 17
+        case introduction = 18
     }
 
     /// The whole frame.
@@ -97,6 +103,8 @@ package enum PeerFrame: Sendable {
         case .digestReply(let reply):
             StateCodec.write(reply, to: &writer)
             return .digestReply
+        case .elaborate: return .elaborate
+        case .introduction(let introduction): introduction.write(to: &writer); return .introduction
         }
     }
 
@@ -152,6 +160,8 @@ package enum PeerFrame: Sendable {
         case .operated: .operated(try AdminCodec.respond(&reader))
         case .digestReport: .digestReport(try StateCodec.report(&reader))
         case .digestReply: .digestReply(try StateCodec.reply(&reader))
+        case .elaborate: .elaborate
+        case .introduction: .introduction(try Introduction(&reader))
         }
     }
 
@@ -254,7 +264,7 @@ package struct FrameHead: Hashable, Sendable {
 extension SpanReader {
     /// UTF-8 after its length as a varint. Invalid UTF-8 is replaced.
     @_lifetime(self: copy self)
-    mutating func text() throws(BytesError) -> String {
+    package mutating func text() throws(BytesError) -> String {
         String(decoding: try varBytes().copiedBytes(), as: UTF8.self)
     }
 

@@ -1,4 +1,6 @@
+import Console
 import Logging
+import Membership
 import NIOCore
 import NIOPosix
 package import PeerProtocol
@@ -12,8 +14,10 @@ package enum DialError: Error, CustomStringConvertible, Sendable {
     case insecure(String)
     case frame(PeerError)
     case unexpected
-    /// The peer cannot apply the cluster's level.
-    case outdated(String)
+    /// The process that responded is not the member, or cannot apply the cluster's level.
+    case unfit(String)
+    /// The name, and why it has no address.
+    case lookup(String, String)
 
     package var description: String {
         switch self {
@@ -22,8 +26,19 @@ package enum DialError: Error, CustomStringConvertible, Sendable {
         case .insecure(let reason): "TLS: \(reason)"
         case .frame(let error): "invalid peer protocol: \(error)"
         case .unexpected: "unexpected response"
-        case .outdated(let text): text
+        case .unfit(let text): text
+        case .lookup(let host, let reason): "failed to look up \(host): \(reason)"
         }
+    }
+
+    /// Of any error of a request, without Swift's names of types.
+    package static func text(_ error: any Error) -> String {
+        if let error = error as? NIOConnectionError, let first = error.connectionErrors.first {
+            return text(first.error)
+        }
+        if let error = error as? IOError { return SystemError(code: error.errnoCode).text }
+        if case .connectTimeout? = error as? ChannelError { return "no response" }
+        return "\(error)"
     }
 }
 
@@ -32,13 +47,14 @@ enum Dialler {
     /// Connects and exchanges greetings; then the handler made by `next` takes over the channel.
     static func connect(
         to address: PeerAddress,
-        _ hello: PeerHello,
+        for purpose: PeerHello.Purpose,
         on loop: any EventLoop,
         _ shared: PeerLinks.Shared,
         next: @escaping @Sendable (any Channel) -> any ChannelInboundHandler
     ) -> EventLoopFuture<Welcomed> {
+        guard let roster = shared.roster else { return loop.makeFailedFuture(DialError.unexpected) }
         let greeting = request(
-            .hello(hello),
+            .hello(roster.read { $0.hello(to: address.node, for: purpose) }),
             of: address,
             on: loop,
             within: shared.limits.greetingMilliseconds,
@@ -46,13 +62,14 @@ enum Dialler {
             shared.limits
         )
         return greeting.flatMapThrowing { reply in
-            guard case .welcome(let welcome) = reply.frame else {
+            guard case .welcome(var welcome) = reply.frame else {
                 reply.channel.close(promise: nil)
                 throw error(reply.frame)
             }
-            if let objection = shared.policy.objection(to: welcome.levels, of: address.name) {
+            welcome.levels = shared.security.usableLevels(welcome.levels, over: reply.channel)
+            if let objection = roster.read({ $0.objection(to: welcome, of: address.node) }) {
                 reply.channel.close(promise: nil)
-                throw DialError.outdated(objection)
+                throw DialError.unfit(objection)
             }
             try reply.channel.pipeline.syncOperations.addHandler(next(reply.channel))
             return Welcomed(channel: reply.channel, welcome: welcome)
@@ -79,11 +96,29 @@ enum Dialler {
         _ security: PeerSecurity,
         _ limits: PeerLimits
     ) -> EventLoopFuture<Reply> {
+        HostResolver.system.addresses(of: address.host, on: loop, limits).flatMap { addresses in
+            let known = KnownAddresses(addresses: addresses, loop: loop)
+            return security.connecting {
+                attempt(frame, of: address, at: known, within: milliseconds, $0, limits)
+            }
+        }
+    }
+
+    private static func attempt(
+        _ frame: PeerFrame,
+        of address: PeerAddress,
+        at known: KnownAddresses,
+        within milliseconds: Int64,
+        _ security: PeerSecurity,
+        _ limits: PeerLimits
+    ) -> EventLoopFuture<Reply> {
+        let loop = known.loop
         let response = loop.makePromise(of: PeerFrame.self)
         let secured = loop.makePromise(of: Void.self)
         // A joining node does not know the member's name, which a certificate would have to match.
         let name = address.node.rawValue == 0 ? nil : address.name
         let connecting = ClientBootstrap(group: loop)
+            .resolver(known)
             .connectTimeout(.milliseconds(limits.connectMilliseconds))
             .channelOption(.tcpOption(.tcp_nodelay), value: 1)
             .channelOption(.socketOption(.so_keepalive), value: 1)
@@ -97,7 +132,7 @@ enum Dialler {
                 channel.eventLoop.makeCompletedFuture {
                     try security.dial(channel, expecting: name, secured)
                     try channel.pipeline.syncOperations.addHandler(
-                        FirstReply(response, limits)
+                        FirstReply(to: frame, response, limits)
                     )
                 }
             }
@@ -111,7 +146,7 @@ enum Dialler {
                 channel.close(promise: nil)
             }
             return secured.futureResult.flatMap {
-                channel.send(frame)
+                channel.send(frame.shortForm)
                 return response.futureResult
             }.map { frame in
                 timeout.cancel()
@@ -127,14 +162,18 @@ enum Dialler {
     }
 }
 
-/// Waits for one frame, then leaves the pipeline.
+/// Waits for the response to a request, whose full form it sends if the peer asks for that. Then it
+/// leaves the pipeline.
 private final class FirstReply: ChannelInboundHandler, RemovableChannelHandler {
     typealias InboundIn = ByteBuffer
 
     private let response: EventLoopPromise<PeerFrame>
     private var decoder: FrameDecoder
+    /// Nil once its full form is sent.
+    private var request: PeerFrame?
 
-    init(_ response: EventLoopPromise<PeerFrame>, _ limits: PeerLimits) {
+    init(to request: PeerFrame, _ response: EventLoopPromise<PeerFrame>, _ limits: PeerLimits) {
+        self.request = request
         self.response = response
         decoder = FrameDecoder(bodyBytesMax: limits.frameBytesMax)
     }
@@ -143,7 +182,14 @@ private final class FirstReply: ChannelInboundHandler, RemovableChannelHandler {
         var buffer = unwrapInboundIn(data)
         decoder.add(&buffer)
         do throws(PeerError) {
-            guard let frame = try decoder.next() else { return }
+            guard var frame = try decoder.next() else { return }
+            if case .elaborate = frame, let request = request.take() {
+                return context.channel.send(request)
+            }
+            if case .refusal(var refusal) = frame {
+                refusal.isOfOlderVersion = request != nil
+                frame = .refusal(refusal)
+            }
             context.pipeline.syncOperations.removeHandler(self, promise: nil)
             response.succeed(frame)
         } catch {

@@ -1,4 +1,6 @@
+import Disk
 import Logging
+import Membership
 import NIOConcurrencyHelpers
 import NIOCore
 import PeerProtocol
@@ -18,6 +20,7 @@ final class InboundPeerHandler: ChannelInboundHandler {
     private var receiver: SnapshotReceiver?
     private var timeout: Scheduled<Void>?
     private var isClosed = false
+    private var hasAskedForFullForm = false
 
     init(shared: PeerLinks.Shared, certificate: CertificateFacts?) {
         self.shared = shared
@@ -45,7 +48,8 @@ final class InboundPeerHandler: ChannelInboundHandler {
                 metadata: [
                     "peer": "\(peer?.name ?? "unknown")",
                     "error": isTLS
-                        ? "peer uses TLS, this node does not; check --peer-tls" : "\(error)",
+                        ? "peer uses TLS, this node does not; check --peer-tls and --peer-key"
+                        : "\(error)",
                 ]
             )
             close(context)
@@ -71,7 +75,8 @@ final class InboundPeerHandler: ChannelInboundHandler {
 
     private func handle(_ frame: PeerFrame, _ context: ChannelHandlerContext) {
         guard let peer else { return handshake(frame, context) }
-        guard peer.purpose != .bootstrap, !shared.policy.hasRemoved(peer.from) else {
+        // A peer that was removed, or has been displaced, learns of it when it greets again.
+        guard peer.purpose != .bootstrap, shared.roster?.accepts(peer) == true else {
             return close(context)
         }
         switch frame {
@@ -87,44 +92,65 @@ final class InboundPeerHandler: ChannelInboundHandler {
         case .snapshotOffer(let offer): receive(offer, from: peer, context)
         case .snapshotChunk(let offset, let bytes): receiver?.append(bytes, at: offset)
         case .messages, .requests, .responses, .hello, .welcome, .refusal, .snapshotResume,
-            .snapshotEnd, .join, .joined, .operate, .operated, .digestReport, .digestReply:
+            .snapshotEnd, .join, .joined, .operate, .operated, .digestReport, .digestReply,
+            .elaborate, .introduction:
             close(context)
         }
     }
 
     /// Drops messages that claim another sender or receiver.
     private func deliver(_ messages: [Message], of peer: PeerHello) {
-        let node = shared.policy.node
-        let own = messages.filter { $0.from == peer.from && $0.to == node }
+        let own = messages.filter { $0.from == peer.from && $0.to == peer.to }
         if !own.isEmpty { shared.deliver(.messages(own)) }
     }
 
     private func handshake(_ frame: PeerFrame, _ context: ChannelHandlerContext) {
+        if frame.isShortened, !hasAskedForFullForm {
+            hasAskedForFullForm = true
+            return context.channel.send(.elaborate)
+        }
         timeout?.cancel()
-        if case .join(let request) = frame { return join(request, context) }
-        if case .operate(let request) = frame { return operate(request, context) }
-        guard case .hello(let hello) = frame else { return close(context) }
+        switch frame {
+        case .hello(let hello): greet(hello, context)
+        case .introduction(let other): introduce(other, context)
+        case .join(let request): join(request, context)
+        case .operate(let request): operate(request, context)
+        default: close(context)
+        }
+    }
+
+    private func greet(_ hello: PeerHello, _ context: ChannelHandlerContext) {
         if let objection = shared.security.objection(to: certificate, as: hello.name) {
             return refuse(PeerRefusal(.otherNode, objection), hello.name, context)
         }
         // The certificate proves the name only, which must belong to the node's number.
-        if certificate != nil, let name = shared.policy.name(of: hello.from),
+        if certificate != nil, let name = shared.roster?.read({ $0.name(for: hello) }) ?? nil,
             name.lowercased() != hello.name.lowercased()
         {
             let text = "node \(hello.from.rawValue) is \(name), not \(hello.name)"
             return refuse(PeerRefusal(.otherNode, text), hello.name, context)
         }
-        switch shared.policy.respond(hello) {
-        case .success(let welcome):
+        switch shared.update({ $0.respond(to: hello, now: bootMilliseconds()) }) {
+        case .success(var welcome):
+            welcome.levels = shared.security.usableLevels(welcome.levels, over: context.channel)
             context.channel.send(.welcome(welcome))
             peer = hello
             decoder.bodyBytesMax = shared.limits.frameBytesMax
             shared.unidentified.leave(context.channel)
             // An earlier connection may have lost messages; only their sender can tell which.
             if hello.purpose == .messages { shared.deliver(.lost(hello.from)) }
-            if hello.purpose != .bootstrap { introduce(hello) }
-        case .failure(let refused):
-            refuse(refused.refusal, hello.name, context)
+        case .failure(let refusal): refuse(refusal, hello.name, context)
+        case nil:
+            isClosed = true
+            let channel = context.channel
+            shared.deliver(
+                .greeting(hello) { response in
+                    switch response {
+                    case .success(let welcome): Self.end(channel, with: .welcome(welcome))
+                    case .failure(let refusal): Self.end(channel, with: .refusal(refusal))
+                    }
+                }
+            )
         }
     }
 
@@ -133,7 +159,7 @@ final class InboundPeerHandler: ChannelInboundHandler {
         _ name: String,
         _ context: ChannelHandlerContext
     ) {
-        if ![.notReady, .notMember].contains(refusal.reason) {
+        if ![.notReady, .notMember].contains(refusal.reason), shared.isNews(refusal) {
             shared.logger.warning(
                 "rejected peer",
                 metadata: ["peer": "\(name)", "reason": "\(refusal.text)"]
@@ -143,12 +169,16 @@ final class InboundPeerHandler: ChannelInboundHandler {
         Self.end(context.channel, with: .refusal(refusal))
     }
 
-    /// A member that this node does not know yet may be its leader.
-    private func introduce(_ hello: PeerHello) {
-        guard !shared.policy.knows(hello.from),
-            let address = PeerAddress(node: hello.from, name: hello.name, text: hello.address)
-        else { return }
-        shared.deliver(.introduced(address))
+    private func introduce(_ other: Introduction, _ context: ChannelHandlerContext) {
+        if let objection = shared.security.objection(to: certificate, as: other.server.name) {
+            return refuse(PeerRefusal(.otherNode, objection), other.server.name, context)
+        }
+        isClosed = true
+        let channel = context.channel
+        if let own = shared.update({ $0.respond(to: other) }) {
+            return Self.end(channel, with: .introduction(own))
+        }
+        shared.deliver(.introduction(other) { Self.end(channel, with: .introduction($0)) })
     }
 
     private func join(_ request: JoinRequest, _ context: ChannelHandlerContext) {

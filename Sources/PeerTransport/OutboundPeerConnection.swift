@@ -1,63 +1,78 @@
 import Commands
+import Disk
 import Glibc
 import Logging
+import Membership
 import NIOCore
 import NIOPosix
 import PeerProtocol
 import Raft
 import Synchronization
 
-/// The connection to one peer that this node opened; reopened when it is lost.
+/// The connection to one peer that this node opened; reopened when it is lost, at the address that
+/// the roster names.
 ///
 /// `@unchecked Sendable`: mutable state is used only on `loop`, except what has a lock.
 final class OutboundPeerConnection: @unchecked Sendable {
     private let loop: any EventLoop
     private let shared: PeerLinks.Shared
-    private let currentAddress: Mutex<PeerAddress>
+    /// Where the peer was reached last.
+    private let currentAddress = Mutex<PeerAddress?>(nil)
     private let node: NodeID
-    /// Nil while the peer is not connected.
-    private let currentWriter = Mutex<FrameWriter?>(nil)
+    private let output = Mutex(Output())
+
+    private struct Output {
+        /// Nil while the peer is not connected.
+        var writer: FrameWriter?
+        /// Responses that wait for the attempt in progress; nil if there is none.
+        var held: [[UInt8]]?
+    }
 
     private var comparesStates = false
     private var isStopped = false
     private var delay: Int64
-    private var lastFailure = ""
+    /// What was logged of each address since the peer was last reached.
+    private var failures: [String: String] = [:]
     /// Since the peer was last reported dead.
     private var wasReached = false
+    /// The attempt in progress, whose result alone counts.
+    private var attempt: (number: UInt64, address: String)?
+    private var attemptCount: UInt64 = 0
+    private var pause: Scheduled<Void>?
 
-    init(
-        _ peer: PeerAddress,
-        on loop: any EventLoop,
-        _ shared: PeerLinks.Shared
-    ) {
-        self.loop = loop
+    init(to node: NodeID, _ shared: PeerLinks.Shared) {
+        loop = shared.loop
         self.shared = shared
-        node = peer.node
-        currentAddress = Mutex(peer)
+        self.node = node
         delay = shared.limits.redialMilliseconds
     }
 
-    var address: PeerAddress { currentAddress.withLock { $0 } }
-    var writer: FrameWriter? { currentWriter.withLock { $0 } }
+    var address: PeerAddress? { currentAddress.withLock { $0 } ?? nextAddress }
+    var writer: FrameWriter? { output.withLock { $0.writer } }
 
-    func start() { loop.execute { self.dial() } }
-
-    func move(to peer: PeerAddress) {
-        let isMoved = currentAddress.withLock { currentAddress in
-            defer { currentAddress = peer }
-            return currentAddress != peer
+    /// The peer takes its requests for lost when it accepts a greeting, and sends new ones before
+    /// its welcome is here. Their responses must not be dropped: it would not learn of that.
+    func hold(_ responses: [UInt8]) {
+        let writer = output.withLock { output in
+            if output.writer == nil { output.held?.append(responses) }
+            return output.writer
         }
-        guard isMoved else { return }
-        loop.execute { self.writer?.channel.close(promise: nil) }
+        writer?.hold(responses)
     }
+
+    func dialNow() { loop.execute { self.dial() } }
+
+    /// Sends a frame without content, so that the kernel finds out whether the peer is still there.
+    func probe() { loop.execute { self.writer?.write(PeerFrame.messages([]).encoded()) } }
 
     /// Reports the peer as lost at once, and nothing afterwards, since another connection may reach
     /// it by then.
     func stop() {
         loop.execute {
             self.isStopped = true
+            self.pause?.cancel()
             // Closing a TLS channel may take a second.
-            guard let writer = self.currentWriter.withLock({ $0.take() }) else { return }
+            guard let writer = self.output.withLock({ $0.writer.take() }) else { return }
             writer.channel.close(promise: nil)
             self.reportLost()
         }
@@ -70,48 +85,67 @@ final class OutboundPeerConnection: @unchecked Sendable {
 
     // MARK: Dialling
 
+    private var nextAddress: PeerAddress? {
+        let node = self.node
+        return shared.roster?.read { roster in
+            guard let name = roster[node]?.name, let text = roster.nextAddress(of: node) else {
+                return nil
+            }
+            return PeerAddress(node: node, name: name, text: text)
+        } ?? nil
+    }
+
     private func dial() {
-        guard !isStopped else { return }
-        let address = self.address
-        let hello = shared.policy.hello(to: node, for: .messages)
-        Dialler.connect(to: address, hello, on: loop, shared) { _ in
+        guard !isStopped, writer == nil, let address = nextAddress, attempt?.address != address.text
+        else { return }
+        pause?.cancel()
+        attemptCount += 1
+        let number = attemptCount
+        attempt = (number, address.text)
+        output.withLock { $0.held = [] }
+        Dialler.connect(to: address, for: .messages, on: loop, shared) { _ in
             OutboundPeerHandler()
         }.whenComplete { result in
+            guard !self.isStopped, self.attempt?.number == number else {
+                if case .success(let reached) = result { reached.channel.close(promise: nil) }
+                return
+            }
+            self.attempt = nil
             switch result {
-            case .success(let reached):
-                self.comparesStates = reached.welcome.comparesStates
-                self.connected(reached.channel, reached.welcome.levels)
-            case .failure(let error):
-                guard !self.isStopped else { return }
-                if self.wasReached, Self.isRefusal(error) { self.died() }
-                if Self.isRemoval(error) { self.shared.deliver(.removed(by: self.node)) }
-                self.failed("\(error)")
+            case .success(let reached): self.connected(reached, at: address)
+            case .failure(let error): self.failed(at: address, error)
             }
         }
     }
 
-    private func connected(_ channel: any Channel, _ levels: ClosedRange<ClusterLevel>) {
-        guard !isStopped else { return channel.close(promise: nil) }
+    private func connected(_ reached: Dialler.Welcomed, at address: PeerAddress) {
+        let (channel, welcome) = (reached.channel, reached.welcome)
         let writer = FrameWriter(channel, isEncrypted: shared.security.dialsWithTLS, shared.limits)
-        currentWriter.withLock { $0 = writer }
+        output.withLock { output in
+            for responses in output.held.take() ?? [] { writer.write(responses) }
+            output.writer = writer
+        }
+        currentAddress.withLock { $0 = address }
+        comparesStates = welcome.comparesStates
         delay = shared.limits.redialMilliseconds
-        lastFailure = ""
+        failures = [:]
         wasReached = true
-        let address = self.address
+        shared.update { $0.connected(to: address.node, at: address.text, welcome) }
         shared.logger.info(
             "connected to peer",
             metadata: ["peer": "\(address.name)", "address": "\(address.text)"]
         )
-        shared.deliver(.reached(node, levels))
-        channel.closeFuture.whenComplete { _ in self.disconnected() }
+        shared.deliver(.reached(node, welcome.levels))
+        channel.closeFuture.whenComplete { _ in self.disconnected(from: address) }
     }
 
-    private func disconnected() {
+    private func disconnected(from address: PeerAddress) {
         guard !isStopped else { return }
-        currentWriter.withLock { $0 = nil }
+        output.withLock { $0.writer = nil }
+        shared.update { $0.disconnected(from: address.node) }
         reportLost()
         shared.logger.info("lost connection to peer", metadata: ["peer": "\(address.name)"])
-        dialLater()
+        dialLater(atMost: shared.limits.redialMillisecondsMax)
     }
 
     private func reportLost() {
@@ -133,16 +167,19 @@ final class OutboundPeerConnection: @unchecked Sendable {
             }
     }
 
-    private static func isRemoval(_ error: any Error) -> Bool {
-        guard case .refused(let refusal)? = error as? DialError else { return false }
-        return refusal.reason == .notMember
-    }
-
-    private func failed(_ reason: String) {
+    private func failed(at address: PeerAddress, _ error: any Error) {
+        output.withLock { $0.held = nil }
+        let isClosed = Self.isRefusal(error)
+        if wasReached, isClosed, address == self.address { died() }
         shared.deliver(.unreached(node))
-        if reason != lastFailure {
-            lastFailure = reason
-            let address = self.address
+        var refusal: PeerRefusal?
+        if case .refused(let given)? = error as? DialError { refusal = given }
+        shared.update {
+            $0.failed(toReach: address.node, at: address.text, refusal, now: bootMilliseconds())
+        }
+        let reason = DialError.text(error)
+        if failures.count >= shared.limits.failuresRememberedMax { failures = [:] }
+        if failures.updateValue(reason, forKey: address.text) != reason {
             shared.logger.warning(
                 "failed to connect to peer, retrying",
                 metadata: [
@@ -151,11 +188,14 @@ final class OutboundPeerConnection: @unchecked Sendable {
                 ]
             )
         }
-        dialLater()
+        let limits = shared.limits
+        dialLater(
+            atMost: isClosed ? limits.redialRefusedMillisecondsMax : limits.redialMillisecondsMax
+        )
     }
 
-    private func dialLater() {
-        loop.scheduleTask(in: .milliseconds(delay)) { self.dial() }
+    private func dialLater(atMost milliseconds: Int64) {
+        pause = loop.scheduleTask(in: .milliseconds(min(delay, milliseconds))) { self.dial() }
         delay = min(delay * 2, shared.limits.redialMillisecondsMax)
     }
 }

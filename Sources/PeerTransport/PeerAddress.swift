@@ -1,4 +1,4 @@
-import Bytes
+package import Bytes
 package import Raft
 
 /// A peer's number, name and peer port.
@@ -13,6 +13,11 @@ package struct PeerAddress: Hashable, Sendable {
         self.name = name
         self.host = host
         self.port = port
+    }
+
+    /// For a request to whichever node is there.
+    package init(anyNodeAt address: HostPort) {
+        self.init(node: NodeID(0), name: address.text, host: address.host, port: address.port)
     }
 
     /// Nil if the text is not HOST:PORT.

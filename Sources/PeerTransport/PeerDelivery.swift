@@ -1,4 +1,5 @@
 package import Commands
+package import Membership
 package import PeerProtocol
 package import Raft
 package import RaftStore
@@ -12,22 +13,23 @@ package enum PeerDelivery: Sendable {
     case responses([ForwardResponse])
     case digestReport(DigestReport, from: NodeID)
     case digestReply(DigestReply, from: NodeID)
-    /// A member that this node did not know sent a greeting.
-    case introduced(PeerAddress)
+    /// What the roster wants beyond connections.
+    case membership(Roster.Action)
     /// The connection to the peer is open. The peer can apply these cluster levels.
     case reached(NodeID, ClosedRange<ClusterLevel>)
     /// Frames to the peer are dropped.
     case unreached(NodeID)
     /// The peer was connected before, and its machine now refuses connections.
     case died(NodeID)
-    /// The peer reports that this node was removed from the cluster, which is final.
-    case removed(by: NodeID)
     /// A connection with the peer was lost, so messages may be missing.
     case lost(NodeID)
     case snapshotReceived(SnapshotManifest, from: NodeID, term: Term)
     case snapshotSent(to: NodeID, succeeded: Bool)
     /// A node asks to join the cluster. Respond once.
     case join(JoinRequest, respond: @Sendable (Result<JoinGrant, PeerRefusal>) -> Void)
+    /// A server introduces itself, or a member greets, while this node has no roster. Respond once.
+    case introduction(Introduction, respond: @Sendable (Introduction) -> Void)
+    case greeting(PeerHello, respond: @Sendable (Result<PeerWelcome, PeerRefusal>) -> Void)
     /// Another member forwards an admin request. Respond once.
     case operate(AdminRequest, respond: @Sendable (AdminResponse) -> Void)
 }

@@ -9,6 +9,13 @@ package struct PeerLimits: Sendable {
     /// Unsent bytes at which a connection is closed.
     package var unsentBytesMax = 128 << 20
     package var connectMilliseconds: Int64 = 1_000
+    /// Timeout of a name's lookup: glibc tries a silent name server for 10 s before the next.
+    package var lookupMilliseconds: Int64 = 12_000
+    /// Age at which a name is looked up again, and how many names are remembered.
+    package var lookupAgeMilliseconds: Int64 = 500
+    package var hostNamesMax = 1_024
+    /// Addresses of one name that are asked for a cluster.
+    package var addressesPerNameMax = 64
     package var greetingMilliseconds: Int64 = 3_000
     /// Limit of the first frame, whose sender is unknown.
     package var greetingBytesMax = 64 << 10
@@ -20,6 +27,13 @@ package struct PeerLimits: Sendable {
     /// Pause before a connection is reopened: initial, and at most.
     package var redialMilliseconds: Int64 = 20
     package var redialMillisecondsMax: Int64 = 1_000
+    /// The same while the peer's machine refuses connections. A node that lost its data directory
+    /// listens longer than this before it founds a cluster.
+    package var redialRefusedMillisecondsMax: Int64 = 100
+    /// Addresses of a peer, and rejected peers, whose last error is not logged again.
+    package var failuresRememberedMax = 64
+    /// Pause before a rejected peer is logged again.
+    package var refusalLogSeconds: Int64 = 60
     /// Time without an acknowledgment by the peer's kernel before a connection is closed.
     package var unacknowledgedMilliseconds: Int32 = 2_000
     package var chunkBytes = 256 << 10

@@ -1,4 +1,6 @@
+import AcceptControl
 package import Logging
+package import Membership
 import NIOConcurrencyHelpers
 import NIOCore
 import NIOPosix
@@ -19,24 +21,28 @@ import Synchronization
 /// Map: `PeerLinks` sends for the replica. `OutboundPeerConnection` is a connection that this node
 /// opened, `InboundPeerHandler` one that it accepted, `Dialler` opens them, `PeerRequests` has
 /// single requests, `FrameWriter` sends frames, `FrameDecoder` finds them. `SnapshotSender` and
-/// `SnapshotReceiver` transfer snapshots. `PeerHandshakePolicy` accepts or rejects peers, and
-/// `PeerSecurity` adds TLS.
+/// `SnapshotReceiver` transfer snapshots. `SharedRoster` has the members, and decides whom to
+/// accept; `HostResolver` looks their names up. `PeerSecurity` adds TLS.
 package final class PeerLinks: ReplicaPeers, Sendable {
     private let group: MultiThreadedEventLoopGroup
-    private let loop: any EventLoop
     private let shared: Shared
-    private let links = NIOLockedValueBox<[NodeID: OutboundPeerConnection]>([:])
     private let listener = NIOLockedValueBox<(any Channel)?>(nil)
 
     /// Shared by all connections.
     struct Shared: Sendable {
-        let policy: PeerHandshakePolicy
+        /// Nil until the node is a member.
+        let roster: SharedRoster?
+        let loop: any EventLoop
         let security: PeerSecurity
         let limits: PeerLimits
         let snapshots: SnapshotStore?
         let deliver: @Sendable (PeerDelivery) -> Void
         let pool: NIOThreadPool
         let unidentified: UnidentifiedConnections
+        /// Nil while no connections are to be opened: before `connect`, and after `stop`.
+        let links = NIOLockedValueBox<[NodeID: OutboundPeerConnection]?>(nil)
+        /// When each refusal was last logged.
+        let refusals = NIOLockedValueBox<[String: NIODeadline]>([:])
         /// Transfers started per peer. Only the newest one reports its end.
         let transfers = NIOLockedValueBox<[NodeID: UInt64]>([:])
         /// The transfer in progress; a newer offer replaces it.
@@ -45,10 +51,10 @@ package final class PeerLinks: ReplicaPeers, Sendable {
     }
 
     /// - Parameters:
-    ///   - snapshots: nil during the bootstrap.
+    ///   - roster: nil until the node is a member, like `snapshots`.
     ///   - deliver: receives what peers send; called on the links' event loop or thread.
     package init(
-        policy: PeerHandshakePolicy,
+        roster: SharedRoster?,
         security: PeerSecurity,
         limits: PeerLimits = PeerLimits(),
         snapshots: SnapshotStore?,
@@ -56,11 +62,11 @@ package final class PeerLinks: ReplicaPeers, Sendable {
         deliver: @escaping @Sendable (PeerDelivery) -> Void
     ) {
         group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
-        loop = group.next()
         let pool = NIOThreadPool(numberOfThreads: 1)
         pool.start()
         shared = Shared(
-            policy: policy,
+            roster: roster,
+            loop: group.next(),
             security: security,
             limits: limits,
             snapshots: snapshots,
@@ -76,6 +82,7 @@ package final class PeerLinks: ReplicaPeers, Sendable {
     package func listen(host: String, port: Int) async throws -> Int {
         let shared = self.shared
         let channel = try await ServerBootstrap(group: group)
+            .pausingWithoutFiles(keepsReserve: false, logger: shared.logger)
             .serverChannelOption(.backlog, value: 256)
             .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
             .childChannelOption(.tcpOption(.tcp_nodelay), value: 1)
@@ -96,32 +103,22 @@ package final class PeerLinks: ReplicaPeers, Sendable {
         return channel.localAddress?.port ?? port
     }
 
-    /// Connects to these peers, and disconnects others.
-    package func connect(to peers: [PeerAddress]) {
-        let wanted = peers.filter { $0.node != shared.policy.node }
-        let ended = links.withLockedValue { links in
-            var ended: [OutboundPeerConnection] = []
-            for node in links.keys.sorted() where !wanted.contains(where: { $0.node == node }) {
-                if let link = links.removeValue(forKey: node) { ended.append(link) }
-            }
-            for peer in wanted {
-                if let link = links[peer.node] {
-                    link.move(to: peer)
-                } else {
-                    let link = OutboundPeerConnection(peer, on: loop, shared)
-                    links[peer.node] = link
-                    link.start()
-                }
-            }
-            return ended
-        }
-        for link in ended { link.stop() }
+    /// Connects to the other members, and accepts them from now on.
+    /// - Parameter address: HOST:PORT by which they reach this node.
+    package func connect(as address: String) {
+        shared.links.withLockedValue { $0 = $0 ?? [:] }
+        update { $0.open(at: address) }
+    }
+
+    /// Passes an event to the roster, and performs what follows from it.
+    @discardableResult
+    package func update<Value: Sendable>(_ event: (inout Roster) -> Value) -> Value? {
+        shared.update(event)
     }
 
     package func stop() async throws {
         let channel = listener.withLockedValue { $0.take() }
-        for link in links.withLockedValue({ Array($0.values) }) { link.stop() }
-        links.withLockedValue { $0.removeAll() }
+        for link in (shared.links.withLockedValue { $0.take() } ?? [:]).values { link.stop() }
         try await channel?.close()
         try await group.shutdownGracefully()
         try await shared.pool.shutdownGracefully()
@@ -169,7 +166,7 @@ package final class PeerLinks: ReplicaPeers, Sendable {
     }
 
     package func send(_ responses: [ForwardResponse], to peer: NodeID) {
-        link(to: peer)?.writer?.hold(PeerFrame.responses(responses).encoded())
+        link(to: peer)?.hold(PeerFrame.responses(responses).encoded())
     }
 
     package func flush(to peer: NodeID) { link(to: peer)?.writer?.flush() }
@@ -185,13 +182,64 @@ package final class PeerLinks: ReplicaPeers, Sendable {
 
     /// Sends a snapshot; `PeerDelivery.snapshotSent` reports the end.
     package func stream(_ transfer: SnapshotTransfer) {
-        guard let address = links.withLockedValue({ $0[transfer.to]?.address }) else {
+        guard let address = link(to: transfer.to)?.address else {
             return shared.deliver(.snapshotSent(to: transfer.to, succeeded: false))
         }
         SnapshotSender.start(transfer, to: address, group: group, shared)
     }
 
     private func link(to node: NodeID) -> OutboundPeerConnection? {
-        links.withLockedValue { $0[node] }
+        shared.link(to: node)
+    }
+}
+
+extension PeerLinks.Shared {
+    func link(to node: NodeID) -> OutboundPeerConnection? { links.withLockedValue { $0?[node] } }
+
+    /// Whether to log the refusal: a rejected peer tries again and again.
+    func isNews(_ refusal: PeerRefusal) -> Bool {
+        let now = NIODeadline.now()
+        return refusals.withLockedValue { refusals in
+            refusals = refusals.filter { now - $0.value < .seconds(limits.refusalLogSeconds) }
+            guard refusals[refusal.text] == nil, refusals.count < limits.failuresRememberedMax
+            else {
+                return false
+            }
+            refusals[refusal.text] = now
+            return true
+        }
+    }
+
+    /// Nil without a roster.
+    @discardableResult
+    func update<Value: Sendable>(_ event: (inout Roster) -> Value) -> Value? {
+        guard let (value, actions) = roster?.change(event) else { return nil }
+        for action in actions {
+            switch action {
+            case .dial(let node): link(to: node)?.dialNow()
+            case .probe(let node): link(to: node)?.probe()
+            case .membersChanged:
+                matchLinks()
+                deliver(.membership(action))
+            default: deliver(.membership(action))
+            }
+        }
+        return value
+    }
+
+    /// Connects to new members, and disconnects removed ones.
+    private func matchLinks() {
+        let ended = links.withLockedValue { links -> [OutboundPeerConnection] in
+            guard let open = links, let wanted = roster?.read({ $0.peerNodes }) else { return [] }
+            for node in wanted where open[node] == nil {
+                let link = OutboundPeerConnection(to: node, self)
+                links?[node] = link
+                link.dialNow()
+            }
+            return open.keys.filter { !wanted.contains($0) }.compactMap {
+                links?.removeValue(forKey: $0)
+            }
+        }
+        for link in ended { link.stop() }
     }
 }

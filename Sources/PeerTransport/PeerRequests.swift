@@ -1,3 +1,5 @@
+import Bytes
+package import Membership
 import NIOCore
 import NIOPosix
 package import PeerProtocol
@@ -6,15 +8,6 @@ package import Replica
 
 /// Single requests, each on a connection of its own.
 extension PeerLinks {
-    /// Checks that the peer port can be bound.
-    /// - Throws: the socket's error.
-    package static func probe(host: String, port: Int) async throws {
-        let channel = try await ServerBootstrap(group: MultiThreadedEventLoopGroup.singleton)
-            .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
-            .bind(host: host, port: port).get()
-        try await channel.close()
-    }
-
     /// Forwards an admin request to the leader.
     /// - Throws: `DialError`, or the connection's error.
     package static func operate(
@@ -27,31 +20,83 @@ extension PeerLinks {
         return response
     }
 
-    /// Asks a member to admit this node to the cluster.
-    /// - Throws: `DialError`, or the connection's error.
+    /// Asks a member to admit this node to the cluster, or to record its address.
     package static func join(
         _ address: PeerAddress,
         _ request: JoinRequest,
         _ security: PeerSecurity
-    ) async throws -> JoinGrant {
-        let reply = try await exchange(.join(request), with: address, security)
-        guard case .joined(let grant) = reply else { throw Dialler.error(reply) }
-        return grant
+    ) async -> Bootstrap.JoinResult {
+        do {
+            switch try await exchange(.join(request), with: address, security) {
+            case .joined(let grant): return .granted(grant)
+            case .refusal(let refusal): return .refused(refusal)
+            default: return .failed(DialError.unexpected.description)
+            }
+        } catch { return .failed(DialError.text(error)) }
     }
 
-    /// Exchanges greetings once; by default to learn during the bootstrap whether the peer is new.
-    /// - Throws: `DialError`, or the connection's error.
-    package static func greet(
-        _ address: PeerAddress,
-        _ policy: PeerHandshakePolicy,
-        _ security: PeerSecurity,
-        for purpose: PeerHello.Purpose = .bootstrap
-    ) async throws -> PeerWelcome {
-        let hello = policy.hello(to: address.node, for: purpose)
-        let milliseconds = limits.greetingMilliseconds
-        let reply = try await exchange(.hello(hello), with: address, security, milliseconds)
-        guard case .welcome(let welcome) = reply else { throw Dialler.error(reply) }
-        return welcome
+    /// Introduces this node at every address of a host, side by side.
+    /// - Parameter greeting: sent next to a version before level 3.
+    package static func inquire(
+        _ target: String,
+        _ introduction: Introduction,
+        greeting: PeerHello? = nil,
+        _ security: PeerSecurity
+    ) async -> [InquiryResponse] {
+        guard let given = HostPort(target) else {
+            return [InquiryResponse(from: target, .failed("not HOST:PORT"))]
+        }
+        let hosts: [String]
+        do {
+            let loop = MultiThreadedEventLoopGroup.singleton.next()
+            hosts = try await HostResolver.system.addresses(of: given.host, on: loop, limits).get()
+        } catch { return [InquiryResponse(from: target, .failed(DialError.text(error)))] }
+        return await withTaskGroup(of: InquiryResponse.self) { group in
+            for host in hosts.prefix(limits.addressesPerNameMax) {
+                group.addTask {
+                    let address = PeerAddress(anyNodeAt: HostPort(host: host, port: given.port))
+                    let body = await inquire(at: address, introduction, greeting, security)
+                    return InquiryResponse(from: address.text, body)
+                }
+            }
+            var responses: [InquiryResponse] = []
+            for await response in group { responses.append(response) }
+            return responses.sorted { $0.address < $1.address }
+        }
+    }
+
+    private static func inquire(
+        at address: PeerAddress,
+        _ introduction: Introduction,
+        _ greeting: PeerHello?,
+        _ security: PeerSecurity
+    ) async -> InquiryResponse.Body {
+        let timeout = limits.greetingMilliseconds
+        do {
+            let reply = try await exchange(
+                .introduction(introduction),
+                with: address,
+                security,
+                timeout
+            )
+            if case .introduction(let other) = reply { return .introduction(other) }
+            guard case .refusal(let refusal) = reply, refusal.isOfOlderVersion else {
+                throw Dialler.error(reply)
+            }
+            if let greeting {
+                let reply = try await exchange(.hello(greeting), with: address, security, timeout)
+                if case .welcome(let welcome) = reply { return .olderVoter(welcome) }
+                // This node's number was removed: it may join under a new one.
+                guard case .refusal(let refusal) = reply, refusal.reason == .notMember else {
+                    throw Dialler.error(reply)
+                }
+            }
+            switch refusal.reason {
+            case .notLeader, .failed: return .olderMember
+            case .notReady: return .notReady(refusal.text)
+            default: return .failed(refusal.text)
+            }
+        } catch { return .failed(DialError.text(error)) }
     }
 
     private static let limits = PeerLimits()

@@ -47,14 +47,13 @@ final class SnapshotSender: @unchecked Sendable {
             transfers[transfer.to, default: 0] += 1
             return transfers[transfer.to, default: 0]
         }
-        let hello = shared.policy.hello(to: transfer.to, for: .snapshot)
         let loop = group.next()
-        Dialler.connect(to: address, hello, on: loop, shared) { channel in
+        Dialler.connect(to: address, for: .snapshot, on: loop, shared) { channel in
             SnapshotReplies(transfer, number, channel, shared)
         }.whenFailure { error in
             shared.logger.warning(
                 "failed to send snapshot",
-                metadata: ["peer": "\(address.name)", "reason": "\(error)"]
+                metadata: ["peer": "\(address.name)", "reason": "\(DialError.text(error))"]
             )
             report(transfer, number, false, on: loop, shared)
         }

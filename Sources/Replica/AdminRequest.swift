@@ -14,10 +14,12 @@ package struct AdminRequest: Hashable, Sendable {
         case refill = 6
         /// Raises the cluster's level by one.
         case raiseLevel = 7
+        /// Introduces the cluster to the server at an address. Any node does that itself.
+        case invite = 8
     }
 
     package var verb: Verb
-    /// A member's ID or name; empty for `members` and `raiseLevel`.
+    /// A member's ID or name; empty for `members` and `raiseLevel`, an address for `invite`.
     package var member: String
 
     package init(_ verb: Verb, member: String = "") {

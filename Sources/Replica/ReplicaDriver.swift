@@ -86,6 +86,10 @@ package struct ReplicaDriver: ~Copyable {
             sharedStatus.update { $0.applied = report.applied.rawValue }
         case .reached, .unreached: publishLevelOutlook()
         case .removed(let peer): publishRemoval(by: peer, surroundings)
+        case .excluded(let reason):
+            sharedStatus.update { $0.exclusion = reason }
+            post(.unfit)
+        case .addressesChanged: publishServers(surroundings)
         case .stop:
             isStopping = true
             consensus.handOver()

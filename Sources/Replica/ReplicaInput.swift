@@ -27,6 +27,10 @@ package enum ReplicaInput: Sendable {
     case digestReply(DigestReply, from: NodeID)
     /// A peer reports that this node was removed from the cluster.
     case removed(by: NodeID)
+    /// This node must not serve clients, for this reason: it is not the member that it claims.
+    case excluded(String)
+    /// A member was found at another address.
+    case addressesChanged
     /// Why the state's disk is full; nil when it has room again.
     case stateRoom(String?)
     /// A snapshot is on the disk and verified.
@@ -80,7 +84,7 @@ package struct ReplicaOperation: Sendable {
 }
 
 extension Consensus {
-    /// Processes one input. `removed` and `stop` are left to the owner.
+    /// Processes one input. Those that concern only the published status are left to the owner.
     /// - Parameters: as of `tick`.
     package mutating func handle(
         _ input: ReplicaInput,
@@ -108,7 +112,7 @@ extension Consensus {
         case .digestReply(let reply, let peer): handle(reply, from: peer, &effects)
         case .stateRoom(let reason): setStateRoom(reason)
         case .snapshotTaken(let manifest): try recordSnapshot(manifest)
-        case .removed, .stop: break
+        case .removed, .excluded, .addressesChanged, .stop: break
         }
     }
 

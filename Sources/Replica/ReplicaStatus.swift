@@ -37,6 +37,8 @@ package struct ReplicaStatus: Sendable {
     package var divergence: Divergence?
     /// A peer reported that this node was removed from the cluster; it serves no clients then.
     package var isRemoved = false
+    /// Why this node is not the member that it claims to be; it serves no clients then.
+    package var exclusion: String?
     /// Milliseconds since the leader was last heard from; 0 on the leader.
     package var lastContactMilliseconds: Int64 = 0
 
@@ -92,7 +94,7 @@ package struct ReplicaStatus: Sendable {
     /// Why this node serves no clients; nil if it does.
     package var notServingReason: String? {
         if isRemoved { return "this node was removed from the cluster; not serving" }
-        return divergence?.text
+        return exclusion ?? divergence?.text
     }
 
     // MARK: Updating

@@ -31,6 +31,13 @@ extension ServerConfiguration {
         if security.peers == .require, security.peerKeys.hasKey {
             return ["the peer key (encrypt) is not used: nodes must have certificates instead"]
         }
+        if isLevelHeld, !security.isPeerPortOpen, security.peers != .require {
+            return security.peerKeys.warnings + [
+                "the peer port is open while \(Setting.holdLevel.flag) keeps the cluster below "
+                    + "level 3: anyone who reaches it can read and change everything; "
+                    + "roost raft level --raise closes it"
+            ]
+        }
         guard security.isPeerPortOpen, access.isEnabled || !Self.isLoopback(bind) else {
             return security.peerKeys.warnings
         }
@@ -91,7 +98,7 @@ extension ServerConfiguration {
         ]
     }
 
-    private static func isLoopback(_ host: String) -> Bool {
+    static func isLoopback(_ host: String) -> Bool {
         host == "localhost" || host == "::1" || host.hasPrefix("127.")
     }
 

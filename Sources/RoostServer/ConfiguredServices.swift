@@ -71,7 +71,7 @@ struct ConfiguredServices: Service {
                 isReported = true
             }
             // A cancellation ends the pause early.
-            try? await Task.sleep(for: .milliseconds(ServerLimits.joinRetryMilliseconds))
+            try? await Task.sleep(for: .milliseconds(ServerLimits.registerRetryMilliseconds))
         }
     }
 

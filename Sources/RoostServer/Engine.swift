@@ -8,6 +8,7 @@ import RaftStore
 import Replica
 import ServiceLifecycle
 import StateMachine
+import Synchronization
 import Tracing
 import Watches
 
@@ -25,8 +26,9 @@ final class Engine: Sendable {
     private let maintenance: MaintenanceThread
     private let memory: MemoryThread
     let replicaClient: ReplicaClient
-    private let isJoining: Bool
-    private let addressUpdate: AddressUpdate?
+    /// Whether the node has joined, and is not known to have had its vote.
+    let awaitsVote: Atomic<Bool>
+    let upkeep: ClusterUpkeep
     let admin: ClusterAdmin
     private let admission: NodeAdmission
     let exporter: Exporter
@@ -39,10 +41,10 @@ final class Engine: Sendable {
     private let inbox: Mailbox<ReplicaInput>
     private let logger: Logger
 
-    /// Opens the data directory; a new one with `--join` joins the cluster first.
+    /// Opens the data directory; a new one founds or joins a cluster first.
     static func open(
         _ configuration: ServerConfiguration,
-        _ security: PeerSecurity,
+        _ security: Security,
         registry: MetricsRegistry,
         logger: Logger
     ) async throws -> Engine {
@@ -52,15 +54,28 @@ final class Engine: Sendable {
             try NewNode.checkIsNew(directory)
         } catch { throw StartupError.storage(error) }
         Security.checkPrivacy(of: directory.path, logger: logger)
-        let configuration = try await ClusterBootstrapSearch.settle(
+        var storage: Storage?
+        if WriteAheadLog.exists(directory.logPath) {
+            storage = try Storage.open(directory, logger: logger)
+        }
+        if let log = storage?.log, !log.standing.hasBegun {
+            storage = nil
+            do { try NewNode(in: directory, logger: logger).discardUnbegun(log) } catch {
+                throw StartupError.storage(error)
+            }
+        }
+        if storage == nil {
+            try await ClusterBootstrap(in: directory, configuration, security, logger: logger)
+                .complete()
+        }
+        let parts = try EngineParts(
+            try storage ?? Storage.open(directory, logger: logger),
+            isNew: storage == nil,
             configuration,
-            directory,
-            security,
-            logger: logger
+            security.peers,
+            registry,
+            logger
         )
-        try await ClusterJoin(configuration, security, logger: logger).begin(directory)
-        let storage = try Storage.open(directory, configuration, logger: logger)
-        let parts = try EngineParts(storage, configuration, security, registry, logger)
         return try Engine(parts, configuration)
     }
 
@@ -80,15 +95,10 @@ final class Engine: Sendable {
         sharedStatus = parts.sharedStatus
         replicaClient = parts.replicaClient
         logger = parts.logger
-        isJoining = configuration.join != nil
-        addressUpdate = AddressUpdate(
-            parts.cluster,
-            try storage.members(),
-            configuration,
-            logger: parts.logger
-        )
+        awaitsVote = Atomic(parts.hasJoined)
         admin = parts.clusterAdmin()
         admission = parts.nodeAdmission()
+        upkeep = ClusterUpkeep(cluster, MembershipFile(in: directory), admission)
         exporter = parts.exporter()
         checks = ServerChecks(
             parts.loops,
@@ -138,7 +148,7 @@ final class Engine: Sendable {
                 metadata: ["refill": "roost raft refill \(nodeName)"]
             )
         }
-        try await cluster.open()
+        let address = try await cluster.open()
         try await loops.open(
             environment: currentState.environment,
             tables: tables,
@@ -150,14 +160,14 @@ final class Engine: Sendable {
         try maintenance.start()
         try applier.start()
         try replica.start()
-        cluster.serve(admin, admission)
-        cluster.connect()
+        cluster.connect(as: address, admin, admission)
         if sharedStatus.current.isAlone { try await waitUntilReady() }
     }
 
     /// Has a joined node promoted to voter; returns at once on others.
     func becomeVoter() async {
-        guard isJoining else { return }
+        guard awaitsVote.load(ordering: .relaxed) else { return }
+        defer { awaitsVote.store(false, ordering: .relaxed) }
         let (replicaClient, admin, name) = (self.replicaClient, self.admin, nodeName)
         let promotion = VoterPromotion(
             in: directory.path,
@@ -167,14 +177,6 @@ final class Engine: Sendable {
         )
         do { try await promotion.pursue() } catch {
             logger.info("stopped asking to become a voter", metadata: ["reason": "\(error)"])
-        }
-    }
-
-    /// Returns when the cluster knows this node's changed address.
-    func announceAddress() async {
-        guard let addressUpdate else { return }
-        do { try await addressUpdate.announce() } catch {
-            logger.info("failed to announce the new address", metadata: ["reason": "\(error)"])
         }
     }
 

@@ -1,6 +1,8 @@
 import Disk
 import LMDB
 import Logging
+import Membership
+import PeerProtocol
 import PeerTransport
 import Raft
 import RaftStore
@@ -18,6 +20,8 @@ struct EngineParts {
     let cluster: Cluster
     let sharedStatus: SharedStatus
     let replicaClient: ReplicaClient
+    /// Whether the node began as a learner.
+    let hasJoined: Bool
     let logger: Logger
     private let applyTasks: Mailbox<ApplyTask>
     private let replicaWakeup = AutoResetEvent()
@@ -25,14 +29,22 @@ struct EngineParts {
     private let fatalExit: FatalExit
     private let limits: ReplicaLimits
 
+    /// - Parameter isNew: whether this process created the log.
     init(
         _ storage: Storage,
+        isNew: Bool,
         _ configuration: ServerConfiguration,
         _ security: PeerSecurity,
         _ registry: MetricsRegistry,
         _ logger: Logger
     ) throws(StartupError) {
         try storage.check(configuration)
+        let stored: StoredMembership
+        do {
+            let node = NewNode(in: storage.directory, logger: logger)
+            stored = try node.complete(storage.log, isToldToJoin: !configuration.seeds.isEmpty)
+        } catch { throw .storage(error) }
+        hasJoined = stored.hasJoined
         var limits = ReplicaLimits()
         limits.raisesLevel = !configuration.isLevelHeld
         self.limits = limits
@@ -46,10 +58,30 @@ struct EngineParts {
         logMetadata = RaftLogMetadata(storage.log)
         counters = NodeCounters(storage.log, registry)
         currentState = CurrentState(storage)
-        cluster = Cluster(storage, configuration, replicaInbox, security, logger: logger)
+        cluster = Cluster(
+            storage,
+            stored,
+            isFounder: isNew,
+            configuration,
+            replicaInbox,
+            security,
+            logger: logger
+        )
         cluster.update(try storage.members())
         sharedStatus = SharedStatus(try storage.status(cluster.members))
         replicaClient = ReplicaClient(loops, replicaInbox)
+        if !isNew { warnOfIgnored(configuration) }
+    }
+
+    private func warnOfIgnored(_ configuration: ServerConfiguration) {
+        let ignored = configuration.ignoredByMember(
+            among: cluster.members.all.map(\.name),
+            // A compacted log does not tell where it began.
+            beginning: storage.log.manifests.isEmpty ? storage.log.beginning.rawValue : nil
+        )
+        for text in ignored {
+            logger.warning("setting ignored by a member", metadata: ["reason": "\(text)"])
+        }
     }
 
     private var loopInboxes: [LoopInbox] { loops.contexts.map(\.inbox) }
@@ -63,7 +95,6 @@ struct EngineParts {
             replica: replicaClient,
             members: cluster.members,
             sharedStatus: sharedStatus,
-            clusterID: storage.log.identity.clusterID,
             logger: logger
         )
     }

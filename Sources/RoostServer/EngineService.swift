@@ -6,7 +6,7 @@ struct EngineService: Service {
 
     func run() async throws {
         let requests = [
-            Task { await engine.announceAddress() }, Task { await engine.becomeVoter() },
+            Task { await engine.upkeep.run() }, Task { await engine.becomeVoter() },
             Task { await engine.reportMembersHealth() },
         ]
         try await gracefulShutdown()

@@ -124,7 +124,7 @@ struct FrontEnds {
         }
     }
 
-    private static func zooKeeperEndpoints(
+    static func zooKeeperEndpoints(
         _ configuration: ServerConfiguration,
         _ security: Security
     ) -> [ListenerEndpoint] {
@@ -141,7 +141,7 @@ struct FrontEnds {
         ]
     }
 
-    private static func consulEndpoints(
+    static func consulEndpoints(
         _ configuration: ServerConfiguration,
         _ security: Security
     ) -> [ListenerEndpoint] {

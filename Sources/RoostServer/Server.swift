@@ -15,7 +15,8 @@ package import Tracing
 /// `ReplicaThread`, `ApplyThread` and `MaintenanceThread` are the threads, `ClientLoops` the event
 /// loops; `Engine` holds all of these. `ServerSurroundings` and `StateFiles` are what the first two
 /// act on. `FrontEnds` serves clients, each port by a `Listener`.
-/// `Members/` forms and changes the cluster. `Checks/` runs the health checks of this server's
+/// `Members/` runs the module `Membership`, and changes the cluster.
+/// `Checks/` runs the health checks of this server's
 /// catalog node.
 package struct Server: Sendable {
     private let configuration: ServerConfiguration
@@ -67,7 +68,7 @@ package struct Server: Sendable {
         async let _: Void = reload.watch(signals.hangups)
         let engine = try await Engine.open(
             configuration,
-            security.peers,
+            security,
             registry: registry,
             logger: logger
         )

@@ -2,6 +2,7 @@ package import Bytes
 package import ConsulConfiguration
 import Foundation
 package import Logging
+import PeerProtocol
 import RaftStore
 
 /// All settings of a server, checked.
@@ -17,12 +18,14 @@ package struct ServerConfiguration: Sendable {
     package var zooKeeperPort: Int?
     package var httpPort: Int?
     package var peerPort: Int
-    /// The initial voters, in the same order on all nodes; empty: a single node.
+    /// The initial voters; empty: a single node.
     package var cluster: [ClusterMember]
     /// A member of the cluster to join.
     package var join: HostPort?
     /// Nil unless the node must find the cluster, or its other initial voters.
     package var search: ClusterSearch?
+    /// All of `--retry-join` and `--join`; a member looks for moved ones there too.
+    var seeds: [HostPort] = []
     /// The host by which peers reach this node, unless `cluster` gives it.
     package var advertise: String
     package var datacenter: String
@@ -128,7 +131,7 @@ package struct ServerConfiguration: Sendable {
         cluster = try ClusterMember.list(settings.text(.cluster))
         datacenter = settings.text(.datacenter)
         isLevelHeld = try settings.truth(.holdLevel)
-        firstIndex = UInt64(try settings.number(.firstIndex, in: 1...ServerLimits.firstIndexMax))
+        firstIndex = UInt64(try settings.number(.firstIndex, in: 1...Int(Founding.firstIndexMax)))
         enableScriptChecks = try settings.truth(.enableScriptChecks)
         enableLocalScriptChecks = try settings.truth(.enableLocalScriptChecks)
         let loops = try settings.number(.eventLoops, in: 0...64)
@@ -218,6 +221,11 @@ package struct ServerConfiguration: Sendable {
         let expected = try settings.number(.bootstrapExpect, in: voters)
         let servers = try Self.addresses(settings, .retryJoin, port: peerPort)
         let joined = try Self.addresses(settings, .join, port: peerPort)
+        seeds = servers + joined
+        // It joins a cluster that it finds there, and founds its own otherwise.
+        if cluster.isEmpty, expected == 1, joined.isEmpty, !servers.isEmpty, peerPort != 0 {
+            search = ClusterSearch(servers: servers, expected: expected)
+        }
         let isSeveral = !servers.isEmpty || joined.count > 1
         guard cluster.isEmpty, expected > 1 || expected == 0 && isSeveral else { return }
         search = ClusterSearch(servers: servers + joined, expected: expected)
@@ -257,7 +265,7 @@ package struct ServerConfiguration: Sendable {
     package var ownMember: ClusterMember? { cluster.first { $0.name == name } }
 
     /// False for a single-node cluster.
-    var isOneOfSeveral: Bool { cluster.count > 1 || join != nil || search != nil }
+    var isOneOfSeveral: Bool { cluster.count > 1 || join != nil || (search?.expected ?? 1) != 1 }
 
     /// The peer port: the one in `cluster`, unless `peerPort` was set.
     package var ownPeerPort: Int {
@@ -265,7 +273,7 @@ package struct ServerConfiguration: Sendable {
         return ownMember?.address.port ?? peerPort
     }
 
-    /// What peers use to reach this node, unless it is an initial voter.
+    /// What peers use to reach this node, unless `cluster` names it.
     var ownAddress: HostPort { HostPort(host: advertise, port: ownPeerPort) }
 
     private static func variables(_ environment: [String: String]) -> [Setting: String] {

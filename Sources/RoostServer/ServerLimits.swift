@@ -3,8 +3,6 @@ enum ServerLimits {
     /// Default maximum of event loops. Each one processes every applied batch; more than two have
     /// not been measured.
     static let eventLoopsByDefaultMax = 4
-    /// Of a new cluster; half of what a zxid can count is left.
-    static let firstIndexMax = 1 << 62
     /// Raft's tick.
     static let tickMilliseconds: Int64 = 50
     /// The Raft thread does not poll after a commit of more entries: the other threads have use for
@@ -52,8 +50,11 @@ enum ServerLimits {
     static let listenBacklog: Int32 = 4_096
     /// Reads of one connection before its event loop serves others.
     static let readsPerTurnMax: UInt = 4
-    /// Pause between attempts to bootstrap or to join a cluster.
-    static let joinRetryMilliseconds = 200
+    /// How often `Bootstrap` is advanced, and how often the `Roster` gets a tick.
+    static let bootstrapStepMilliseconds = 10
+    static let rosterTickMilliseconds = 100
+    /// Pause before the services of configuration files are registered again after a failure.
+    static let registerRetryMilliseconds = 200
     /// How often the services of configuration files look whether the cluster's level has risen.
     static let levelPollMilliseconds = 50
     /// A free port must be free for TCP and UDP.
@@ -67,7 +68,7 @@ enum ServerLimits {
     static let metricsIntervalSeconds: Int64 = 10
     /// Series of the metrics of libraries and rare events.
     static let metricSeriesMax = 1_000
-    /// Pause between a joined node's requests for promotion, or to announce its address.
+    /// Pause between a joined node's requests for promotion.
     static let promotionRetryMilliseconds = 500
     /// Shutdown: timeout of the leadership transfer, timeout of draining connections, and the
     /// polling interval.

@@ -1,6 +1,7 @@
 import Bytes
 import Commands
 import Logging
+import PeerProtocol
 import PeerTransport
 import Raft
 import RaftStore
@@ -64,7 +65,7 @@ final class ServerSurroundings: ReplicaSurroundings {
 
     /// Peers that cannot apply the level are rejected from now on.
     func levelChanged(_ level: ClusterLevel) {
-        dependencies.cluster.policy.setLevel(level)
+        dependencies.cluster.raise(to: level)
         logger.info("cluster level", metadata: ["level": "\(level)"])
     }
 

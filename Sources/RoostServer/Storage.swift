@@ -19,17 +19,15 @@ struct Storage {
     let machine: Machine
     let spare: SpareSpace?
 
-    /// Opens the directory; creates the log of a new node.
+    /// Opens a directory that has a log.
     static func open(
         _ directory: DataDirectory,
-        _ configuration: ServerConfiguration,
         logger: Logger
     ) throws(StartupError) -> Storage {
         do throws(StoreError) {
             try warn(of: directory, logger)
             // A start writes its markers.
             try SpareSpace(directory)?.adjust(stateBytes: 0)
-            try NewNode(configuration, logger).begin(directory)
             try directory.distrustStateOfUnsyncedLog()
             // Before the state is opened, which may delete it.
             let applied = try AppliedPosition.read(dataDirectory: directory.path)
@@ -172,7 +170,8 @@ struct Storage {
         guard owner == configuration.name || !configuration.isNameGiven else {
             throw .otherNode(directory: directory.path, owner: owner, name: configuration.name)
         }
-        guard configuration.cluster.count <= 1 || !log.standing.members.isEmpty else {
+        let isAlone = log.memberships.last?.membership.members.count == 1
+        guard configuration.cluster.count <= 1 || !log.standing.members.isEmpty || !isAlone else {
             throw .clusterOfOne(directory: directory.path)
         }
         let applied = LogIndex(machine.summary.appliedIndex)
@@ -243,7 +242,6 @@ package enum StartupError: Error, CustomStringConvertible {
     case state(String)
     case otherNode(directory: String, owner: String, name: String)
     case clusterOfOne(directory: String)
-    case bootstrappedWithout(peer: String)
     case join(String)
     case gap(applied: UInt64, first: UInt64, last: UInt64)
     case listen(what: String, address: String, port: Int, reason: String)
@@ -254,7 +252,7 @@ package enum StartupError: Error, CustomStringConvertible {
     package var isConfiguration: Bool {
         switch self {
         case .otherNode, .clusterOfOne, .tls: true
-        case .storage, .log, .state, .bootstrappedWithout, .join, .gap, .listen, .notReady: false
+        case .storage, .log, .state, .join, .gap, .listen, .notReady: false
         }
     }
 
@@ -271,10 +269,7 @@ package enum StartupError: Error, CustomStringConvertible {
                 + "--data-dir"
         case .clusterOfOne(let directory):
             "\(directory) belongs to a single-node cluster; start this node without --cluster and "
-                + "the others with --join"
-        case .bootstrappedWithout(let peer):
-            "\(peer) is in a cluster that does not know this data directory; if this node lost "
-                + "its disk, run roost raft remove and start it with --join"
+                + "the others with --join, or all with empty data directories"
         case .join(let text): text
         case .gap(let applied, let first, let last):
             "log \(applied < first ? "starts at \(first)" : "ends at \(last)") but state ends at "

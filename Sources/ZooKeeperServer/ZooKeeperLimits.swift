@@ -1,5 +1,8 @@
 /// Limits of the ZooKeeper front end, with the real server's defaults where it has them.
 package struct ZooKeeperLimits: Sendable {
+    /// Lifetime of a connection to a node that is not in a cluster yet.
+    static let waitingMilliseconds: Int64 = 10_000
+
     /// `jute.maxbuffer`: a longer frame closes the connection.
     package var frameBytesMax = 0xfffff
     /// `globalOutstandingLimit`, per connection: at this many requests in work its socket is not

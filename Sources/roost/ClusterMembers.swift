@@ -48,6 +48,8 @@ struct ClusterMembers: Codable {
     var last: UInt64
     /// Nil from older servers.
     var level: UInt64?
+    /// Hexadecimal; empty below level 3, and nil from older servers.
+    var clusterID: String?
     var members: [Member]
 
     /// With a header row.
@@ -72,6 +74,7 @@ struct ClusterMembers: Codable {
         case commit = "CommitIndex"
         case last = "LastIndex"
         case level = "Level"
+        case clusterID = "ClusterID"
         case members = "Members"
     }
 }

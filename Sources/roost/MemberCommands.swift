@@ -58,7 +58,12 @@ struct RaftCommands: AsyncParsableCommand {
 
         func perform(_ path: String, what: String) async throws {
             try await options.perform { client in
-                _ = try await client.send(.put, path, [("member", member)], what: what)
+                _ = try await client.send(
+                    .put,
+                    path,
+                    [("member", member)],
+                    what: "\(what) \(member)"
+                )
                 if options.json {
                     try Terminal.json(["member": member])
                 } else {

@@ -134,6 +134,61 @@ import Testing
         #expect(try FrameHead(old.rawSpan, bodyBytesMax: 0).levels == .one ... .one)
     }
 
+    private static func member(directoryID: [UInt8]) -> MemberEntry {
+        MemberEntry(node: NodeID(1), name: "n1", address: "h1:8300", directoryID: directoryID)
+    }
+
+    /// Frames as versions from level 3 on send them to each other.
+    private static var fullForms: [PeerFrame] {
+        let member = member(directoryID: directoryID)
+        var introduction = Introduction(server: member, datacenter: "dc1")
+        (introduction.foundingID, introduction.others) = (clusterID, [member])
+        introduction.founding = Founding(
+            id: clusterID,
+            level: .three,
+            firstIndex: 9,
+            proposer: NodeID(1),
+            voters: [member]
+        )
+        let credentials = PeerCredentials(
+            clusterID: clusterID,
+            datacenter: "dc1",
+            run: .max,
+            receiverName: "n2",
+            receiverDirectoryID: directoryID,
+            knowsLeader: true
+        )
+        return [.introduction(introduction)]
+            + frames.compactMap { frame in
+                switch frame {
+                case .hello(var hello):
+                    hello.credentials = credentials
+                    return .hello(hello)
+                case .welcome(var welcome):
+                    welcome.credentials = credentials
+                    return .welcome(welcome)
+                case .join(var request):
+                    request.details = .init(datacenter: "dc1", run: 7)
+                    return .join(request)
+                case .joined(var grant):
+                    (grant.details, grant.members) = (.init(clusterID: clusterID), [member])
+                    return .joined(grant)
+                default: return nil
+                }
+            }
+    }
+
+    @Test func `full forms are read as written, and requests have a short one`() throws {
+        for frame in Self.fullForms {
+            #expect("\(try Self.decode(frame.encoded()))" == "\(frame)")
+            #expect(!frame.isShortened)
+        }
+        let shortened = Self.fullForms.map(\.shortForm).filter(\.isShortened).map { $0.encoded() }
+        #expect(shortened.count == 3)
+        // Those of the greeting and the request to join are what older versions send.
+        #expect(Self.frames.count { shortened.contains($0.encoded()) } == 2)
+    }
+
     static let frames: [PeerFrame] = [
         .hello(
             PeerHello(
@@ -161,9 +216,10 @@ import Testing
             JoinGrant(
                 clusterID: clusterID,
                 node: NodeID(4),
-                members: [.init(node: NodeID(1), name: "n1", address: "h1:8300")]
+                members: [member(directoryID: [UInt8](repeating: 0, count: 16))]
             )
         ),
+        .elaborate,
         .operate(AdminRequest(.remove, member: "n3")),
         .operated(AdminResponse(status: 404, body: [1, 2])),
         .digestReport(DigestReport(since: 0, equalAt: LogIndex(7), marks: marks)),

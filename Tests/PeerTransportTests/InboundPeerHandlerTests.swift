@@ -1,5 +1,6 @@
 import Commands
 import Logging
+import Membership
 import NIOCore
 import NIOEmbedded
 import NIOPosix
@@ -44,31 +45,25 @@ import Testing
         let channel = EmbeddedChannel()
         let dam = Dam()
         let deliveries = Deliveries()
-        private static let clusterID = [UInt8](repeating: 7, count: 16)
 
         init(_ certificate: CertificateFacts? = nil, isDammed: Bool = false) throws {
-            let policy = PeerHandshakePolicy(
-                clusterID: Self.clusterID,
-                node: NodeID(2),
-                name: "n2",
-                address: "127.0.0.1:8300",
-                directoryID: Self.directory(2),
-                directoryIDs: nil,
-                level: .one
-            )
-            var directories: [NodeID: [UInt8]] = [:]
-            var names: [NodeID: String] = [:]
-            for number: UInt64 in 1...3 {
-                directories[NodeID(number)] = Self.directory(number)
-                names[NodeID(number)] = "n\(number)"
+            let members = (1...3).map { (number: UInt64) in
+                MemberEntry(
+                    node: NodeID(number),
+                    name: "n\(number)",
+                    address: "127.0.0.1:1",
+                    directoryID: directoryID(number)
+                )
             }
-            policy.setMembers(directories, names: names)
-            policy.open()
+            var roster = makeRoster(2, members: members)
+            roster.open(at: "127.0.0.1:1")
+            _ = roster.takeActions()
             var logger = Logger(label: "reception")
             logger.logLevel = .critical
             let deliveries = self.deliveries
             let shared = PeerLinks.Shared(
-                policy: policy,
+                roster: SharedRoster(roster),
+                loop: channel.eventLoop,
                 security: plain,
                 limits: PeerLimits(),
                 snapshots: nil,
@@ -84,22 +79,10 @@ import Testing
             channel.connect(to: try SocketAddress(ipAddress: "10.0.0.1", port: 1), promise: nil)
         }
 
-        private static func directory(_ number: UInt64) -> [UInt8] {
-            [UInt8](repeating: UInt8(number), count: 16)
-        }
-
         static func hello(_ number: UInt64, _ name: String, to node: UInt64 = 2) -> PeerFrame {
-            .hello(
-                PeerHello(
-                    clusterID: clusterID,
-                    from: NodeID(number),
-                    to: NodeID(node),
-                    directoryID: directory(number),
-                    name: name,
-                    address: "127.0.0.1:8300",
-                    purpose: .messages
-                )
-            )
+            var hello = makeRoster(number).hello(to: NodeID(node), for: .messages)
+            hello.name = name
+            return .hello(hello)
         }
 
         func hear(_ frame: PeerFrame) throws {
@@ -159,11 +142,35 @@ import Testing
             JoinRequest(
                 name: "n4",
                 address: "127.0.0.1:8300",
-                directoryID: [UInt8](repeating: 4, count: 16)
+                directoryID: directoryID(4),
+                levels: .one ... .two
             )
         ),
         Bench.hello(1, "n1", to: 3),
     ]
+
+    @Test func `a newer peer is asked for the full form of its greeting, an older one is not`()
+        throws
+    {
+        let bench = try Bench()
+        let full = Bench.hello(1, "n1")
+        try bench.hear(full.shortForm)
+        guard case .elaborate? = try bench.firstResponse(), case .hello(var older) = full.shortForm
+        else {
+            Issue.record("it was not asked")
+            return
+        }
+        #expect(bench.deliveries.count == 0)
+        try bench.hear(full)
+        #expect(try bench.isWelcomed())
+        older.levels = .one ... .two
+        let other = try Bench()
+        try other.hear(.hello(older))
+        #expect(try other.isWelcomed())
+        for channel in [bench.channel, other.channel] {
+            _ = try channel.finish(acceptAlreadyClosed: true)
+        }
+    }
 
     /// The limit of a frame's size did not limit the bytes after it.
     @Test(arguments: [0, 1])

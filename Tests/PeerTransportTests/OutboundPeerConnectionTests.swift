@@ -1,4 +1,5 @@
 import Commands
+import Membership
 import NIOCore
 import NIOPosix
 import PeerProtocol
@@ -43,11 +44,24 @@ import Testing
     }
 
     /// Why `second` refuses messages of `first`; nil if it accepts them.
-    private func refusal(of first: Peer, by second: Peer) async throws -> PeerRefusal.Reason? {
-        do {
-            _ = try await PeerLinks.greet(second.address, first.policy, plain, for: .messages)
-            return nil
-        } catch DialError.refused(let refusal) { return refusal.reason }
+    private func refusal(
+        of first: Peer,
+        by second: Peer,
+        as node: NodeID? = nil
+    ) async throws -> PeerRefusal.Reason? {
+        let hello = first.roster.read { $0.hello(to: node ?? second.address.node, for: .messages) }
+        let loop = MultiThreadedEventLoopGroup.singleton.next()
+        let reply = try await Dialler.request(
+            .hello(hello),
+            of: second.address,
+            on: loop,
+            within: 30_000,
+            plain,
+            PeerLimits()
+        ).get()
+        reply.channel.close(promise: nil)
+        guard case .refusal(let refusal) = reply.frame else { return nil }
+        return refusal.reason
     }
 
     /// Messages of an earlier connection may be lost, which only its sender noticed: a request
@@ -104,27 +118,21 @@ import Testing
     /// Its frames and snapshots would end the other.
     @Test func `nodes refuse each other if one cannot apply the other's level`() async throws {
         let pair = try await Pair()
-        pair.second.policy.setLevel(ClusterLevel(9))
+        pair.second.links.update { $0.raise(to: ClusterLevel(9)) }
         #expect(try await refusal(of: pair.first, by: pair.second) == .failed)
         try await pair.stop()
     }
 
     @Test func `a node that is called by another one's name refuses`() async throws {
         let pair = try await Pair()
-        var wrong = pair.second.address
-        wrong.node = NodeID(3)
-        await #expect(throws: DialError.self) {
-            try await PeerLinks.greet(wrong, pair.first.policy, plain, for: .messages)
-        }
+        #expect(try await refusal(of: pair.first, by: pair.second, as: NodeID(3)) == .otherNode)
         try await pair.stop()
     }
 
     @Test func `a first voter that comes back with another directory is refused`() async throws {
         let pair = try await Pair()
         #expect(try await refusal(of: pair.first, by: pair.second) == nil)
-        pair.second.policy.setMembers([NodeID(1): pair.first.policy.directoryID])
-        #expect(try await refusal(of: pair.first, by: pair.second) == nil)
-        pair.second.policy.setMembers([NodeID(1): [UInt8](repeating: 99, count: 16)])
+        pair.second.learn(pair.first.address, directory: directoryID(99))
         #expect(try await refusal(of: pair.first, by: pair.second) == .otherDirectory)
         try await pair.stop()
     }
@@ -133,12 +141,11 @@ import Testing
     @Test func `a node that was removed is told so as soon as it speaks`() async throws {
         let pair = try await Pair()
         try await pair.meet()
-        let own = [NodeID(2): pair.second.policy.directoryID]
-        pair.second.policy.setMembers(own, removed: [NodeID(1)])
+        pair.second.remove(NodeID(1))
         let beat = Message(from: NodeID(1), to: NodeID(2), term: Term(1), body: .timeoutNow)
         pair.first.links.send([beat])
         let teller = try await pair.first.next { delivery -> NodeID? in
-            guard case .removed(by: let peer) = delivery else { return nil }
+            guard case .membership(.removed(by: let peer)) = delivery else { return nil }
             return peer
         }
         #expect(teller == NodeID(2))
@@ -164,7 +171,7 @@ import Testing
 
     /// The late result of its connection attempt was taken for that of the connection that replaced
     /// it.
-    @Test func `a link that was ended says nothing later`() async throws {
+    @Test func `an attempt at an address that was given up says nothing later`() async throws {
         // An attempt that ran out of time before its link was ended would rightly be reported.
         var patient = PeerLimits()
         patient.greetingMilliseconds = 3_600_000
@@ -180,15 +187,15 @@ import Testing
             .bind(host: "127.0.0.1", port: 0).get()
         var wrong = second.address
         wrong.port = try #require(silent.localAddress?.port)
-        first.links.connect(to: [wrong])
+        first.learn(wrong)
         var connections = accepted.makeAsyncIterator()
         let ended = try #require(await connections.next())
-        first.links.connect(to: [])
-        first.links.connect(to: [second.address])
+        let given = wrong.text
+        first.links.update { $0.failed(toReach: NodeID(2), at: given, nil, now: 0) }
+        second.learn(first.address)
         try await first.reach(second)
         ended.close(promise: nil)
         try await ended.closeFuture.get()
-        second.links.connect(to: [first.address])
         try await second.reach(first)
         let isUnreached = first.hasPassed { delivery in
             if case .unreached = delivery { true } else { false }
@@ -199,17 +206,16 @@ import Testing
         try await second.links.stop()
     }
 
-    @Test func `first voters learn whether the others are new`() async throws {
+    @Test func `a member introduces itself at every address of a name`() async throws {
         let pair = try await Pair()
-        let address = pair.second.address
-        let new = try await PeerLinks.greet(address, pair.first.policy, plain)
-        #expect(new.isNew && !new.knowsDirectory)
-        pair.second.policy.setMembers([NodeID(1): pair.first.policy.directoryID])
-        let begun = try await PeerLinks.greet(address, pair.first.policy, plain)
-        #expect(!begun.isNew && begun.knowsDirectory)
-        pair.second.policy.setMembers([NodeID(1): [UInt8](repeating: 99, count: 16)])
-        let stranger = try await PeerLinks.greet(address, pair.first.policy, plain)
-        #expect(!stranger.isNew && !stranger.knowsDirectory)
+        let own = pair.first.roster.read { $0.introduction }
+        let responses = await PeerLinks.inquire("localhost:\(pair.second.port)", own, plain)
+        let response = try #require(responses.first { $0.address == pair.second.address.text })
+        guard case .introduction(let other) = response.body else {
+            Issue.record("\(response)")
+            return
+        }
+        #expect(other.server.name == "n2" && other.foundingID == own.foundingID)
         try await pair.stop()
     }
 }

@@ -1,19 +1,38 @@
+import Bytes
 import Commands
 import Logging
+import Membership
+import PeerProtocol
 import PeerTransport
 import Raft
 import RaftStore
 import Replica
+import StateMachine
 import Synchronization
 import TransportSecurity
 
 /// Without TLS.
 let plain = PeerSecurity.plain(ClusterRole(datacenter: "dc1"))
 
+func directoryID(_ number: UInt64) -> [UInt8] { [UInt8](repeating: UInt8(number), count: 16) }
+
+/// The roster of node n`number` in a cluster whose founding ID has these bytes.
+func makeRoster(_ number: UInt64, cluster: UInt8 = 7, members: [MemberEntry] = []) -> Roster {
+    Roster(
+        MembershipSettings(name: "n\(number)", address: "127.0.0.1:1"),
+        node: NodeID(number),
+        foundingID: [UInt8](repeating: cluster, count: 16),
+        stored: StoredMembership(directoryID: directoryID(number)),
+        members: members,
+        level: .one,
+        run: 1
+    )
+}
+
 /// One side: its connections, and what they delivered.
 final class Peer: Sendable {
     let links: PeerLinks
-    let policy: PeerHandshakePolicy
+    let roster: SharedRoster
     let port: Int
     private let node: NodeID
     private let deliveries: AsyncStream<PeerDelivery>
@@ -28,22 +47,13 @@ final class Peer: Sendable {
         snapshots: SnapshotStore? = nil
     ) async throws {
         node = NodeID(number)
-        policy = PeerHandshakePolicy(
-            clusterID: [UInt8](repeating: cluster, count: 16),
-            node: node,
-            name: "n\(number)",
-            address: "127.0.0.1:8300",
-            directoryID: [UInt8](repeating: UInt8(number), count: 16),
-            directoryIDs: nil,
-            level: .one
-        )
-        policy.open()
+        roster = SharedRoster(makeRoster(number, cluster: cluster))
         let (stream, continuation) = AsyncStream.makeStream(of: PeerDelivery.self)
         deliveries = stream
         var logger = Logger(label: "peer \(number)")
         logger.logLevel = .critical
         links = PeerLinks(
-            policy: policy,
+            roster: roster,
             security: plain,
             limits: limits,
             snapshots: snapshots,
@@ -52,10 +62,27 @@ final class Peer: Sendable {
             continuation.yield($0)
         }
         self.port = try await links.listen(host: "127.0.0.1", port: port)
+        links.connect(as: address.text)
     }
 
     var address: PeerAddress {
-        PeerAddress(node: node, name: policy.name, host: "127.0.0.1", port: port)
+        PeerAddress(node: node, name: "n\(node.rawValue)", host: "127.0.0.1", port: port)
+    }
+
+    /// Takes the node for a member at this address, and connects to it.
+    func learn(_ peer: PeerAddress, directory: [UInt8]? = nil) {
+        let record = MemberRecord(
+            node: peer.node.rawValue,
+            name: ByteString(peer.name),
+            address: ByteString(peer.text),
+            directoryID: ByteString(directory ?? directoryID(peer.node.rawValue))
+        )
+        links.update { $0.update([record]) }
+    }
+
+    func remove(_ node: NodeID) {
+        let record = MemberRecord(node: node.rawValue, name: "", address: "", directoryID: "")
+        links.update { $0.update([record]) }
     }
 
     /// Waits for a delivery that `pick` accepts, including earlier ones that did not match.
@@ -120,8 +147,8 @@ struct Pair {
     ) async throws {
         first = try await Peer(1, cluster: 7, limits: limits, snapshots: snapshots?.0)
         second = try await Peer(2, cluster: secondCluster, limits: limits, snapshots: snapshots?.1)
-        first.links.connect(to: [first.address, second.address])
-        second.links.connect(to: [first.address, second.address])
+        first.learn(second.address)
+        second.learn(first.address)
     }
 
     /// Waits until both are connected.

@@ -1,6 +1,7 @@
 import Bytes
 import Foundation
 import LMDB
+import Membership
 import NIOCore
 import NIOPosix
 import PeerProtocol
@@ -231,19 +232,7 @@ import Testing
         let whole = [UInt8](try Data(contentsOf: URL(fileURLWithPath: path)))
         let pair = try await stores.pair()
         let hand = try await Hand(dialling: pair.second)
-        hand.say(
-            .hello(
-                PeerHello(
-                    clusterID: [UInt8](repeating: 7, count: 16),
-                    from: NodeID(1),
-                    to: NodeID(2),
-                    directoryID: [UInt8](repeating: 1, count: 16),
-                    name: "n1",
-                    address: "127.0.0.1:8300",
-                    purpose: .snapshot
-                )
-            )
-        )
+        hand.say(.hello(pair.first.roster.read { $0.hello(to: NodeID(2), for: .snapshot) }))
         let offer = SnapshotOffer(term: Self.term, manifest: try stores.manifest.encoded())
         hand.say(.snapshotOffer(offer))
         await hand.hears {

@@ -29,17 +29,18 @@ import Testing
     @Test func `a level that this version does not know is refused, and nothing changes`() throws {
         let state = try StateFixture()
         try raise(state)
+        try raise(state, to: .three)
         let before = state.machine.summary
         let next = try #require(ClusterLevel.newest.next)
         #expect(throws: StateError.newerLevel(found: next, newest: .newest)) {
             try raise(state, to: next)
         }
         #expect(state.machine.summary == before)
-        #expect(throws: StateError.newerLevel(found: .two, newest: .one)) {
+        #expect(throws: StateError.newerLevel(found: .three, newest: .one)) {
             try Machine(environment: state.environment, tables: state.tables, levelMax: .one)
         }
         let text = StateError.newerLevel(found: next, newest: .newest).description
-        #expect(text.contains("level 3") && text.contains("up to 2"))
+        #expect(text.contains("level 4") && text.contains("up to 3"))
     }
 
     @Test func `the marks of a batch begin at the entry that raises the level`() throws {

@@ -99,7 +99,7 @@ import Testing
     @Test func `pure modules import no NIO, Foundation or Dispatch`() {
         let pure = [
             "Bytes", "Commands", "Raft", "StateMachine", "Watches", "Replica", "ZooKeeperProtocol",
-            "ConsulProtocol", "LMDB", "Disk", "RaftStore", "ServerMetrics", "Backup",
+            "ConsulProtocol", "LMDB", "Disk", "RaftStore", "ServerMetrics", "Backup", "Membership",
             "ConsulConfiguration", "DNSProtocol",
         ]
         let banned = ["NIO", "Foundation", "Dispatch"]

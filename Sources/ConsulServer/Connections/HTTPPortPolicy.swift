@@ -1,3 +1,4 @@
+import Commands
 package import ConsulProtocol
 import Logging
 package import NIOCore
@@ -42,6 +43,13 @@ package final class HTTPPortPolicy: Sendable {
             !writers.contains(where: { $0.contains(request.client) })
         else { return nil }
         return .text(403, ErrorTexts.restricted)
+    }
+
+    func allowsWrites(over channel: any Channel) -> Bool {
+        let address = channel.remoteAddress
+        let client = ClientAddress(text: address?.ipAddress, port: address?.port)
+        return writers.isEmpty || address?.protocol == .unix
+            || writers.contains { $0.contains(client) }
     }
 
     /// - Parameter now: monotonic milliseconds.

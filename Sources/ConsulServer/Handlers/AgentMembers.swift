@@ -45,7 +45,7 @@ enum AgentMembers {
         for var member in members.sorted(by: { $0.name < $1.name }) {
             if isWAN { member.name = ByteString("\(member.name.text).\(loop.settings.datacenter)") }
             var element = JSONWriter()
-            write(member, isOnly: servers.count == 1, loop, &element)
+            write(member, isOnly: servers.count == 1, loop.settings, &element)
             if AgentHandler.admits(filter, element.bytes) { json.raw(element.bytes) }
         }
         json.endArray()
@@ -62,7 +62,26 @@ enum AgentMembers {
             id: ByteString(settings.nodeID),
             isServer: true
         )
-        write(member, isOnly: loop.status.isAlone, loop, &json)
+        write(member, isOnly: loop.status.isAlone, loop.settings, &json)
+    }
+
+    /// The JSON of servers that have no cluster yet.
+    static func list(_ servers: [ReplicaStatus.Server], _ settings: ConsulSettings) -> [UInt8] {
+        var json = JSONWriter()
+        json.beginArray()
+        for server in servers { write(member(server), isOnly: false, settings, &json) }
+        json.endArray()
+        return json.bytes
+    }
+
+    private static func member(_ server: ReplicaStatus.Server) -> Member {
+        let address = HostPort(server.address)
+        return Member(
+            name: ByteString(server.name),
+            address: ByteString(address?.host ?? server.address),
+            port: address?.port ?? 0,
+            isServer: true
+        )
     }
 
     private static func servers(_ loop: ConsulLoop) throws(StateError) -> [Member] {
@@ -72,13 +91,7 @@ enum AgentMembers {
             let (node, check) = try loop.replica.read { view throws(StateError) in
                 (try view.node(name), try view.check(node: name, id: AgentHandler.ownCheck))
             }
-            let address = HostPort(server.address)
-            var member = Member(
-                name: name,
-                address: ByteString(address?.host ?? server.address),
-                port: address?.port ?? 0,
-                isServer: true
-            )
+            var member = member(server)
             if let node {
                 member.address = node.definition.address
                 member.id = node.definition.id
@@ -126,7 +139,7 @@ enum AgentMembers {
     private static func write(
         _ member: Member,
         isOnly: Bool,
-        _ loop: ConsulLoop,
+        _ settings: ConsulSettings,
         _ json: inout JSONWriter
     ) {
         json.beginObject()
@@ -134,11 +147,11 @@ enum AgentMembers {
         json.member("Addr", member.address)
         json.member("Port", member.port)
         AgentIdentity.table("Tags", &json) { json in
-            let acls = loop.settings.tokens.isEnabled ? "1" : "0"
+            let acls = settings.tokens.isEnabled ? "1" : "0"
             let ofServers = ["bootstrap", "ft_fs", "port", "raft_vsn"]
             for (name, value) in [
-                ("acls", acls), ("bootstrap", "1"), ("build", "\(loop.settings.version):"),
-                ("dc", loop.settings.datacenter), ("ft_fs", "1"), ("id", member.id.text),
+                ("acls", acls), ("bootstrap", "1"), ("build", "\(settings.version):"),
+                ("dc", settings.datacenter), ("ft_fs", "1"), ("id", member.id.text),
                 ("port", "\(member.port)"), ("raft_vsn", "3"),
                 ("role", member.isServer ? "consul" : "node"), ("segment", ""), ("vsn", "2"),
                 ("vsn_max", "3"), ("vsn_min", "2"),

@@ -127,20 +127,31 @@ enum AgentMembership {
         return isKnown ? operations : nil
     }
 
-    /// /v1/agent/join: agents and servers are told whom to join when they start.
+    static let noOtherDatacenters = "there are no other datacenters to join"
+    private static let gossipPort = 8301
+
+    /// /v1/agent/join: a server that has no cluster joins this one when it hears of it.
     private static func join(_ request: Request, _ loop: ConsulLoop) -> HandlerAction {
-        let address = String(decoding: request.suffix, as: UTF8.self)
-        if request.parameters.has("wan") {
-            return .respond(.text(500, "there are no other datacenters to join"))
-        }
-        let host = HostPort(address)?.host ?? address
+        if request.parameters.has("wan") { return .respond(.text(500, noOtherDatacenters)) }
+        let address = peer(String(decoding: request.suffix, as: UTF8.self), loop.settings)
         let isMember = loop.status.servers.contains { server in
-            server.name == host || HostPort(server.address)?.host == host
+            let known = HostPort(server.address)
+            return server.name == address.host
+                || known?.host == address.host
+                    && [known?.port, loop.settings.peerPort].contains(address.port)
         }
         if isMember { return .respond(.empty(200)) }
-        return .respond(
-            .text(500, "\(address) is no member; start it with --join and this server's address")
-        )
+        return .operate(AdminRequest(.invite, member: address.text))
+    }
+
+    /// The peer port that a user of Consul means by a host, or by the port of its gossip.
+    static func peer(_ text: String, _ settings: ConsulSettings) -> HostPort {
+        let isBareIPv6 = !text.hasPrefix("[") && text.count { $0 == ":" } > 1
+        guard !isBareIPv6, var address = HostPort(text) else {
+            return HostPort(host: text.filter { $0 != "[" && $0 != "]" }, port: settings.peerPort)
+        }
+        if address.port == gossipPort { address.port = settings.peerPort }
+        return address
     }
 
     /// /v1/agent/leave, at a server. Its data directory could not return to the cluster, so only

@@ -26,6 +26,13 @@ package struct HealthQuery: Equatable, Sendable {
     package init(_ kind: Kind) {
         self.kind = kind
     }
+
+    init(_ kind: Kind, check: String, _ parameters: QueryParameters) {
+        self.kind = kind
+        self.check = check
+        excluded = parameters.all("exclude")
+        isVerbose = parameters.has("verbose")
+    }
 }
 
 /// /livez, /readyz and /v1/roost/log-level.
@@ -43,10 +50,8 @@ enum NodeHandler {
         _ request: Request,
         _ loop: ConsulLoop
     ) -> Response {
-        var inquiry = HealthQuery(kind)
-        inquiry.check = String(decoding: request.suffix, as: UTF8.self)
-        inquiry.excluded = request.parameters.all("exclude")
-        inquiry.isVerbose = request.parameters.has("verbose")
+        let check = String(decoding: request.suffix, as: UTF8.self)
+        let inquiry = HealthQuery(kind, check: check, request.parameters)
         let result = loop.settings.inquire(.health(inquiry))
         return .text(result.status, String(decoding: result.body, as: UTF8.self))
     }

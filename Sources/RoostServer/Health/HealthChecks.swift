@@ -14,6 +14,8 @@ struct HealthInputs {
     var isStateFull = false
     /// The node is shutting down.
     var isLeaving = false
+    /// The node has joined, and does not count for the quorum yet.
+    var awaitsVote = false
 }
 
 /// One check of /livez or /readyz.
@@ -51,7 +53,9 @@ enum HealthCheck: String, CaseIterable {
         case .eventLoops:
             return Self.silence("event loop", since: inputs.loopsTurnedAt, inputs.now, timeout)
         case .shutdown: return inputs.isLeaving ? "node is shutting down" : nil
-        case .member: return inputs.status.isRemoved ? "removed from the cluster" : nil
+        case .member:
+            if inputs.status.isRemoved { return "removed from the cluster" }
+            return inputs.status.exclusion ?? (inputs.awaitsVote ? "not a voter yet" : nil)
         case .state: return inputs.status.divergence?.text
         case .leader: return inputs.status.knowsLeader ? nil : "no leader"
         case .caughtUp: return Self.lag(inputs.status)

@@ -49,6 +49,7 @@ final class NodeStatusService: Sendable {
         )
         inputs.isLogFull = counters.slots.sizes.isDiskFull
         inputs.isStateFull = counters.isStateFull.load(ordering: .relaxed)
+        inputs.awaitsVote = engine.awaitsVote.load(ordering: .relaxed)
         inputs.isLeaving = isLeaving.load(ordering: .relaxed)
         return inputs
     }

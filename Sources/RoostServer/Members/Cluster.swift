@@ -1,5 +1,7 @@
 import Bytes
+import Commands
 import Logging
+import Membership
 import PeerProtocol
 import PeerTransport
 import Raft
@@ -8,48 +10,50 @@ import Replica
 import StateMachine
 import Synchronization
 
-/// This node's view of its cluster: the members, the handshake policy and the links to peers.
+/// This node's place in its cluster: the `Roster`, and the links to peers that follow it.
 final class Cluster: Sendable {
     let members: MemberRegistry
     let links: PeerLinks
-    let policy: PeerHandshakePolicy
     let security: PeerSecurity
-    private let host: String
-    private let port: Int
-    private let hasBegun: Bool
-    private let log: BootstrapLogRecord
+    /// The roster's actions that take time, for `ClusterUpkeep`.
+    let work: AsyncStream<Roster.Action>
+    private let configuration: ServerConfiguration
     private let requests = AdminDispatcher()
-    private let isConnecting = Atomic<Bool>(false)
-    private let logger: Logger
 
+    /// - Parameter isFounder: whether this process founded the cluster.
     init(
         _ storage: Storage,
+        _ stored: StoredMembership,
+        isFounder: Bool,
         _ configuration: ServerConfiguration,
         _ inbox: Mailbox<ReplicaInput>,
         _ security: PeerSecurity,
         logger: Logger
     ) {
         let identity = storage.log.identity
-        let record = storage.log.standing
-        members = MemberRegistry(Self.members(storage, configuration))
-        policy = PeerHandshakePolicy(
-            clusterID: identity.clusterID,
+        var roster = Roster(
+            configuration.membership(name: identity.name),
             node: identity.node,
-            name: identity.name,
-            address: configuration.join == nil
-                ? members.address(of: identity.node) : configuration.ownAddress.text,
-            directoryID: record.directoryID,
-            directoryIDs: record.hasBegun ? record.directories : nil,
-            level: storage.machine.summary.level
+            foundingID: identity.clusterID,
+            stored: stored,
+            members: storage.log.standing.members.map(\.entry),
+            level: storage.machine.summary.level,
+            run: .random(in: .min ... .max)
         )
+        if isFounder { roster.foundedAt = HostClock.monotonic() }
+        members = MemberRegistry(roster: SharedRoster(roster))
         self.security = security
+        self.configuration = configuration
+        let work = AsyncStream.makeStream(of: Roster.Action.self)
+        self.work = work.stream
         let requests = self.requests
         links = PeerLinks(
-            policy: policy,
+            roster: members.roster,
             security: security,
             snapshots: storage.snapshots,
             logger: logger
         ) { delivery in
+            if let input = ReplicaInput(delivery) { inbox.post(input) }
             switch delivery {
             case .join(let request, let respond):
                 let isAccepted = requests.dispatch { respond(await $0.admission.admit(request)) }
@@ -59,151 +63,62 @@ final class Cluster: Sendable {
                     respond(await $0.admin.performAsLeader(request))
                 }
                 if !isAccepted { respond(.failure(500, "node is starting; retry")) }
-            case .introduced(let peer): requests.introduce(peer)
-            default:
-                if let input = ReplicaInput(delivery) { inbox.post(input) }
+            case .membership(let action): Self.perform(action, work.continuation, logger)
+            default: break
             }
         }
-        host = configuration.bind
-        port = configuration.ownPeerPort
-        hasBegun = record.hasBegun
-        log = BootstrapLogRecord(storage.log)
-        self.logger = logger
     }
 
-    /// The data directory's members, at the addresses that `--cluster` gives now.
-    private static func members(
-        _ storage: Storage,
-        _ configuration: ServerConfiguration
-    ) -> [BootstrapRecord.Member] {
-        let identity = storage.log.identity
-        let record = storage.log.standing
-        guard !record.members.isEmpty else {
-            let address = HostPort(host: configuration.advertise, port: configuration.peerPort)
-            return [
-                BootstrapRecord.Member(
-                    node: identity.node,
-                    name: identity.name,
-                    address: address.text,
-                    directoryID: record.directoryID
-                )
-            ]
-        }
-        return record.members.map { member in
-            var member = member
-            if let given = configuration.cluster.first(where: { $0.name == member.name }) {
-                member.address = given.address.text
-            }
-            return member
+    private static func perform(
+        _ action: Roster.Action,
+        _ work: AsyncStream<Roster.Action>.Continuation,
+        _ logger: Logger
+    ) {
+        switch action {
+        case .inquire, .announce, .propose: work.yield(action)
+        case .warn(let text): logger.warning("\(text)")
+        case .membersChanged, .dial, .probe, .removed, .exclude: break
         }
     }
 
-    /// Listens on the peer port, and completes the bootstrap of a new cluster.
-    func open() async throws {
-        let bound: Int
-        do { bound = try await links.listen(host: host, port: port) } catch {
-            throw StartupError.listen(
-                what: "the peer port",
-                address: host,
-                port: port,
-                reason: "\(error)"
-            )
-        }
-        if port == 0 { updateOwnPort(bound) }
-        if !hasBegun { try await bootstrap() }
+    /// Listens on the peer port.
+    /// - Returns: HOST:PORT by which peers reach this node.
+    func open() async throws -> String {
+        let (level, isAlone) = members.roster.read { ($0.level, $0.peerNodes.isEmpty) }
+        // A single node raises its level before anyone can join.
+        security.setOlderMembersPossible(level < .three && (!isAlone || configuration.isLevelHeld))
+        let port = try await links.listen(configuration)
+        let own = members.roster.read { $0.own.address }
+        var address = HostPort(own, ports: 0...65_535)
+        if address?.port == 0 { address?.port = port }
+        return address?.text ?? own
     }
 
-    /// Replaces port 0 by the one that the system chose.
-    private func updateOwnPort(_ bound: Int) {
-        guard var own = members[policy.node],
-            var address = HostPort(own.address, ports: 0...65_535)
-        else { return }
-        address.port = bound
-        own.address = address.text
-        members.update(own)
+    /// Accepts peers, and their admin and join requests, from now on.
+    func connect(as address: String, _ admin: ClusterAdmin, _ admission: NodeAdmission) {
+        requests.attach(AdminDispatcher.Handlers(admin: admin, admission: admission))
+        links.connect(as: address)
     }
 
-    /// Accepts peers' admin and join requests from now on.
-    func serve(_ admin: ClusterAdmin, _ admission: NodeAdmission) {
-        requests.attach(
-            AdminDispatcher.Handlers(admin: admin, admission: admission) { [weak self] in
-                self?.addUnknownMember($0)
-            }
-        )
+    /// Takes over the state's records of the members.
+    func update(_ records: [MemberRecord]) { links.update { $0.update(records) } }
+
+    /// Peers that cannot apply the level are rejected from now on.
+    func raise(to level: ClusterLevel) {
+        links.update { $0.raise(to: level) }
+        if level >= .three { security.setOlderMembersPossible(false) }
     }
 
-    /// Connects to an unknown member that sent a greeting: it may be the leader.
-    private func addUnknownMember(_ peer: PeerAddress) {
-        guard members[peer.node] == nil else { return }
-        logger.info(
-            "discovered new member",
-            metadata: ["peer": "\(peer.name)", "address": "\(peer.text)"]
-        )
-        members.update(
-            BootstrapRecord.Member(
-                node: peer.node,
-                name: peer.name,
-                address: peer.text,
-                directoryID: [UInt8](repeating: 0, count: 16)
-            )
-        )
-        links.connect(to: members.peers)
-    }
-
-    /// Takes over the state's records of members that joined later.
-    func update(_ records: [MemberRecord]) {
-        var removed: Set<NodeID> = []
-        for record in records {
-            let node = NodeID(record.node)
-            // A removed member's record has no name.
-            guard !record.name.bytes.isEmpty, record.directoryID.bytes.count == 16 else {
-                members.forget(node)
-                removed.insert(node)
-                continue
-            }
-            members.update(
-                BootstrapRecord.Member(
-                    node: node,
-                    name: "\(record.name)",
-                    address: "\(record.address)",
-                    directoryID: record.directoryID.bytes
-                )
-            )
-        }
-        guard !policy.isNew else { return }
-        let directories = Dictionary(
-            members.all.map { ($0.node, $0.directoryID) },
-            uniquingKeysWith: { _, last in last }
-        )
-        policy.setMembers(directories, names: members.names, removed: removed)
-        if isConnecting.load(ordering: .acquiring) { links.connect(to: members.peers) }
-    }
-
-    /// Connects to the other members, and accepts their messages from now on.
-    func connect() {
-        isConnecting.store(true, ordering: .releasing)
-        policy.open()
-        links.connect(to: members.peers)
+    /// Introduces the cluster to the server at this address, which joins it if it has none.
+    func invite(_ address: String) async -> AdminResponse {
+        let introduction = members.roster.read { $0.introduction }
+        let responses = await PeerLinks.inquire(address, introduction, security)
+        links.update { $0.record(responses, from: address) }
+        let objections = members.roster.read { responses.map($0.objection(toInviting:)) }
+        return .invitation(of: address, objections)
     }
 
     func stop() async throws { try await links.stop() }
-
-    private func bootstrap() async throws {
-        let others = members.peers.filter { $0.node != policy.node }
-        var bootstrap = ClusterBootstrap(policy, security, peers: others, logger: logger)
-        let directories = try await bootstrap.complete()
-        for member in members.all {
-            var member = member
-            member.directoryID = directories[member.node] ?? member.directoryID
-            members.update(member)
-        }
-        try log.begin(with: members.all)
-        policy.setMembers(directories, names: members.names)
-        logger.notice(
-            "cluster bootstrapped",
-            metadata: ["members": "\(members.all.map(\.name).joined(separator: ","))"]
-        )
-    }
 }
 
 /// Forwards peers' requests to their handlers, which exist once the node has started.
@@ -211,48 +126,17 @@ private final class AdminDispatcher: Sendable {
     struct Handlers: Sendable {
         let admin: ClusterAdmin
         let admission: NodeAdmission
-        let introduce: @Sendable (PeerAddress) -> Void
     }
 
     private let handlers = Mutex<Handlers?>(nil)
 
     func attach(_ handlers: Handlers) { self.handlers.withLock { $0 = handlers } }
 
-    func introduce(_ peer: PeerAddress) { handlers.withLock { $0 }?.introduce(peer) }
-
     /// False before the node has started.
     func dispatch(_ job: @escaping @Sendable (Handlers) async -> Void) -> Bool {
         guard let handlers = handlers.withLock({ $0 }) else { return false }
         Task { await job(handlers) }
         return true
-    }
-}
-
-/// Writes the log's `BootstrapRecord`.
-///
-/// `@unchecked Sendable`: used once, by `Cluster.open`, before the Raft thread owns the log.
-private final class BootstrapLogRecord: @unchecked Sendable {
-    private let log: WriteAheadLog
-
-    init(_ log: WriteAheadLog) {
-        self.log = log
-    }
-
-    func begin(with members: [BootstrapRecord.Member]) throws(StartupError) {
-        var record = log.standing
-        record.hasBegun = true
-        record.members = members
-        do { try log.setStanding(record) } catch { throw .storage(error) }
-    }
-}
-
-extension BootstrapRecord {
-    /// Directory IDs of the members; zeros where unknown.
-    var directories: [NodeID: [UInt8]] {
-        Dictionary(
-            members.map { ($0.node, $0.directoryID) },
-            uniquingKeysWith: { _, last in last }
-        )
     }
 }
 
@@ -270,11 +154,13 @@ extension ReplicaInput {
             self = .snapshotReceived(manifest, from: leader, term: term)
         case .snapshotSent(let peer, let succeeded):
             self = .snapshotSent(to: peer, succeeded: succeeded)
-        case .join, .operate, .introduced: return nil
         case .reached(let peer, let levels): self = .reached(peer, levels)
         case .died(let peer): self = .died(peer)
         case .unreached(let peer): self = .unreached(peer)
-        case .removed(let peer): self = .removed(by: peer)
+        case .membership(.removed(let peer)): self = .removed(by: peer)
+        case .membership(.exclude(let reason)): self = .excluded(reason)
+        case .membership(.membersChanged): self = .addressesChanged
+        case .membership, .join, .operate, .introduction, .greeting: return nil
         }
     }
 }

@@ -12,7 +12,7 @@ import Replica
 final class ClusterAdmin: Sendable {
     private let replica: ReplicaClient
     private let members: MemberRegistry
-    private let security: PeerSecurity
+    private let cluster: Cluster
     private let sharedStatus: SharedStatus
     private let logger: Logger
 
@@ -24,13 +24,14 @@ final class ClusterAdmin: Sendable {
     ) {
         self.replica = replica
         members = cluster.members
-        security = cluster.security
+        self.cluster = cluster
         self.sharedStatus = sharedStatus
         self.logger = logger
     }
 
     /// Runs the request here on the leader, and forwards it to the leader otherwise.
     func perform(_ request: AdminRequest) async -> AdminResponse {
+        if request.verb == .invite { return await cluster.invite(request.member) }
         let status = sharedStatus.current
         if status.isLeader { return await performAsLeader(request) }
         guard let leader = status.leader, let member = members[leader],
@@ -46,8 +47,8 @@ final class ClusterAdmin: Sendable {
                 "leader \(member.name) runs an older version; upgrade it, then try again"
             )
         }
-        do { return try await PeerLinks.operate(address, request, security) } catch {
-            return .failure(500, "leader \(member.name) did not respond: \(error)")
+        do { return try await PeerLinks.operate(address, request, cluster.security) } catch {
+            return .failure(500, "leader \(member.name) did not respond: \(DialError.text(error))")
         }
     }
 
@@ -96,7 +97,7 @@ final class ClusterAdmin: Sendable {
         _ state: MemberStateHealth?
     ) async throws {
         switch verb {
-        case .members, .raiseLevel: break
+        case .members, .raiseLevel, .invite: break
         case .transfer:
             guard state?.divergence == nil else {
                 throw AdminError(409, "member's state is corrupt; run roost raft refill first")
@@ -221,12 +222,22 @@ final class ClusterAdmin: Sendable {
     /// A change that leaves no reachable majority could be neither committed nor reverted.
     private func checkMajority(without node: NodeID, _ status: Status) throws {
         guard status.membership.isVoter(node) else { return }
-        let staying = status.membership.incoming.filter { $0 != node }
-        let heard = staying.filter { voter in
+        let voters = status.membership.incoming
+        let reachable = voters.filter { voter in
             if voter == status.id { return true }
             let peer = status.peers.first { $0.id == voter }
             return peer.map { $0.ticksSinceContact < RaftLimits().electionTicks } ?? false
         }
+        // The present voters commit the change too.
+        guard reachable.count * 2 > voters.count else {
+            throw AdminError(
+                409,
+                "change needs a majority: \(reachable.count) of \(voters.count) voters reachable; "
+                    + "restart the others first, and stop a member after it is removed"
+            )
+        }
+        let staying = voters.filter { $0 != node }
+        let heard = reachable.filter { $0 != node }
         guard heard.count * 2 > staying.count else {
             throw AdminError(
                 409,

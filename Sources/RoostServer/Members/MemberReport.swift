@@ -1,6 +1,7 @@
 import Bytes
 import Commands
 import ConsulProtocol
+import PeerProtocol
 import Raft
 import RaftStore
 import Replica
@@ -27,6 +28,7 @@ struct MemberReport {
         json.member("CommitIndex", status.commit.rawValue)
         json.member("LastIndex", status.last.rawValue)
         json.member("Level", UInt64(report.level.number))
+        json.member("ClusterID", ByteString(Hexadecimal.text(members.clusterID ?? [])))
         json.name("Members")
         json.beginArray()
         for node in status.membership.members { write(node, &json) }

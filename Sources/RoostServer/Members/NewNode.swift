@@ -1,19 +1,22 @@
 import Bytes
-import Crypto
+import Commands
 import Disk
 import Logging
-import PeerTransport
+import Membership
+import PeerProtocol
 import Raft
 import RaftStore
 
-/// Creates the log of a new node: of a single-node cluster, or of an initial voter, which then
-/// waits for the others (see `ClusterBootstrap`).
+/// Turns an empty data directory into that of a member, in steps that a restart repeats: the
+/// decision in the file `members`, the log, its first entry, and a mark in the file.
 struct NewNode {
-    private let configuration: ServerConfiguration
+    private let directory: DataDirectory
+    private let file: MembershipFile
     private let logger: Logger
 
-    init(_ configuration: ServerConfiguration, _ logger: Logger) {
-        self.configuration = configuration
+    init(in directory: DataDirectory, logger: Logger) {
+        self.directory = directory
+        file = MembershipFile(in: directory)
         self.logger = logger
     }
 
@@ -27,10 +30,11 @@ struct NewNode {
             FileSystem.exists("\(path)/\($0)")
         }
         do throws(DiskError) {
-            left += try FileSystem.list(directory.snapshotsPath)
+            left += try FileSystem.list(directory.snapshotsPath).filter { $0 != "lost+found" }
         } catch {
             guard error.isMissing else { throw .system("\(error)") }
         }
+        if try MembershipFile(in: directory).read()?.hasLog == true { left.append("members") }
         guard let first = left.first else { return }
         throw .system(
             "\(path) has \(first) but no log: a restore was interrupted, or the log was lost; "
@@ -38,68 +42,126 @@ struct NewNode {
         )
     }
 
-    func begin(_ directory: DataDirectory) throws(StoreError) {
-        guard !WriteAheadLog.exists(directory.logPath) else { return }
-        if configuration.cluster.count > 1 {
-            try beginFirstVoter(directory)
-        } else {
-            try beginAlone(directory)
+    /// What an earlier start without a log has left, or a new directory ID.
+    func storedMembership() throws(StoreError) -> StoredMembership {
+        if let stored = try file.read() { return stored }
+        let joining: [UInt8]?
+        // Where versions before level 3 keep the ID while they ask to join.
+        do { joining = try FileSystem.contents("\(directory.path)/joining") } catch {
+            throw .system("\(error)")
         }
+        if let joining, joining.count == 16 { return StoredMembership(directoryID: joining) }
+        var generator = SystemRandomNumberGenerator()
+        return StoredMembership(directoryID: RandomID.make(using: &generator))
     }
 
-    private func beginAlone(_ directory: DataDirectory) throws(StoreError) {
-        let node = NodeID(1)
-        try WriteAheadLog.create(
-            directory.logPath,
-            identity: NodeIdentity(
-                clusterID: Self.randomID(),
-                node: node,
-                name: configuration.name
-            ),
-            memberships: [MembershipRecord(index: .zero, membership: Membership(voters: [node]))],
-            firstIndex: LogIndex(configuration.firstIndex)
-        )
-        logger.notice(
-            "created a new single-node cluster",
-            metadata: ["node": "\(configuration.name)", "directory": "\(directory.path)"]
-        )
-    }
+    // MARK: The log
 
-    /// Initial voters are numbered in the order of the list, and the cluster ID is the list's hash:
-    /// nodes with different lists refuse each other.
-    private func beginFirstVoter(_ directory: DataDirectory) throws(StoreError) {
-        let members = configuration.cluster.enumerated().map { offset, member in
-            BootstrapRecord.Member(
-                node: NodeID(UInt64(offset + 1)),
-                name: member.name,
-                address: member.address.text,
-                directoryID: [UInt8](repeating: 0, count: 16)
-            )
+    func createLog(of founding: Founding, directoryID: [UInt8], name: String) throws(StoreError) {
+        let candidates = founding.voters.filter { $0.directoryID == directoryID }
+        guard let own = candidates.first(where: { $0.name == name }) ?? candidates.first else {
+            throw .system("\(file.path) names other voters; start with an empty data directory")
         }
-        guard let own = members.first(where: { $0.name == configuration.name }) else {
-            preconditionFailure("the configuration was checked to name this node")
-        }
-        let voters = Membership(voters: members.map(\.node))
+        let isAlone = founding.voters.count == 1
+        let voters = Raft.Membership(voters: founding.voters.map(\.node))
         try WriteAheadLog.create(
             directory.logPath,
-            identity: NodeIdentity(clusterID: clusterID, node: own.node, name: own.name),
+            identity: NodeIdentity(clusterID: founding.id, node: own.node, name: own.name),
             standing: BootstrapRecord(
-                directoryID: Self.randomID(),
-                hasBegun: false,
-                members: members
+                directoryID: directoryID,
+                hasBegun: true,
+                members: isAlone ? [] : founding.voters.map(BootstrapRecord.Member.init)
             ),
             memberships: [MembershipRecord(index: .zero, membership: voters)],
-            firstIndex: LogIndex(configuration.firstIndex)
+            firstIndex: LogIndex(founding.firstIndex)
+        )
+        if isAlone {
+            logger.notice(
+                "created a new single-node cluster",
+                metadata: ["node": "\(own.name)", "directory": "\(directory.path)"]
+            )
+        } else {
+            let names = founding.voters.map(\.name).joined(separator: ",")
+            logger.notice("cluster bootstrapped", metadata: ["members": "\(names)"])
+        }
+    }
+
+    func createLog(of grant: JoinGrant, directoryID: [UInt8], name: String) throws(StoreError) {
+        try WriteAheadLog.create(
+            directory.logPath,
+            identity: NodeIdentity(clusterID: grant.clusterID, node: grant.node, name: name),
+            standing: BootstrapRecord(
+                directoryID: directoryID,
+                hasBegun: true,
+                members: grant.members.map(BootstrapRecord.Member.init)
+            ),
+            memberships: [MembershipRecord(index: .zero, membership: Raft.Membership())]
+        )
+        logger.notice(
+            "joined the cluster",
+            metadata: [
+                "node": "\(grant.node.rawValue)",
+                "members": "\(grant.members.map(\.name).joined(separator: ","))",
+            ]
         )
     }
 
-    private var clusterID: [UInt8] {
-        let list = ClusterMember.text(configuration.cluster)
-        return Array(SHA256.hash(data: Array(list.utf8)).prefix(16))
+    /// Deletes the log that a version before level 3 created while it waited for the other first
+    /// voters. It has no vote and no entry; its directory ID may be known to them.
+    func discardUnbegun(_ log: WriteAheadLog) throws(StoreError) {
+        precondition(!log.standing.hasBegun, "a log that has begun")
+        try file.write(StoredMembership(directoryID: log.standing.directoryID))
+        try log.close()
+        do {
+            try FileSystem.removeDirectory(directory.statePath)
+            try FileSystem.syncDirectory(directory.path)
+        } catch { throw .system("\(error)") }
+        try WriteAheadLog.remove(directory.logPath)
     }
 
-    static func randomID() -> [UInt8] {
-        var generator = SystemRandomNumberGenerator()
-        return (0..<16).map { _ in UInt8.random(in: .min ... .max, using: &generator) }
+    /// Finishes a new log, before the node sends or accepts a message.
+    /// - Parameter isToldToJoin: whether the settings name a cluster to join.
+    func complete(_ log: WriteAheadLog, isToldToJoin: Bool) throws(StoreError) -> StoredMembership {
+        guard var stored = try file.read(), stored.directoryID == log.standing.directoryID else {
+            // A restore's directory, or an older version's, where a node that joined knows no IDs.
+            var stored = StoredMembership(directoryID: log.standing.directoryID)
+            stored.hasLog = true
+            stored.hasJoined =
+                isToldToJoin && log.standing.members.contains { $0.directoryID == RandomID.unknown }
+            return stored
+        }
+        guard !stored.hasLog else { return stored }
+        if let founding = stored.founding, let command = founding.firstCommand,
+            log.hardState.term == .zero
+        {
+            // Equal in every voter's log, as if a leader of term 1 had committed it.
+            let index = LogIndex(founding.firstIndex)
+            let entry = Entry(index: index, term: Term(1), payload: command.encode(CommandHeader()))
+            let hardState = HardState(term: entry.term, commit: index)
+            try log.write(LogWrite(id: .zero, hardState: hardState, entries: [entry]))
+        }
+        stored.hasLog = true
+        try file.write(stored)
+        for name in ["joining", "voters"] {
+            do { try FileSystem.remove("\(directory.path)/\(name)") } catch {
+                throw .system("\(error)")
+            }
+        }
+        return stored
+    }
+}
+
+extension BootstrapRecord.Member {
+    init(_ entry: MemberEntry) {
+        self.init(
+            node: entry.node,
+            name: entry.name,
+            address: entry.address,
+            directoryID: entry.directoryID
+        )
+    }
+
+    var entry: MemberEntry {
+        MemberEntry(node: node, name: name, address: address, directoryID: directoryID)
     }
 }

@@ -1,7 +1,9 @@
 import Bytes
 import Commands
 import Logging
+import Membership
 import PeerProtocol
+import PeerTransport
 import Raft
 import RaftStore
 import Replica
@@ -11,11 +13,14 @@ struct NodeAdmission: Sendable {
     let replica: ReplicaClient
     let members: MemberRegistry
     let sharedStatus: SharedStatus
-    let clusterID: [UInt8]
     let logger: Logger
 
-    /// Adds a node as a learner. Only the leader can; the others name it in their refusal.
+    /// Adds a node as a learner, or records a member's new address. Only the leader can; the others
+    /// name it in their refusal.
     func admit(_ request: JoinRequest) async -> Result<JoinGrant, PeerRefusal> {
+        if let refusal = members.roster.read({ $0.refusal(of: request) }) {
+            return .failure(refusal)
+        }
         let status = sharedStatus.current
         guard status.isLeader else {
             guard !status.leaderAddress.isEmpty else {
@@ -23,9 +28,8 @@ struct NodeAdmission: Sendable {
             }
             return .failure(PeerRefusal(.notLeader, status.leaderAddress))
         }
-        guard !request.name.isEmpty, HostPort(request.address) != nil else {
-            let text = "invalid name or HOST:PORT: \"\(request.name)\", "
-            return .failure(PeerRefusal(.failed, text + "\"\(request.address)\""))
+        if let refusal = members.roster.read({ $0.leadersRefusal(of: request) }) {
+            return .failure(refusal)
         }
         do { return .success(try await admitAsLeader(request)) } catch let refusal as PeerRefusal {
             return .failure(refusal)
@@ -38,15 +42,7 @@ struct NodeAdmission: Sendable {
     }
 
     private func admitAsLeader(_ request: JoinRequest) async throws -> JoinGrant {
-        let report = try await replica.report()
-        let membership = report.status.membership
-        if let objection = report.level.objection(to: request.levels, of: request.name) {
-            throw PeerRefusal(.failed, objection)
-        }
-        let taken = members.all.first {
-            $0.name == request.name && $0.directoryID != request.directoryID
-        }
-        if let taken { throw nameTaken(request.name, by: taken.node) }
+        let membership = try await replica.status().membership
         try requireRoom(for: request)
         let greatest = (members.all.map(\.node) + membership.members).max()
         let command = AdmitMember(
@@ -60,7 +56,7 @@ struct NodeAdmission: Sendable {
             guard case .member(.nameTaken(let other)) = outcome else {
                 throw AdminError(500, "unexpected result of the join command")
             }
-            throw nameTaken(request.name, by: NodeID(other))
+            throw Roster.nameTaken(request.name, by: NodeID(other))
         }
         let node = NodeID(number)
         // Read anew: a new leader may have dropped what an earlier attempt added.
@@ -69,22 +65,18 @@ struct NodeAdmission: Sendable {
                 $0.contains(node)
             }
         }
-        logger.notice(
-            "node joining",
-            metadata: ["name": "\(request.name)", "address": "\(request.address)"]
-        )
-        return JoinGrant(
-            clusterID: clusterID,
-            node: node,
-            members: members.all.map {
-                JoinGrant.Member(node: $0.node, name: $0.name, address: $0.address)
-            }
-        )
+        if !membership.contains(node) {
+            logger.notice(
+                "node joining",
+                metadata: ["name": "\(request.name)", "address": "\(request.address)"]
+            )
+        }
+        return members.roster.read { $0.grant(node, to: request) }
     }
 
     /// Each node stores all members in one record of limited size.
     private func requireRoom(for request: JoinRequest) throws {
-        let anyID = [UInt8](repeating: 0, count: 16)
+        let anyID = RandomID.unknown
         let others = members.all.filter { $0.name != request.name }
         let all = others.map { ($0.name, $0.address) } + [(request.name, request.address)]
         let record = BootstrapRecord(
@@ -104,14 +96,6 @@ struct NodeAdmission: Sendable {
             .failed,
             "too many members (\(all.count)) for their names and addresses to be stored; remove "
                 + "dead ones (roost raft remove NAME) or use shorter names"
-        )
-    }
-
-    private func nameTaken(_ name: String, by node: NodeID) -> PeerRefusal {
-        PeerRefusal(
-            .failed,
-            "name \(name) is taken by member \(node.rawValue) with another data directory; "
-                + "run roost raft remove \(name) or choose another --name"
         )
     }
 }

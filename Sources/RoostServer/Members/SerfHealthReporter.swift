@@ -1,6 +1,7 @@
 import Bytes
 import Commands
 import Logging
+import PeerProtocol
 import Raft
 import RaftStore
 import Replica

@@ -2,6 +2,7 @@ import ConsulProtocol
 import ConsulServer
 import Logging
 import NIOCore
+import PeerProtocol
 import Raft
 import RaftStore
 import Replica

@@ -1,0 +1,145 @@
+import Bytes
+import Commands
+import ConsulProtocol
+package import NIOCore
+package import Replica
+
+/// A connection to a node that is not in a cluster yet, and so has no state. It gets one response.
+package enum WaitingConsulConnection {
+    /// Call it on the channel's event loop.
+    /// - Parameters:
+    ///   - settings: its `inquire` serves the probes, and its `operate` a request to join.
+    ///   - wallSeconds: since 1970.
+    ///   - servers: those that the node has found, with itself.
+    package static func configure(
+        _ channel: any Channel,
+        _ settings: ConsulSettings,
+        _ policy: HTTPPortPolicy,
+        wallSeconds: Int64,
+        servers: @escaping @Sendable () -> [ReplicaStatus.Server]
+    ) throws {
+        let handlers = channel.pipeline.syncOperations
+        try handlers.addHandler(ByteToMessageHandler(RequestDecoder(settings.limits)))
+        try handlers.addHandler(
+            WaitingHandler(settings, policy, wallSeconds: wallSeconds, servers: servers)
+        )
+        let limit = TimeAmount.milliseconds(settings.limits.waitingMilliseconds)
+        let timeout = channel.eventLoop.scheduleTask(in: limit) { channel.close(promise: nil) }
+        channel.closeFuture.whenComplete { _ in timeout.cancel() }
+    }
+}
+
+private final class WaitingHandler: ChannelInboundHandler {
+    typealias InboundIn = RequestPart
+
+    private let settings: ConsulSettings
+    private let policy: HTTPPortPolicy
+    private let servers: @Sendable () -> [ReplicaStatus.Server]
+    /// When the connection was accepted.
+    private let wallSeconds: Int64
+    private var head: RequestHead?
+    private var hasResponded = false
+
+    init(
+        _ settings: ConsulSettings,
+        _ policy: HTTPPortPolicy,
+        wallSeconds: Int64,
+        servers: @escaping @Sendable () -> [ReplicaStatus.Server]
+    ) {
+        self.settings = settings
+        self.policy = policy
+        self.wallSeconds = wallSeconds
+        self.servers = servers
+    }
+
+    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        guard !hasResponded else { return }
+        switch unwrapInboundIn(data) {
+        case .head(let head):
+            self.head = head
+            // Such a client sends its body only when told to.
+            if !head.expect.isEmpty { respond(to: head, on: context.channel) }
+        case .body: break
+        case .end: if let head { respond(to: head, on: context.channel) }
+        case .malformed:
+            hasResponded = true
+            responder(context.channel, isHead: false)(.failure(400, "Bad Request"), .text)
+        }
+    }
+
+    func errorCaught(context: ChannelHandlerContext, error: any Error) {
+        context.close(promise: nil)
+    }
+
+    private func respond(to head: RequestHead, on channel: any Channel) {
+        hasResponded = true
+        let send = responder(channel, isHead: head.method == "HEAD")
+        guard case .path(let bytes, let query) = RequestTarget.parse(head.target.rawSpan) else {
+            return send(.failure(400, "Bad Request"), .text)
+        }
+        let path = String(decoding: bytes, as: UTF8.self)
+        let parameters = QueryParameters(query.rawSpan)
+        let token = parameters.has("token") ? parameters.first("token") : head.token
+        if let health = Self.healthQuery(path, parameters) {
+            return send(settings.inquire(.health(health)), .text)
+        }
+        switch path {
+        case "/v1/status/leader": send(.failure(200, "\"\""), .json)
+        case "/v1/status/peers": send(.failure(200, "[]"), .json)
+        case "/v1/agent/members":
+            let json = AgentMembers.list(isPermitted(token) ? servers() : [], settings)
+            send(AdminResponse(status: 200, body: json), .json)
+        case _ where path.hasPrefix(Self.join) && head.method == "PUT":
+            guard isPermitted(token), policy.allowsWrites(over: channel) else {
+                return send(.failure(403, "Permission denied"), .text)
+            }
+            guard !parameters.has("wan") else {
+                return send(.failure(500, AgentMembership.noOtherDatacenters), .text)
+            }
+            let address = AgentMembership.peer(String(path.dropFirst(Self.join.count)), settings)
+            settings.operate(AdminRequest(.invite, member: address.text)) { send($0, .text) }
+        default: send(.failure(500, "No cluster leader"), .text)
+        }
+    }
+
+    private static let join = "/v1/agent/join/"
+
+    /// Without a state, the only token that can be known is the configured one.
+    private func isPermitted(_ token: String) -> Bool {
+        let tokens = settings.tokens
+        guard tokens.isEnabled, !tokens.allowsByDefault else { return true }
+        let given = Array((token.isEmpty ? tokens.fallback : token).utf8)
+        let wanted = Array(tokens.initialManagement.utf8)
+        // In a time that does not tell where they differ.
+        return !wanted.isEmpty && given.count == wanted.count
+            && zip(given, wanted).reduce(0) { $0 | ($1.0 ^ $1.1) } == 0
+    }
+
+    private static func healthQuery(_ path: String, _ parameters: QueryParameters) -> HealthQuery? {
+        let parts = path.split(separator: "/", maxSplits: 1)
+        guard let kind = parts.first.flatMap({ HealthQuery.Kind(rawValue: String($0)) }) else {
+            return nil
+        }
+        return HealthQuery(kind, check: parts.dropFirst().joined(), parameters)
+    }
+
+    /// It may be called on any thread.
+    private func responder(
+        _ channel: any Channel,
+        isHead: Bool
+    ) -> @Sendable (AdminResponse, ResponseHead.Content) -> Void {
+        let headers = policy.responseHeaders
+        let seconds = wallSeconds
+        return { response, content in
+            var head = ResponseHead(status: response.status, content: content)
+            head.connection = .close
+            var out = ByteWriter()
+            let date = Array(HTTPDate.text(seconds: seconds).utf8)
+            head.write(to: &out, bodyBytes: response.body.count, date: date, headers: headers)
+            if !isHead { out.append(response.body) }
+            channel.writeAndFlush(ByteBuffer(bytes: out.bytes)).whenComplete { _ in
+                channel.close(promise: nil)
+            }
+        }
+    }
+}

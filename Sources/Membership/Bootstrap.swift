@@ -1,0 +1,360 @@
+import Bytes
+import Commands
+package import PeerProtocol
+import Raft
+
+/// Gets a node without a log into a cluster: it joins one that it finds, or founds one with others.
+///
+/// Founding is a two-phase commit. The first server by name proposes the voters and a random ID.
+/// Each voter stores its promise, and keeps it for as long as the proposer may still decide. The
+/// proposer decides when all have promised, and the others begin when they meet a member. So no
+/// directory is a voter of two clusters, and until then settings may change.
+package struct Bootstrap: Sendable {
+    package enum Action: Equatable, Sendable {
+        /// Make this durable before anything else is sent or responded.
+        case store(StoredMembership)
+        /// Send it to every address of the host, then call `record`.
+        /// - Parameter greeting: for a version before level 3, if that is a listed voter.
+        case inquire(String, Introduction, greeting: PeerHello?)
+        /// Send it, then call `joinEnded`.
+        case join(String, JoinRequest)
+        /// Why the node waits; only when that has changed.
+        case wait(String)
+        /// The last action: create the log.
+        case found(Founding)
+        case joined(JoinGrant)
+        /// The last action: end with this error.
+        case fail(String)
+    }
+
+    package enum JoinResult: Equatable, Sendable {
+        case granted(JoinGrant)
+        case refused(PeerRefusal)
+        case failed(String)
+    }
+
+    let settings: MembershipSettings
+    package internal(set) var stored: StoredMembership
+    /// Why the node waits.
+    package private(set) var reason = "starting"
+    var survey = Survey()
+    /// This node's own; forgetting it withdraws it.
+    var proposal: Founding?
+    /// The survey's last request when the promise was made: earlier responses say nothing of it.
+    var promisedAfter = 0
+    var promisedAt: Int64?
+    var joining = Joining()
+    /// When a member of a cluster was last met.
+    var memberMetAt: Int64?
+    /// Addresses of members with a leader that greeted this node as one of theirs.
+    private var greeters: [String] = []
+    /// The same of a version before level 3, which does not say whom it expects.
+    private var olderClaimant: String?
+    private var durable: StoredMembership?
+    private let run: UInt64
+    private let listensUntil: Int64
+    private var isFinished = false
+
+    struct Joining {
+        var asked: String?
+        var due: Int64 = .min
+        var attempts = 0
+        /// Where the last member sent this node.
+        var leader: String?
+        var failure: String?
+        var end: Action?
+    }
+
+    /// - Parameters:
+    ///   - run: a random number for this process.
+    package init(
+        _ settings: MembershipSettings,
+        stored: StoredMembership,
+        run: UInt64,
+        now: Int64
+    ) {
+        self.settings = settings
+        self.stored = stored
+        if !settings.foundsAlone { self.stored.claimants = [] }
+        self.run = run
+        listensUntil = now + settings.listenMilliseconds
+        let listed = settings.listed.filter { $0.name != settings.name }.map(\.address)
+        for address in listed + settings.seeds + self.stored.claimants {
+            survey.add(address, isGiven: true)
+        }
+        for voter in stored.founding?.voters ?? [] { learn(voter.address) }
+    }
+
+    var own: MemberEntry {
+        MemberEntry(
+            node: NodeID(0),
+            name: settings.name,
+            address: settings.address,
+            directoryID: stored.directoryID
+        )
+    }
+
+    package var introduction: Introduction {
+        var introduction = Introduction(server: own, datacenter: settings.datacenter)
+        introduction.expected = settings.listed.isEmpty ? settings.expected : settings.listed.count
+        introduction.list = settings.listText
+        introduction.level = settings.level
+        introduction.firstIndex = settings.firstIndex
+        introduction.founding = durable?.founding ?? proposal
+        introduction.others = views.map(\.server)
+        return introduction
+    }
+
+    /// The other servers of this datacenter.
+    var views: [Survey.View] {
+        survey.views.filter {
+            !$0.server.isSame(as: own) && settings.isOwn(datacenter: $0.introduction.datacenter)
+        }
+    }
+
+    /// Whether the node has no other server to ask, and wants none.
+    package var isSolitary: Bool {
+        settings.foundsAlone && settings.seeds.isEmpty && stored.claimants.isEmpty
+            && olderClaimant == nil
+    }
+
+    // MARK: Events
+
+    /// Why this node and the server that responded so will not be in one cluster; nil if they may.
+    package func objection(toInviting response: InquiryResponse) -> String? {
+        guard case .introduction(let other) = response.body else { return response.failure }
+        return settings.isOwn(datacenter: other.datacenter)
+            ? nil : settings.otherDatacenter(of: other.server.name, other.datacenter)
+    }
+
+    /// An operator names another server.
+    package mutating func add(seed address: String) { survey.add(address, isGiven: true) }
+
+    package mutating func record(_ responses: [InquiryResponse], from address: String) {
+        survey.record(responses, from: address)
+        for case .introduction(let introduction) in responses.map(\.body)
+        where follows(introduction) {
+            for server in [introduction.server] + introduction.others { learn(server.address) }
+        }
+    }
+
+    /// Another server introduces itself.
+    package mutating func respond(to other: Introduction) -> Introduction {
+        guard !isSolitary, follows(other), !other.server.isSame(as: own) else {
+            return introduction
+        }
+        learn(other.server.address)
+        let known = survey.views.first { $0.server.isSame(as: other.server) }?.introduction
+        if known?.founding != other.founding || known?.foundingID != other.foundingID
+            || known == nil
+        {
+            survey.hurry(other.server.address)
+        }
+        return introduction
+    }
+
+    /// With named voters, other servers are of no interest.
+    private func follows(_ other: Introduction) -> Bool {
+        settings.isOwn(datacenter: other.datacenter)
+            && (settings.listed.isEmpty || other.list == settings.listText)
+    }
+
+    mutating func learn(_ address: String) {
+        if address != settings.address { survey.add(address, isGiven: false) }
+    }
+
+    /// A member greets this node: of the cluster that it has promised to found, or of one that had
+    /// a member of this name here.
+    package mutating func respond(to hello: PeerHello) -> Result<PeerWelcome, PeerRefusal> {
+        if hello.purpose == .bootstrap { return respondToOlderVoter(hello) }
+        if hello.clusterID == stored.founding?.id {
+            stored.isDecided = true
+        } else if hello.isMeant(for: settings), !isFinished {
+            noteClaim(hello)
+        }
+        return .failure(PeerRefusal(.notReady, "\(settings.name) is not a member of a cluster yet"))
+    }
+
+    /// A node that would found a cluster alone must not, now or after a restart. Several servers
+    /// that are all new may, unless the earlier cluster still works without them.
+    private mutating func noteClaim(_ hello: PeerHello) {
+        guard hello.credentials != nil else {
+            if settings.foundsAlone { olderClaimant = hello.address }
+            return
+        }
+        guard settings.foundsAlone || hello.credentials?.knowsLeader == true,
+            !greeters.contains(hello.address),
+            greeters.count < MembershipLimits.addressesPerMemberMax
+        else { return }
+        greeters.append(hello.address)
+        if settings.foundsAlone { stored.claimants = greeters }
+        survey.add(hello.address, isGiven: true)
+    }
+
+    package mutating func joinEnded(_ result: JoinResult, now: Int64) {
+        let asked = joining.asked.take() ?? ""
+        joining.due = now + MembershipLimits.askMilliseconds
+        switch result {
+        case .granted(var grant):
+            stored.hasJoined = true
+            stored.clusterID = grant.details?.clusterID
+            stored.members = grant.members.filter { $0.node != grant.node }
+            stored.claimants = []
+            // An older leader's list may lack this node, and has no directory IDs.
+            var own = self.own
+            own.node = grant.node
+            grant.members = stored.members + [own]
+            joining.end = .joined(grant)
+        case .failed(let text): joining.failure = "\(asked): \(text)"
+        case .refused(let refusal) where refusal.reason == .notLeader:
+            joining.leader = refusal.text
+        case .refused(let refusal):
+            joining.failure = "\(asked) rejected this node: \(refusal.text)"
+            if refusal.reason != .notReady, settings.givesUp {
+                joining.end = joining.failure.map { .fail($0) }
+            }
+        }
+    }
+
+    // MARK: Actions
+
+    /// What to do now. Call it after each event, and every few milliseconds.
+    package mutating func advance(
+        now: Int64,
+        random: inout some RandomNumberGenerator
+    ) -> [Action] {
+        guard !isFinished else { return [] }
+        let told = stored.founding ?? proposal
+        var actions = decide(now: now, random: &random).map { [$0] } ?? []
+        switch actions.first {
+        case .wait(let text):
+            if text == reason { actions = [] }
+            reason = text
+        case .found, .joined, .fail: isFinished = true
+        default: break
+        }
+        if stored != durable { actions.insert(.store(stored), at: 0) }
+        durable = stored
+        guard !isFinished else { return actions }
+        if told != stored.founding ?? proposal { survey.hurry() }
+        let introduction = self.introduction
+        for address in survey.takeDue(now: now) {
+            actions.append(.inquire(address, introduction, greeting: olderGreeting(at: address)))
+        }
+        return actions
+    }
+
+    private mutating func decide(
+        now: Int64,
+        random: inout some RandomNumberGenerator
+    ) -> Action? {
+        if let end = joining.end { return end }
+        if let promise = stored.founding {
+            if let action = keep(promise, now: now) { return action }
+        }
+        let members = self.members
+        let hasMember = !members.isEmpty
+        if hasMember { memberMetAt = now }
+        for view in views {
+            guard let founding = view.introduction.founding, view.introduction.foundingID != nil,
+                founding.voters.contains(where: { $0.isSame(as: own) })
+            else { continue }
+            return begin(founding)
+        }
+        if let founding = foundingWithOlderVoters { return begin(founding) }
+        if hasMember || joining.asked != nil {
+            proposal = nil
+            return join(members, now: now)
+        }
+        if let obstacle = obstacle(now: now) {
+            proposal = nil
+            return obstacle
+        }
+        guard now >= listensUntil, survey.isComplete else { return nil }
+        return negotiate(now: now, random: &random)
+    }
+
+    /// Addresses of members whose cluster this node may join.
+    private var members: [String] {
+        let found = views.filter { view in
+            view.introduction.foundingID != nil
+                && (settings.listed.count <= 1 || greeters.contains(view.server.address)
+                    || settings.listed.contains { $0.name == view.server.name })
+        }
+        return found.map(\.address) + olderMembers
+    }
+
+    private mutating func join(_ members: [String], now: Int64) -> Action? {
+        guard joining.asked == nil, now >= joining.due else {
+            return joining.failure.map { .wait($0 + advice) }
+        }
+        joining.attempts += 1
+        let address = joining.leader.take() ?? members[joining.attempts % members.count]
+        joining.asked = address
+        var request = JoinRequest(
+            name: settings.name,
+            address: settings.address,
+            directoryID: stored.directoryID
+        )
+        request.details = JoinRequest.Details(datacenter: settings.datacenter, run: run)
+        return .join(address, request)
+    }
+
+    private var advice: String {
+        stored.claimants.isEmpty
+            ? ""
+            : "; to found a new cluster instead, stop that one's nodes, and start this one with an "
+                + "empty data directory"
+    }
+
+    /// Why no cluster may be founded although no member responds.
+    private func obstacle(now: Int64) -> Action? {
+        if !stored.claimants.isEmpty {
+            let list = stored.claimants.joined(separator: ",")
+            return .wait("the cluster at \(list) has a member \(settings.name)" + advice)
+        }
+        if let olderClaimant {
+            return .wait(
+                "the cluster at \(olderClaimant) has a member at this address; to return to it, "
+                    + "remove that member there (roost raft remove) and restart this node with "
+                    + "--join \(olderClaimant); to found a new cluster, stop that one's nodes and "
+                    + "restart this one"
+            )
+        }
+        if let memberMetAt, now < memberMetAt + MembershipLimits.memberMetMilliseconds {
+            return .wait("the cluster that was found does not respond")
+        }
+        let foreign = survey.views.first {
+            $0.introduction.foundingID != nil
+                && !settings.isOwn(datacenter: $0.introduction.datacenter)
+        }
+        if let foreign, settings.givesUp {
+            return .fail(
+                settings.otherDatacenter(of: foreign.server.name, foreign.introduction.datacenter)
+            )
+        }
+        for response in survey.responses {
+            guard case .notReady(let text) = response.body else { continue }
+            return .wait("\(response.address) is not ready, or runs an older version: \(text)")
+        }
+        return nil
+    }
+}
+
+extension PeerHello {
+    /// Whether the sender expects a member of this name and datacenter. An older version tells only
+    /// the number, and a node that founds its cluster alone has the first.
+    func isMeant(for settings: MembershipSettings) -> Bool {
+        guard HostPort(address) != nil else { return false }
+        guard let credentials else { return to == NodeID(1) }
+        return credentials.receiverName == settings.name
+            && settings.isOwn(datacenter: credentials.datacenter)
+    }
+}
+
+extension MembershipSettings {
+    func otherDatacenter(of peer: String, _ other: String) -> String {
+        "\(peer) is in datacenter \"\(other)\", and \(name) in \"\(datacenter)\"; "
+            + "check --datacenter, and the addresses to join"
+    }
+}

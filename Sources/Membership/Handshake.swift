@@ -1,0 +1,312 @@
+import Bytes
+import Commands
+package import PeerProtocol
+package import Raft
+
+/// Both sides of a connection between members. Each checks the other's cluster, number, data
+/// directory, datacenter and level.
+extension Roster {
+    // MARK: Connections that this node opens
+
+    /// Where to try next; nil if the node is not a member.
+    package func nextAddress(of node: NodeID) -> String? { peers[node]?.nextAddress }
+
+    package func hello(to node: NodeID, for purpose: PeerHello.Purpose) -> PeerHello {
+        var hello = PeerHello(
+            clusterID: foundingID,
+            from: own.node,
+            to: node,
+            directoryID: own.directoryID,
+            name: own.name,
+            address: own.address,
+            purpose: purpose
+        )
+        hello.credentials = credentials(for: node)
+        return hello
+    }
+
+    private func credentials(for node: NodeID) -> PeerCredentials {
+        PeerCredentials(
+            clusterID: clusterID,
+            datacenter: settings.datacenter,
+            run: run,
+            receiverName: peers[node]?.entry.name ?? "",
+            receiverDirectoryID: peers[node]?.entry.directoryID ?? RandomID.unknown,
+            knowsLeader: leader != nil
+        )
+    }
+
+    /// Why the process that sent this welcome is not that member; nil if it is.
+    package func objection(to welcome: PeerWelcome, of node: NodeID) -> String? {
+        guard let peer = peers[node] else { return "not a member" }
+        if let objection = level.objection(to: welcome.levels, of: peer.entry.name) {
+            return objection
+        }
+        var entry = peer.entry
+        entry.directoryID = welcome.directoryID
+        return exclusion ?? objection(to: entry, welcome.credentials)?.text
+    }
+
+    /// The connection for messages was welcomed, and `objection` has none.
+    package mutating func connected(to node: NodeID, at address: String, _ welcome: PeerWelcome) {
+        let before = peers[node]?.entry
+        peers[node]?.reached(at: address, run: welcome.credentials?.run)
+        peers[node]?.entry.directoryID = welcome.directoryID
+        duplicateSince[node] = nil
+        learn(welcome.credentials, of: node)
+        if before != peers[node]?.entry { emit(.membersChanged) }
+    }
+
+    package mutating func disconnected(from node: NodeID) { peers[node]?.link = nil }
+
+    /// An attempt to connect has failed.
+    /// - Parameter refusal: nil if nobody responded.
+    package mutating func failed(
+        toReach node: NodeID,
+        at address: String,
+        _ refusal: PeerRefusal?,
+        now: Int64
+    ) {
+        if refusal?.reason == .duplicate, let text = refusal?.text {
+            // The member is there.
+            return refusedAsDuplicate(by: node, text, now: now)
+        }
+        duplicateSince[node] = nil
+        peers[node]?.failed(at: address)
+        // An older version may be of an earlier cluster with the same founding ID.
+        if let refusal, refusal.reason == .notMember, !refusal.isOfOlderVersion || clusterID == nil
+        {
+            emit(.removed(by: node))
+        }
+    }
+
+    /// A copy gives up for good: otherwise it would step in whenever the member restarts, and some
+    /// peers could count the votes of one process, and some those of the other.
+    /// Where each has members on its side, the one at the recorded address holds out longer.
+    private mutating func refusedAsDuplicate(by node: NodeID, _ text: String, now: Int64) {
+        let since = duplicateSince[node] ?? now
+        duplicateSince[node] = since
+        let isEstablished = wasGreeted && (recordedAddress ?? own.address) == own.address
+        guard now - since >= MembershipLimits.duplicateMilliseconds * (isEstablished ? 2 : 1) else {
+            return
+        }
+        exclude(
+            "\(text); this node runs on a copy of that member's data directory; not serving. "
+                + "Stop it; to add a node, start it with --join and an empty data directory"
+        )
+    }
+
+    // MARK: Connections that this node accepts
+
+    /// The name that belongs to the sender's number; nil if unknown, or in another cluster.
+    package func name(for hello: PeerHello) -> String? {
+        hello.clusterID == foundingID ? self[hello.from]?.name : nil
+    }
+
+    package mutating func respond(
+        to hello: PeerHello,
+        now: Int64
+    ) -> Result<PeerWelcome, PeerRefusal> {
+        if hello.clusterID != foundingID { yield(to: hello, now: now) }
+        if let refusal = refusal(of: hello) { return .failure(refusal) }
+        var welcome = PeerWelcome(
+            directoryID: own.directoryID,
+            isNew: false,
+            knowsDirectory: peers[hello.from]?.entry.directoryID == hello.directoryID
+        )
+        guard hello.purpose != .bootstrap else { return .success(welcome) }
+        if let peer = peers[hello.from], isOtherProcess(hello.credentials?.run, than: peer) {
+            emit(.probe(hello.from))
+            return .failure(Self.duplicate(of: peer))
+        }
+        if peers[hello.from] == nil { add(hello.sender) }
+        learn(hello.credentials, of: hello.from)
+        hint(hello.address, of: hello.from, isCertain: true)
+        if peers[hello.from]?.link == nil { emit(.dial(hello.from)) }
+        wasGreeted = true
+        if hello.credentials != nil { welcome.credentials = credentials(for: hello.from) }
+        return .success(welcome)
+    }
+
+    /// Whether a frame on a connection that began with this greeting counts. That of a process at
+    /// a new address does not while the member may still respond at its old one.
+    package func accepts(_ hello: PeerHello) -> Bool {
+        guard exclusion == nil, let place = peers.index(forKey: hello.from) else { return false }
+        if let link = peers.values[place].link { return link.run == hello.credentials?.run }
+        return peers.values[place].isMissing || peers.values[place].entry.address == hello.address
+    }
+
+    func isOtherProcess(_ run: UInt64?, than peer: Peer) -> Bool {
+        guard let run, let connected = peer.link?.run else { return false }
+        return run != connected
+    }
+
+    static func duplicate(of peer: Peer) -> PeerRefusal {
+        let text = "another process responds as \(peer.entry.name) at \(peer.entry.address)"
+        return PeerRefusal(.duplicate, text)
+    }
+
+    private func refusal(of hello: PeerHello) -> PeerRefusal? {
+        guard hello.clusterID == foundingID else { return otherCluster(hello.name) }
+        guard hello.to == own.node, hello.from != own.node else {
+            let text = "this is node \(own.node.rawValue) (\(own.name)), not \(hello.to.rawValue)"
+            return PeerRefusal(.otherNode, text)
+        }
+        if let objection = level.objection(to: hello.levels, of: hello.name) {
+            return PeerRefusal(.failed, objection)
+        }
+        if removed.contains(hello.from) {
+            // One that was away has no cluster ID yet, but knows this directory.
+            let isOurs =
+                clusterID == nil || hello.credentials?.clusterID == clusterID
+                || hello.credentials?.receiverDirectoryID == own.directoryID
+            guard isOurs else { return otherCluster(hello.name) }
+            let text = "\(hello.name) was removed from the cluster, according to \(own.name)"
+            return PeerRefusal(.notMember, text)
+        }
+        guard hello.purpose != .bootstrap else { return nil }
+        if let objection = objection(to: hello.sender, hello.credentials) { return objection }
+        if peers[hello.from] == nil,
+            HostPort(hello.address) == nil || peers.count >= MembershipLimits.peersMax
+        {
+            return PeerRefusal(.failed, "\(own.name) does not know \(hello.name)")
+        }
+        if exclusion != nil { return PeerRefusal(.notReady, "\(own.name) is not serving") }
+        return isOpen ? nil : PeerRefusal(.notReady, "\(own.name) is starting")
+    }
+
+    // MARK: Both sides
+
+    /// A member that this node does not know is accepted by its cluster ID: it may be the leader,
+    /// and the only one that can tell of it. Where one side has no ID yet, the other must know its
+    /// directory, which is as random.
+    private func objection(to sender: MemberEntry, _ credentials: PeerCredentials?) -> PeerRefusal?
+    {
+        let known = peers[sender.node]?.entry.directoryID ?? RandomID.unknown
+        let expected = credentials?.receiverDirectoryID ?? RandomID.unknown
+        let isSameCluster =
+            switch (clusterID, credentials?.clusterID) {
+            case (nil, nil): true
+            case (let mine?, let theirs?): mine == theirs
+            case (_?, nil): known == sender.directoryID
+            case (nil, _?): expected == own.directoryID
+            }
+        guard isSameCluster else { return otherCluster(sender.name) }
+        if known != RandomID.unknown, known != sender.directoryID {
+            return Self.otherDirectory(sender.name)
+        }
+        if expected != RandomID.unknown, expected != own.directoryID {
+            return Self.otherDirectory(own.name)
+        }
+        // Until both have the ID, a cluster whose settings differ must keep working.
+        if let credentials, clusterID != nil, credentials.clusterID != nil,
+            !settings.isOwn(datacenter: credentials.datacenter)
+        {
+            let text = settings.otherDatacenter(of: sender.name, credentials.datacenter)
+            return PeerRefusal(.otherCluster, text)
+        }
+        return nil
+    }
+
+    private mutating func learn(_ credentials: PeerCredentials?, of node: NodeID) {
+        guard let datacenter = credentials?.datacenter, let name = peers[node]?.entry.name else {
+            return
+        }
+        peers[node]?.datacenter = datacenter
+        if !settings.isOwn(datacenter: datacenter) {
+            warn(settings.otherDatacenter(of: name, datacenter))
+        }
+    }
+
+    private func otherCluster(_ name: String) -> PeerRefusal {
+        PeerRefusal(
+            .otherCluster,
+            "\(own.name) and \(name) are in different clusters; to move a node to the other one, "
+                + "start it with --join and an empty data directory"
+        )
+    }
+
+    private static func otherDirectory(_ name: String) -> PeerRefusal {
+        PeerRefusal(
+            .otherDirectory,
+            "\(name) has a different data directory than before; "
+                + "remove it from the cluster and join again"
+        )
+    }
+
+    /// A node that founded its cluster because it met nobody may have lost its volume. It stops
+    /// serving when its earlier cluster turns up, or clients would see two.
+    private mutating func yield(to hello: PeerHello, now: Int64) {
+        guard kept.wasFoundedAlone, hello.purpose == .messages, hello.isMeant(for: settings),
+            exclusion == nil
+        else { return }
+        // One that has only moved to where a stranger was is nobody's member.
+        guard kept.founding?.voters.first?.address == own.address || !settings.seeds.isEmpty else {
+            return
+        }
+        let isYoung = foundedAt.map { now - $0 < MembershipLimits.youngMilliseconds } ?? false
+        if isYoung || hello.credentials?.knowsLeader == true { exclude(claimedBy: hello.address) }
+    }
+
+    // MARK: Nodes that ask to join
+
+    /// Why any member refuses the request; nil: the leader decides.
+    package func refusal(of request: JoinRequest) -> PeerRefusal? {
+        if let datacenter = request.details?.datacenter, !settings.isOwn(datacenter: datacenter) {
+            return PeerRefusal(.failed, settings.otherDatacenter(of: request.name, datacenter))
+        }
+        return exclusion.map { PeerRefusal(.notReady, $0) }
+    }
+
+    /// Why the leader refuses the request; nil: it admits the node, or records its new address.
+    package func leadersRefusal(of request: JoinRequest) -> PeerRefusal? {
+        guard !request.name.isEmpty, HostPort(request.address) != nil else {
+            let text = "invalid name or HOST:PORT: \"\(request.name)\", \"\(request.address)\""
+            return PeerRefusal(.failed, text)
+        }
+        if let objection = level.objection(to: request.levels, of: request.name) {
+            return PeerRefusal(.failed, objection)
+        }
+        for member in members where member.name == request.name {
+            guard member.directoryID == request.directoryID else {
+                return Self.nameTaken(request.name, by: member.node)
+            }
+            if let peer = peers[member.node], isOtherProcess(request.details?.run, than: peer) {
+                return Self.duplicate(of: peer)
+            }
+        }
+        return nil
+    }
+
+    package static func nameTaken(_ name: String, by node: NodeID) -> PeerRefusal {
+        PeerRefusal(
+            .failed,
+            "name \(name) is taken by member \(node.rawValue) with another data directory; if "
+                + "this node lost its disk, run roost raft remove \(name); otherwise choose "
+                + "another --name"
+        )
+    }
+
+    /// The response to a request that was admitted under this number.
+    package func grant(_ node: NodeID, to request: JoinRequest) -> JoinGrant {
+        let joining = MemberEntry(
+            node: node,
+            name: request.name,
+            address: request.address,
+            directoryID: request.directoryID
+        )
+        var grant = JoinGrant(
+            clusterID: foundingID,
+            node: node,
+            members: members.filter { $0.node != node } + [joining]
+        )
+        if request.details != nil { grant.details = JoinGrant.Details(clusterID: clusterID) }
+        return grant
+    }
+}
+
+extension PeerHello {
+    fileprivate var sender: MemberEntry {
+        MemberEntry(node: from, name: name, address: address, directoryID: directoryID)
+    }
+}

@@ -1,0 +1,29 @@
+/// Limits and timings of this module.
+package enum MembershipLimits {
+    /// A new node listens so long before it founds a cluster. Members that miss it greet it
+    /// meanwhile: they try a closed port more often than that.
+    package static let listenMilliseconds: Int64 = 250
+    /// The same for one that would found it alone, and that other machines reach: they try a
+    /// machine that was unreachable every two seconds.
+    static let listenAloneMilliseconds: Int64 = 2_500
+    /// Pause before a new node asks an address again, or asks again to join.
+    static let askMilliseconds: Int64 = 200
+    /// A proposer that has not decided so long after a promise is named in the log.
+    static let decisionMilliseconds: Int64 = 2_000
+    /// A new node founds no cluster for so long after it has met a member of one.
+    static let memberMetMilliseconds: Int64 = 30_000
+    /// Addresses that a new node has learned from others, and those kept of one member.
+    static let learnedAddressesMax = 64
+    static let addressesPerMemberMax = 6
+    /// Members that are known only by their greeting are not accepted beyond this number.
+    static let peersMax = 256
+    /// Pause between searches for a missing member, and between attempts to change a record.
+    static let upkeepMilliseconds: Int64 = 500
+    /// So long after founding a cluster alone, a node yields to members without a leader too.
+    static let youngMilliseconds: Int64 = 60_000
+    /// A process is a copy when members have refused it as one for so long. A connection to a
+    /// machine that lost power is closed sooner.
+    static let duplicateMilliseconds: Int64 = 5_000
+    /// Different warnings that are remembered, so that each is logged once.
+    static let warningsMax = 64
+}

@@ -1,0 +1,89 @@
+package import Commands
+
+/// What a node was told about itself and its cluster.
+///
+/// This module decides who is a member of a cluster, and where to find it. There is one kind of
+/// member: a number, a name and the random ID of a data directory. An address is only a hint.
+///
+/// It must never open a socket or a file, read a clock or draw a random number: events go in and
+/// actions come out, so that servers and the simulator run the same code.
+///
+/// Map: `Bootstrap` runs while a node has no log: it founds a cluster or joins one. `Survey` has
+/// what the other servers told it, `VoterChoice` picks the first voters from that, and
+/// `Negotiation` and `OlderVoters` agree on them. `Roster` runs on a member: `Handshake` checks
+/// greetings, `Upkeep` looks for members and keeps their records current, and `Peer` has the
+/// addresses of one. `StoredMembership` outlives the process.
+package struct MembershipSettings: Sendable {
+    /// An item of `--cluster`.
+    package struct Listed: Hashable, Sendable {
+        package var name: String
+        package var address: String
+
+        package init(name: String, address: String) {
+            self.name = name
+            self.address = address
+        }
+
+        var text: String { "\(name)=\(address)" }
+    }
+
+    /// Who may know the node's peer port before it starts.
+    package enum Reach: Sendable {
+        /// The system chooses the port.
+        case nobody
+        case thisMachine
+        case otherMachines
+    }
+
+    package var name: String
+    /// HOST:PORT by which peers reach this node.
+    package var address: String
+    package var reach = Reach.thisMachine
+    package var datacenter = "dc1"
+    /// The first voters, if they are named.
+    package var listed: [Listed] = []
+    /// The cluster ID that versions before level 3 derive from `listed`.
+    package var listID = RandomID.unknown
+    /// HOST:PORT of servers to ask. A host name stands for all of its addresses.
+    package var seeds: [String] = []
+    /// How many servers found a new cluster; 0: as many as another server expects.
+    package var expected = 1
+    /// Whether a refusal to join is final. Otherwise the node goes on asking.
+    package var givesUp = false
+    /// The highest level at which a new cluster may begin.
+    package var level = ClusterLevel.newest
+    /// Of a new cluster's first entry.
+    package var firstIndex: UInt64 = 1
+
+    package init(name: String, address: String) {
+        self.name = name
+        self.address = address
+    }
+
+    /// `listed` in an order that does not depend on how it was written.
+    var listText: String { listed.map(\.text).sorted().joined(separator: ",") }
+
+    /// Whether the node founds a cluster without waiting for another server.
+    package var foundsAlone: Bool { listed.isEmpty ? expected == 1 : listed.count == 1 }
+
+    /// How long a new node waits for greetings before it founds a cluster.
+    var listenMilliseconds: Int64 {
+        switch reach {
+        case .nobody: 0
+        case .otherMachines where foundsAlone: MembershipLimits.listenAloneMilliseconds
+        case .thisMachine, .otherMachines: MembershipLimits.listenMilliseconds
+        }
+    }
+
+    /// Consul ignores the case of a datacenter's name.
+    func isOwn(datacenter other: String) -> Bool { other.lowercased() == datacenter.lowercased() }
+}
+
+/// The 16 bytes that identify a cluster or a data directory.
+package enum RandomID {
+    package static let unknown = [UInt8](repeating: 0, count: 16)
+
+    package static func make(using generator: inout some RandomNumberGenerator) -> [UInt8] {
+        (0..<16).map { _ in UInt8.random(in: .min ... .max, using: &generator) }
+    }
+}

@@ -1,0 +1,95 @@
+import Commands
+import PeerProtocol
+import Raft
+
+/// Proposals, promises and the decision of `Bootstrap`.
+extension Bootstrap {
+    /// No cluster was found: proposes one, or promises to take part in one.
+    mutating func negotiate(now: Int64, random: inout some RandomNumberGenerator) -> Action? {
+        let searching = isSolitary ? [] : views.filter { $0.introduction.foundingID == nil }
+        let choice = VoterChoice(
+            settings: settings,
+            own: introduction,
+            others: searching.map(\.introduction)
+        )
+        if case .propose(let voters) = choice.outcome { return propose(voters, random: &random) }
+        proposal = nil
+        for view in searching {
+            guard let founding = view.introduction.founding,
+                founding.proposerEntry?.isSame(as: view.server) == true,
+                choice.allows(founding, proposedBy: view.introduction)
+            else { continue }
+            stored.founding = founding
+            promisedAfter = survey.lastRequest
+            promisedAt = now
+            for voter in founding.voters { learn(voter.address) }
+            return nil
+        }
+        guard case .wait(let reason) = choice.outcome else { return nil }
+        return .wait(([reason] + survey.failures + unusable).joined(separator: "; "))
+    }
+
+    /// Servers that responded and cannot be counted, for the log.
+    private var unusable: [String] {
+        survey.views.compactMap { view in
+            let datacenter = view.introduction.datacenter
+            guard settings.isOwn(datacenter: datacenter) else {
+                return settings.otherDatacenter(of: view.server.name, datacenter)
+            }
+            guard view.introduction.foundingID != nil else { return nil }
+            return "\(view.address) is \(view.server.name), a member of another cluster"
+        }
+    }
+
+    private mutating func propose(
+        _ voters: [Introduction],
+        random: inout some RandomNumberGenerator
+    ) -> Action? {
+        var founding = VoterChoice.founding(of: voters, proposedBy: own, id: proposal?.id ?? [])
+        // A withdrawn proposal never returns, so that its promises may be dropped.
+        if founding != proposal { founding.id = RandomID.make(using: &random) }
+        proposal = founding
+        let undecided = voters.filter { !$0.server.isSame(as: own) && $0.founding != founding }
+        return undecided.isEmpty ? begin(founding) : nil
+    }
+
+    mutating func begin(_ founding: Founding) -> Action {
+        stored.founding = founding
+        stored.isDecided = true
+        stored.wasFoundedAlone = founding.voters.count == 1
+        stored.clusterID = founding.level >= .three ? founding.id : nil
+        stored.claimants = []
+        return .found(founding)
+    }
+
+    /// Begins, waits for the proposer, or drops the promise and returns nil.
+    mutating func keep(_ promise: Founding, now: Int64) -> Action? {
+        let all = survey.views
+        if stored.isDecided || all.contains(where: { $0.introduction.foundingID == promise.id }) {
+            return begin(promise)
+        }
+        guard let proposer = promise.proposerEntry else { return begin(promise) }
+        let fresh = all.filter { $0.request > promisedAfter }
+        let isVoid: Bool
+        if let view = all.first(where: { $0.server.directoryID == proposer.directoryID }) {
+            isVoid = view.request > promisedAfter && view.introduction.founding?.id != promise.id
+        } else {
+            // The proposer's directory is lost. If it decided, no other voter has heard of it.
+            isVoid = promise.voters.allSatisfy { voter in
+                voter.directoryID == stored.directoryID
+                    || fresh.contains { $0.server.name == voter.name }
+            }
+        }
+        guard !isVoid else {
+            stored.founding = nil
+            return nil
+        }
+        if let promisedAt, now < promisedAt + MembershipLimits.decisionMilliseconds {
+            return .wait(reason)
+        }
+        return .wait(
+            "waiting for \(proposer.name) at \(proposer.address) to begin the cluster; if it will "
+                + "not return, start this node with an empty data directory"
+        )
+    }
+}

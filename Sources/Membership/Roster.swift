@@ -1,0 +1,196 @@
+import Bytes
+package import Commands
+package import PeerProtocol
+package import Raft
+package import StateMachine
+
+/// The members of a cluster as one of them knows them. It decides whom to connect to and where,
+/// and whose connections count.
+///
+/// A cluster has two IDs. The founding ID is in each member's log, and in every version's greeting;
+/// versions before level 3 derive it from `--cluster`, so two clusters may share it. The cluster ID
+/// is random, and in the state. A cluster that begins at level 3 has the same for both.
+package struct Roster: Sendable {
+    package enum Action: Equatable, Sendable {
+        /// `peerNodes`, or an address in `members`, has changed.
+        case membersChanged
+        /// Connect now, giving up an attempt at another address.
+        case dial(NodeID)
+        /// Send something on the connection, which ends it if the other machine has lost it.
+        case probe(NodeID)
+        /// Send it to every address of the host, then call `record`.
+        case inquire(String, Introduction)
+        /// Tell the leader this node's address.
+        case announce(to: NodeID, JoinRequest)
+        case propose(RecordCluster)
+        /// A member says that this node was removed from the cluster.
+        case removed(by: NodeID)
+        /// Stop serving clients, for this reason.
+        case exclude(String)
+        case warn(String)
+    }
+
+    let settings: MembershipSettings
+    package internal(set) var own: MemberEntry
+    package let foundingID: [UInt8]
+    package private(set) var level: ClusterLevel
+    /// Why this node takes no part in its cluster.
+    package private(set) var exclusion: String?
+    /// The other members.
+    var peers: [NodeID: Peer] = [:]
+    var removed: Set<NodeID> = []
+    /// Without the members, which `stored` adds.
+    var kept: StoredMembership
+    let run: UInt64
+    /// This node's address as the state has it.
+    var recordedAddress: String?
+    var leader: NodeID?
+    var isOpen = false
+    /// Set if this process founded the cluster.
+    package var foundedAt: Int64?
+    /// Whether a member has connected to this process.
+    var wasGreeted = false
+    /// The members that refuse this process as a copy, and since when.
+    var duplicateSince: [NodeID: Int64] = [:]
+    var upkeep = UpkeepState()
+    private var warnings: Set<String> = []
+    private var actions: [Action] = []
+
+    /// - Parameters:
+    ///   - members: as the log has them since its creation.
+    ///   - level: of the state.
+    ///   - run: a random number for this process.
+    package init(
+        _ settings: MembershipSettings,
+        node: NodeID,
+        foundingID: [UInt8],
+        stored: StoredMembership,
+        members: [MemberEntry],
+        level: ClusterLevel,
+        run: UInt64
+    ) {
+        self.settings = settings
+        self.foundingID = foundingID
+        self.level = stored.clusterID == nil ? level : max(level, .three)
+        self.run = run
+        kept = stored
+        own = MemberEntry(
+            node: node,
+            name: settings.name,
+            address: settings.address,
+            directoryID: stored.directoryID
+        )
+        for member in stored.members + members where peers[member.node] == nil { add(member) }
+        if let claimant = stored.claimants.first { exclude(claimedBy: claimant) }
+    }
+
+    // MARK: What is known
+
+    /// Nil until the cluster is at level 3.
+    package var clusterID: [UInt8]? { kept.clusterID }
+
+    /// To be stored when it has changed; losing a change loses only hints.
+    package var stored: StoredMembership {
+        var stored = kept
+        stored.members = peerNodes.compactMap { peers[$0]?.entry }
+        return stored
+    }
+
+    /// Those to connect to, by number.
+    package var peerNodes: [NodeID] { peers.keys.sorted() }
+
+    /// By number, with this node.
+    package var members: [MemberEntry] {
+        let own = removed.contains(own.node) ? [] : [own]
+        return (own + peers.values.map(\.entry)).sorted { $0.node < $1.node }
+    }
+
+    package subscript(node: NodeID) -> MemberEntry? {
+        node == own.node ? own : peers[node]?.entry
+    }
+
+    /// The actions that events have caused since the last call.
+    package mutating func takeActions() -> [Action] {
+        defer { actions = [] }
+        return actions
+    }
+
+    // MARK: Events
+
+    /// Accepts greetings from now on.
+    /// - Parameter address: this node's, now that its port is known.
+    package mutating func open(at address: String) {
+        own.address = address
+        isOpen = true
+        emit(.membersChanged)
+    }
+
+    /// Rejects peers that cannot apply this level from now on.
+    package mutating func raise(to level: ClusterLevel) { self.level = max(self.level, level) }
+
+    /// Takes over the state's records.
+    package mutating func update(_ records: [MemberRecord]) {
+        if let id = records.clusterID?.bytes, id.count == 16 { kept.clusterID = id }
+        for record in records {
+            let node = NodeID(record.node)
+            guard !record.name.bytes.isEmpty, record.directoryID.bytes.count == 16 else {
+                peers[node] = nil
+                duplicateSince[node] = nil
+                removed.insert(node)
+                continue
+            }
+            let entry = MemberEntry(
+                node: node,
+                name: "\(record.name)",
+                address: "\(record.address)",
+                directoryID: record.directoryID.bytes
+            )
+            if node == own.node { recordedAddress = entry.address }
+            if peers[node] == nil { add(entry) }
+            peers[node]?.entry.directoryID = entry.directoryID
+            peers[node]?.recordedAddress = entry.address
+            hint(entry.address, of: node, isCertain: false)
+        }
+        emit(.membersChanged)
+    }
+
+    // MARK: Changes
+
+    mutating func emit(_ action: Action) {
+        if !actions.contains(action) { actions.append(action) }
+    }
+
+    mutating func warn(_ text: String) {
+        if warnings.count >= MembershipLimits.warningsMax { warnings = [] }
+        if warnings.insert(text).inserted { emit(.warn(text)) }
+    }
+
+    mutating func add(_ member: MemberEntry) {
+        guard member.node != own.node, !removed.contains(member.node) else { return }
+        let listed = settings.listed.first { $0.name == member.name }
+        peers[member.node] = Peer(member, listedAddress: listed?.address)
+        kept.wasFoundedAlone = false
+        emit(.membersChanged)
+    }
+
+    mutating func hint(_ address: String, of node: NodeID, isCertain: Bool) {
+        if peers[node]?.hint(address, isCertain: isCertain) == true { emit(.dial(node)) }
+    }
+
+    mutating func exclude(_ reason: String) {
+        guard exclusion == nil else { return }
+        exclusion = reason
+        emit(.exclude(reason))
+    }
+
+    mutating func exclude(claimedBy address: String) {
+        kept.claimants = [address]
+        exclude(
+            "the cluster at \(address) has a member at this address, but this node founded another "
+                + "cluster; not serving. To keep this one and its data, stop that cluster's nodes, "
+                + "delete the file \"members\" in the data directory, and restart. To return to "
+                + "that one, remove the member there (roost raft remove), and start this node with "
+                + "--join \(address) and an empty data directory"
+        )
+    }
+}

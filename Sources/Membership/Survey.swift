@@ -1,0 +1,154 @@
+import Bytes
+package import PeerProtocol
+
+/// What one address responded to a node's introduction.
+package struct InquiryResponse: Equatable, Sendable {
+    package enum Body: Equatable, Sendable {
+        case introduction(Introduction)
+        /// A member that runs a version before level 3, which has no introduction.
+        case olderMember
+        /// A server that is not ready for the request, for this reason. It may be a member.
+        case notReady(String)
+        /// Such a version's response to the greeting of a first voter.
+        case olderVoter(PeerWelcome)
+        case failed(String)
+    }
+
+    /// HOST:PORT that responded; one of several if a name was asked.
+    package var address: String
+    package var body: Body
+
+    package init(from address: String, _ body: Body) {
+        self.address = address
+        self.body = body
+    }
+}
+
+/// The addresses that a new node asks, and their latest responses. Each is asked by itself, so a
+/// slow one holds up no other.
+struct Survey {
+    /// A server as it introduced itself.
+    struct View {
+        let introduction: Introduction
+        let address: String
+        /// The number of the request that it responded to; later requests have higher ones.
+        let request: Int
+
+        var server: MemberEntry { introduction.server }
+    }
+
+    private struct Target {
+        let address: String
+        /// False: it was learned from another server, and may be dropped.
+        var isGiven: Bool
+        var pendingRequest: Int?
+        var due: Int64 = .min
+        /// Nil until the first response or failure.
+        var responses: [InquiryResponse]?
+        var request = 0
+    }
+
+    private var targets: [Target] = []
+    /// The number of the latest request.
+    private(set) var lastRequest = 0
+
+    /// Asks this address too from now on.
+    mutating func add(_ address: String, isGiven: Bool) {
+        guard HostPort(address) != nil else { return }
+        if let place = place(of: address) {
+            if isGiven { targets[place].isGiven = true }
+            return
+        }
+        if targets.count(where: { !$0.isGiven }) >= MembershipLimits.learnedAddressesMax {
+            guard let dead = targets.firstIndex(where: Self.isDispensable) else { return }
+            targets.remove(at: dead)
+        }
+        targets.append(Target(address: address, isGiven: isGiven))
+    }
+
+    private static func isDispensable(_ target: Target) -> Bool {
+        !target.isGiven && target.pendingRequest == nil
+            && target.responses?.allSatisfy { $0.failure != nil } == true
+    }
+
+    private func place(of address: String) -> Int? { targets.firstIndex { $0.address == address } }
+
+    /// Asks without the usual pause; nil: all addresses.
+    mutating func hurry(_ address: String? = nil) {
+        for place in targets.indices where address == nil || targets[place].address == address {
+            targets[place].due = .min
+        }
+    }
+
+    /// The addresses to ask now.
+    mutating func takeDue(now: Int64) -> [String] {
+        var due: [String] = []
+        for place in targets.indices
+        where targets[place].pendingRequest == nil && targets[place].due <= now {
+            lastRequest += 1
+            targets[place].pendingRequest = lastRequest
+            targets[place].due = now + MembershipLimits.askMilliseconds
+            due.append(targets[place].address)
+        }
+        return due
+    }
+
+    mutating func record(_ responses: [InquiryResponse], from address: String) {
+        guard let place = place(of: address), let request = targets[place].pendingRequest else {
+            return
+        }
+        targets[place].pendingRequest = nil
+        targets[place].request = request
+        targets[place].responses = responses
+    }
+
+    /// Whether every address has responded or failed.
+    var isComplete: Bool { targets.allSatisfy { $0.responses != nil } }
+
+    var responses: [InquiryResponse] { targets.flatMap { $0.responses ?? [] } }
+
+    func responses(of address: String) -> [InquiryResponse] {
+        place(of: address).flatMap { targets[$0].responses } ?? []
+    }
+
+    /// The latest introduction of each server, by name.
+    var views: [View] {
+        var views: [View] = []
+        for target in targets.sorted(by: { $0.request > $1.request }) {
+            for response in target.responses ?? [] {
+                guard case .introduction(let introduction) = response.body,
+                    !views.contains(where: { $0.server.isSame(as: introduction.server) })
+                else { continue }
+                views.append(
+                    View(
+                        introduction: introduction,
+                        address: response.address,
+                        request: target.request
+                    )
+                )
+            }
+        }
+        return views.sorted { ($0.server.name, $0.address) < ($1.server.name, $1.address) }
+    }
+
+    /// Why the given addresses did not respond, for the log.
+    var failures: [String] {
+        targets.filter(\.isGiven).flatMap { $0.responses ?? [] }.compactMap { response in
+            response.failure.map { "\(response.address): \($0)" }
+        }.sorted()
+    }
+}
+
+extension InquiryResponse {
+    var failure: String? {
+        guard case .failed(let reason) = body else { return nil }
+        return reason
+    }
+}
+
+extension MemberEntry {
+    /// Copies of one waiting directory may have been given different names.
+    func isSame(as other: MemberEntry) -> Bool {
+        name == other.name && directoryID == other.directoryID
+    }
+}

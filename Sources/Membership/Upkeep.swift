@@ -1,0 +1,169 @@
+import Bytes
+package import Commands
+package import PeerProtocol
+package import Raft
+
+/// When a member does its periodic work next, and which inquiries wait for their response.
+struct UpkeepState: Sendable {
+    var due: Int64 = .min
+    var pending: Set<String> = []
+}
+
+/// A member's periodic work: it looks for members that have moved, which needs no quorum, and has
+/// the state record what is known.
+extension Roster {
+    /// - Parameter configuration: the members as Raft has them.
+    package mutating func tick(
+        now: Int64,
+        leader: NodeID?,
+        configuration: [NodeID],
+        random: inout some RandomNumberGenerator
+    ) {
+        self.leader = leader
+        guard isOpen, exclusion == nil, !removed.contains(own.node), now >= upkeep.due else {
+            return
+        }
+        upkeep.due = now + MembershipLimits.upkeepMilliseconds
+        if peers.values.contains(where: \.isMissing) { search() }
+        guard let leader else { return }
+        announceAddress(to: leader)
+        if leader == own.node, clusterID == nil, level >= .three,
+            let command = recordCommand(configuration, id: RandomID.make(using: &random))
+        {
+            emit(.propose(command))
+        }
+    }
+
+    // MARK: Finding members
+
+    package var introduction: Introduction {
+        var introduction = Introduction(server: own, datacenter: settings.datacenter)
+        introduction.foundingID = foundingID
+        introduction.founding = kept.founding
+        introduction.list = settings.listText
+        introduction.others = connectedPeers.map(\.entry)
+        return introduction
+    }
+
+    private var connectedPeers: [Peer] {
+        peerNodes.compactMap { peers[$0] }.filter { $0.link != nil }
+    }
+
+    /// Asks the seeds who they are, and the connected members whom they have reached.
+    private mutating func search() {
+        let connected = connectedPeers.filter { $0.link?.run != nil }.map(\.entry.address)
+        for address in settings.seeds + connected where upkeep.pending.insert(address).inserted {
+            emit(.inquire(address, introduction))
+        }
+    }
+
+    package mutating func record(_ responses: [InquiryResponse], from address: String) {
+        upkeep.pending.remove(address)
+        for case .introduction(let other) in responses.map(\.body) { takeHints(of: other) }
+    }
+
+    /// Another server introduces itself.
+    package mutating func respond(to other: Introduction) -> Introduction {
+        takeHints(of: other)
+        return introduction
+    }
+
+    /// The handshake at a hinted address decides whether the member is there.
+    private mutating func takeHints(of other: Introduction) {
+        guard other.foundingID == foundingID else { return claim(other) }
+        for entry in [other.server] + other.others {
+            guard let peer = peers[entry.node], peer.isMissing,
+                [entry.directoryID, RandomID.unknown].contains(peer.entry.directoryID)
+            else { continue }
+            hint(entry.address, of: entry.node, isCertain: false)
+        }
+    }
+
+    /// A missing member may have lost its directory, and founded a cluster alone at a new address.
+    /// Only a greeting tells it so.
+    private mutating func claim(_ other: Introduction) {
+        guard other.foundingID != nil, other.others.isEmpty,
+            settings.isOwn(datacenter: other.datacenter)
+        else { return }
+        for node in peerNodes {
+            guard let peer = peers[node], peer.isMissing, peer.entry.name == other.server.name
+            else { continue }
+            hint(other.server.address, of: node, isCertain: false)
+        }
+    }
+
+    /// Why the server that responded so will not become a member; nil if it is one, or may.
+    package func objection(toInviting response: InquiryResponse) -> String? {
+        switch response.body {
+        case .failed(let reason), .notReady(let reason): return reason
+        case .olderMember, .olderVoter:
+            let isMember = members.contains { $0.address == response.address }
+            return isMember ? nil : "it runs an older version; start it with --join"
+        case .introduction(let other):
+            guard settings.isOwn(datacenter: other.datacenter) else {
+                return settings.otherDatacenter(of: other.server.name, other.datacenter)
+            }
+            if other.foundingID == nil, other.list.isEmpty || other.list == settings.listText {
+                return nil
+            }
+            guard other.foundingID != foundingID else { return nil }
+            return "\(other.server.name) is in another cluster; start it with --join and an empty "
+                + "data directory"
+        }
+    }
+
+    // MARK: Records
+
+    /// Nodes that were away, and versions before level 3, learn addresses from the state. A leader
+    /// that has welcomed this process takes it neither for a copy nor for a removed member.
+    private mutating func announceAddress(to leader: NodeID) {
+        guard let recordedAddress, recordedAddress != own.address, !peers.isEmpty,
+            duplicateSince.isEmpty,
+            leader == own.node || peers[leader]?.link != nil
+        else { return }
+        var request = JoinRequest(
+            name: own.name,
+            address: own.address,
+            directoryID: own.directoryID
+        )
+        request.details = JoinRequest.Details(datacenter: settings.datacenter, run: run)
+        emit(.announce(to: leader, request))
+    }
+
+    /// Nil while a member's directory is unknown, or its datacenter is not known to be this one:
+    /// it would be refused from then on.
+    private func recordCommand(_ configuration: [NodeID], id: [UInt8]) -> RecordCluster? {
+        var members = [own]
+        for node in configuration where node != own.node {
+            guard let peer = peers[node], peer.entry.directoryID != RandomID.unknown,
+                let datacenter = peer.datacenter, settings.isOwn(datacenter: datacenter)
+            else { return nil }
+            members.append(peer.entry)
+        }
+        return RecordCluster(level: .three, id: id, members: members)
+    }
+}
+
+extension RecordCluster {
+    fileprivate init(level: ClusterLevel, id: [UInt8], members: [MemberEntry]) {
+        self.init(
+            level: level,
+            id: ByteString(id),
+            members: members.map { member in
+                Member(
+                    node: member.node.rawValue,
+                    name: ByteString(member.name),
+                    address: ByteString(member.address),
+                    directoryID: ByteString(member.directoryID)
+                )
+            }
+        )
+    }
+}
+
+extension Founding {
+    /// The command that every voter's log begins with; nil below level 3.
+    package var firstCommand: RecordCluster? {
+        level >= .three ? RecordCluster(level: level, id: id, members: voters) : nil
+    }
+}

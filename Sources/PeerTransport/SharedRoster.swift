@@ -1,0 +1,29 @@
+package import Membership
+import PeerProtocol
+import Synchronization
+
+/// The node's `Roster`, for all threads.
+package final class SharedRoster: Sendable {
+    private let roster: Mutex<Roster>
+
+    package init(_ roster: Roster) {
+        self.roster = Mutex(roster)
+    }
+
+    package func read<Value: Sendable>(_ body: (Roster) -> Value) -> Value {
+        roster.withLock { body($0) }
+    }
+
+    /// Called for each frame.
+    func accepts(_ hello: PeerHello) -> Bool { roster.withLock { $0.accepts(hello) } }
+
+    /// Only `PeerLinks.update` calls it, which performs the actions.
+    func change<Value: Sendable>(
+        _ body: (inout Roster) -> Value
+    ) -> (value: Value, actions: [Roster.Action]) {
+        roster.withLock { roster in
+            let value = body(&roster)
+            return (value, roster.takeActions())
+        }
+    }
+}

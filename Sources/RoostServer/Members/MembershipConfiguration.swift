@@ -1,0 +1,54 @@
+import Bytes
+import Commands
+import Crypto
+import Membership
+
+extension ServerConfiguration {
+    /// - Parameter name: the data directory's, if it has one.
+    func membership(name: String) -> MembershipSettings {
+        let address = cluster.first { $0.name == name }?.address ?? ownAddress
+        var settings = MembershipSettings(name: name, address: address.text)
+        if !Self.isLoopback(bind) { settings.reach = .otherMachines }
+        if ownPeerPort == 0 { settings.reach = .nobody }
+        settings.datacenter = datacenter
+        settings.listed = cluster.map { .init(name: $0.name, address: $0.address.text) }
+        let list = Array(ClusterMember.text(cluster).utf8)
+        settings.listID = Array(SHA256.hash(data: list).prefix(16))
+        settings.seeds = seeds.map(\.text)
+        settings.expected = search?.expected ?? (join == nil ? 1 : 0)
+        settings.givesUp = cluster.count > 1 || join != nil
+        settings.level = isLevelHeld ? .oldest : .newest
+        settings.firstIndex = firstIndex
+        return settings
+    }
+
+    /// The settings that a member has, and that would only count for a new node.
+    /// - Parameter beginning: the index before the cluster's first entry; nil if not known.
+    func ignoredByMember(among members: [String], beginning: UInt64?) -> [String] {
+        var ignored: [String] = []
+        let unknown = cluster.map(\.name).filter { !members.contains($0) }
+        if !unknown.isEmpty {
+            ignored.append(
+                "\(Setting.cluster.flag) adds no members (\(unknown.joined(separator: ","))); "
+                    + "start them with --join"
+            )
+        }
+        if let expected = search?.expected, expected > 1, expected != members.count {
+            ignored.append(
+                "\(Setting.bootstrapExpect.flag) \(expected) has no effect, the cluster has "
+                    + "\(members.count) members"
+            )
+        }
+        let others = seeds.filter { $0 != ownAddress }
+        if members.count == 1, !others.isEmpty, search?.expected != 1 {
+            ignored.append(
+                "\((join == nil ? Setting.retryJoin : .join).flag) has no effect, this directory "
+                    + "has a cluster of its own; to join another, start with an empty one"
+            )
+        }
+        if firstIndex != 1, let beginning, beginning + 1 != firstIndex {
+            ignored.append("\(Setting.firstIndex.flag) has no effect, the log has begun")
+        }
+        return ignored
+    }
+}

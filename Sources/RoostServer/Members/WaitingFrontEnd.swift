@@ -1,0 +1,120 @@
+import Bytes
+import ConsulServer
+import Disk
+import Logging
+import Membership
+import NIOCore
+import PeerProtocol
+import Raft
+import Replica
+import Synchronization
+import ZooKeeperProtocol
+import ZooKeeperServer
+
+/// The clients' ports of a node that is not in a cluster yet: probes, `consul members` and
+/// `consul join` work, and all else is told that there is no leader.
+struct WaitingFrontEnd {
+    private let loops: ClientLoops
+    private let listeners: [Listener]
+    private let invitations: PendingCount
+
+    private final class PendingCount: Sendable {
+        let count = Atomic<Int>(0)
+    }
+
+    static func open(
+        _ bootstrap: ClusterBootstrap,
+        _ configuration: ServerConfiguration,
+        _ security: Security
+    ) async throws -> WaitingFrontEnd {
+        let loops = ClientLoops(count: 1) { preconditionFailure("loops without a state: \($0)") }
+        let invitations = PendingCount()
+        let settings = settings(bootstrap, configuration, invitations)
+        let policy = configuration.access.http.policy
+        let words = ZooKeeperSettings.whitelist(
+            configuration.fourLetterWords.joined(separator: ",")
+        )
+        let drainer = ConnectionDrainer(retire: {}, remains: { false })
+        let zooKeeper = try await Listener.bind(
+            FrontEnds.zooKeeperEndpoints(configuration, security),
+            loops,
+            drainer
+        ) { try WaitingZooKeeperConnection.configure($0, words: words) }
+        let consul = try await Listener.bind(
+            FrontEnds.consulEndpoints(configuration, security),
+            loops,
+            drainer
+        ) { channel in
+            let seconds = wallMilliseconds() / 1_000
+            try WaitingConsulConnection.configure(channel, settings, policy, wallSeconds: seconds) {
+                bootstrap.progress.servers.map {
+                    ReplicaStatus.Server(
+                        node: $0.node,
+                        name: $0.name,
+                        address: $0.address,
+                        isVoter: false
+                    )
+                }
+            }
+        }
+        for listener in [zooKeeper, consul] { try await listener.accept() }
+        return WaitingFrontEnd(
+            loops: loops,
+            listeners: [zooKeeper, consul],
+            invitations: invitations
+        )
+    }
+
+    private static func settings(
+        _ bootstrap: ClusterBootstrap,
+        _ configuration: ServerConfiguration,
+        _ invitations: PendingCount
+    ) -> ConsulSettings {
+        var settings = ConsulSettings(
+            nodeName: configuration.name,
+            nodeID: "",
+            address: configuration.advertise,
+            peerPort: configuration.ownPeerPort,
+            httpPort: configuration.httpPort ?? -1
+        )
+        settings.datacenter = configuration.datacenter
+        settings.tokens = configuration.access.tokens(
+            in: configuration.dataDirectory,
+            Logger(label: "roost")
+        )
+        settings.inquire = { query in
+            guard case .health(let health) = query else { return .failure(500, "node is starting") }
+            var status = ReplicaStatus(node: NodeID(0), name: configuration.name)
+            status.exclusion = "not in a cluster yet: \(bootstrap.progress.reason)"
+            let now = HostClock.monotonic()
+            let inputs = HealthInputs(
+                now: now,
+                replicaTurnedAt: nil,
+                loopsTurnedAt: now,
+                status: status
+            )
+            return HealthReport.respond(health, inputs)
+        }
+        settings.operate = { request, respond in
+            invitations.count.add(1, ordering: .relaxed)
+            Task {
+                respond(await bootstrap.invite(request.member))
+                invitations.count.subtract(1, ordering: .releasing)
+            }
+        }
+        return settings
+    }
+
+    /// Frees the ports. The event loop ends later, when accepted requests have their responses: a
+    /// `consul join` may wait for the timeouts of its own.
+    func close() async throws {
+        for listener in listeners { try await listener.close() }
+        let (loops, invitations) = (self.loops, self.invitations)
+        Task {
+            repeat {
+                try await Task.sleep(for: .milliseconds(ServerLimits.drainMilliseconds))
+            } while invitations.count.load(ordering: .acquiring) > 0
+            try await loops.close()
+        }
+    }
+}
