@@ -17,6 +17,7 @@ struct RoostSim: ParsableCommand {
               roost-sim --seed 42 --trace      one seed, with its events
               roost-sim --minutes 5 --first-of $(git rev-parse HEAD)
               roost-sim --mutants              check that deliberate bugs are found
+              roost-sim --members --seeds 200  an operator's faults: who is a member, and where
 
             EXIT CODES
               0  success                    1  a guarantee was violated, or a mutant not found
@@ -57,6 +58,9 @@ struct RoostSim: ParsableCommand {
     @Flag(help: "Run with each deliberate bug and print the seed that finds it.")
     var mutants = false
 
+    @Flag(help: "Simulate membership: bootstrap, new addresses, wiped and copied directories.")
+    var members = false
+
     @Flag(help: "Print the summary as one JSON line.")
     var json = false
 
@@ -70,13 +74,20 @@ struct RoostSim: ParsableCommand {
         if let nodes, nodes != 3, nodes != 5 {
             throw ValidationError("--nodes must be 3 or 5, not \(nodes)")
         }
-        if let mutant, Mutant(rawValue: mutant) == nil {
-            let known = Mutant.allCases.map(\.name).joined(separator: ", ")
-            throw ValidationError("unknown --mutant \(mutant); use \(known)")
+        let known =
+            members ? MembershipMutant.allCases.map(\.rawValue) : Mutant.allCases.map(\.name)
+        if let mutant, !known.contains(mutant) {
+            throw ValidationError(
+                "unknown --mutant \(mutant); use \(known.joined(separator: ", "))"
+            )
+        }
+        if members, mutants || nodes != nil {
+            throw ValidationError("--members takes no --mutants or --nodes; use --mutant NAME")
         }
     }
 
     func run() throws {
+        if members { return try MembershipSeedRun(options: self).run() }
         var campaign = SeedSweep(nodes: nodes, directory: directory)
         campaign.mutant = mutant.flatMap { Mutant(rawValue: $0) }
         if mutants {
@@ -84,5 +95,30 @@ struct RoostSim: ParsableCommand {
         } else {
             try SeedRun(options: self, campaign: campaign).run()
         }
+    }
+}
+
+/// Which seeds to run.
+extension RoostSim {
+    var firstSeed: UInt64 {
+        if let seed = seed ?? first { return seed }
+        guard let text = firstOf else { return 1 }
+        // FNV-1a: the same on every machine.
+        let hash = text.utf8.reduce(0xcbf2_9ce4_8422_2325 as UInt64) {
+            ($0 ^ UInt64($1)) &* 0x100_0000_01b3
+        }
+        return hash % 1_000_000_000
+    }
+
+    func isDue(
+        _ seed: UInt64,
+        first: UInt64,
+        since start: ContinuousClock.Instant
+    ) -> Bool {
+        if self.seed != nil { return seed == first }
+        let limit = seconds ?? minutes.map { $0 * 60 }
+        if let limit, start.duration(to: .now) >= .seconds(limit) { return false }
+        if let count = seeds { return seed < first + count }
+        return limit != nil || seed == first
     }
 }

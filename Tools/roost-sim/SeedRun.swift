@@ -10,10 +10,10 @@ struct SeedRun {
 
     func run() throws {
         let start = ContinuousClock.now
-        let first = firstSeed
+        let first = options.firstSeed
         var seed = first
         var total = Tally()
-        while isDue(seed, first: first, since: start) {
+        while options.isDue(seed, first: first, since: start) {
             announce(seed)
             let result = try run(seed)
             total.add(result.tally)
@@ -43,28 +43,6 @@ struct SeedRun {
             say("seed \(seed) could not start: \(error)\nretry: \(command(seed))")
             throw ExitCode(2)
         }
-    }
-
-    private var firstSeed: UInt64 {
-        if let seed = options.seed ?? options.first { return seed }
-        guard let text = options.firstOf else { return 1 }
-        // FNV-1a: the same on every machine.
-        let hash = text.utf8.reduce(0xcbf2_9ce4_8422_2325 as UInt64) {
-            ($0 ^ UInt64($1)) &* 0x100_0000_01b3
-        }
-        return hash % 1_000_000_000
-    }
-
-    private func isDue(
-        _ seed: UInt64,
-        first: UInt64,
-        since start: ContinuousClock.Instant
-    ) -> Bool {
-        if options.seed != nil { return seed == first }
-        let limit = options.seconds ?? options.minutes.map { $0 * 60 }
-        if let limit, start.duration(to: .now) >= .seconds(limit) { return false }
-        if let count = options.seeds { return seed < first + count }
-        return limit != nil || seed == first
     }
 
     private func report(_ violation: String, seed: UInt64) {

@@ -129,11 +129,7 @@ final class Network {
     }
 
     private func decoded(_ frame: [UInt8], in run: SimulationRun) -> PeerFrame? {
-        let span = frame.rawSpan
-        do {
-            let head = try FrameHead(span.extracting(0..<FrameHead.bytes), bodyBytesMax: 1 << 26)
-            return try PeerFrame(head, body: span.extracting(FrameHead.bytes..<span.byteCount))
-        } catch {
+        do { return try PeerFrame(decoding: frame) } catch {
             run.invariants.fail("the codec does not read what it wrote: \(error)")
             return nil
         }
@@ -279,7 +275,7 @@ extension Network {
         process.receive(.reached(target.id, claimedLevels(of: target, in: run)))
     }
 
-    /// Whether each of two processes can apply the other's level, as `PeerHandshakePolicy` demands.
+    /// Whether each of two processes can apply the other's level, as `Roster` demands.
     private func canFollow(
         _ one: NodeProcess,
         _ other: NodeProcess,
