@@ -1,14 +1,13 @@
 """What each fault does. All of it is undone by Cluster.undo."""
 
 import random
-import subprocess
 import time
 
+from faults import members
 from faults.network import CLIENTS
 from faults.nodes import Cluster, Node, leader, request
 from faults.plan import Fault
 
-TRANSFER_SECONDS = 15
 # Writes that use up what a log has set aside, and how long a full leader may take to give up.
 LARGE_VALUE, LARGE_WRITES_MAX = bytes(256 << 10), 100
 HANDOVER_SECONDS = 10
@@ -28,6 +27,8 @@ class Injury:
         if self.fault.leader and (first := leader(self.cluster, 2)):
             self.victims = [first, *[v for v in self.victims if v is not first]]
             self.victims = self.victims[:len(self.fault.victims)]
+        if kind in members.FAULTS:
+            return f"{kind} {members.FAULTS[kind](self.cluster, self.dice)}"
         if kind in CLUSTER_WIDE:
             return f"{kind} {CLUSTER_WIDE[kind](self)}".strip()
         for victim in self.victims:
@@ -139,14 +140,8 @@ class Injury:
         """Leadership is handed over; whether that succeeds is the operator's affair."""
         at = self.dice.choice(self.cluster.nodes)
         heir = self.dice.choice(self.cluster.nodes)
-        command = [str(at.binary), "raft", "transfer", heir.name, "--address",
-                   f"http://{at.host}:8500"]
-        try:
-            done = subprocess.run(command, capture_output=True, text=True, check=False,
-                                  timeout=TRANSFER_SECONDS)
-            return f"to {heir.name} by {at.name}: {done.returncode}"
-        except subprocess.TimeoutExpired:
-            return f"to {heir.name} by {at.name}: no answer"
+        status = at.administer("raft", "transfer", heir.name)
+        return f"to {heir.name} by {at.name}: {'no answer' if status is None else status}"
 
     def fill_leader(self) -> str:
         """Its disk is filled, and the cluster is written to until another node leads."""

@@ -7,12 +7,13 @@ from pathlib import Path
 
 CLIENTS = 0
 MTU = 9000
-NETWORK = "10.77.0"
+NETWORK = "10.77"
+SUBNETS = 250
 
 
 def address(port: int) -> str:
     """The clients' address is that of port 0, node N's that of port N."""
-    return f"{NETWORK}.{port + 1}"
+    return f"{NETWORK}.0.{port + 1}"
 
 
 def run(*words: object) -> str:
@@ -32,14 +33,15 @@ def compile_c(source: Path, target: Path, *flags: str) -> Path:
 
 
 class Network:
-    """One switch; a device for the clients here, and one in the namespace of each node."""
+    """One switch; a device for the clients here, and one in the namespace of each machine. A machine
+    has a second address for its peers, which can change: the switch looks at the last byte only."""
 
-    def __init__(self, directory: Path, nodes: int, seed: int) -> None:
-        self.nodes = nodes
-        self.ports = range(nodes + 1)
+    def __init__(self, directory: Path, machines: int, seed: int) -> None:
+        self.ports = range(machines + 1)
+        self.subnets = dict.fromkeys(self.ports, 1)
         program = compile_c(Path(__file__).parent / "wire.c", directory / "wire")
         self.process = subprocess.Popen(
-            [program, str(nodes + 1), str(seed)], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+            [program, str(machines + 1), str(seed)], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
             text=True, preexec_fn=die_with_parent)
         if (said := self.process.stdout.readline()) != "ready\n":
             raise RuntimeError(f"the switch did not start: {said!r}")
@@ -57,6 +59,21 @@ class Network:
         run("ip", *inside, "link", "set", "lo", "up")
         run("ip", *inside, "link", "set", f"wire{port}", "mtu", MTU, "up")
         run("ip", *inside, "address", "add", f"{address(port)}/24", "dev", f"wire{port}")
+        if port != CLIENTS:
+            self._change_peer_address("add", port)
+
+    def peer_address(self, port: int) -> str:
+        return f"{NETWORK}.{self.subnets[port]}.{port + 1}"
+
+    def _change_peer_address(self, verb: str, port: int) -> None:
+        run("ip", "-n", f"n{port}", "address", verb, f"{self.peer_address(port)}/16",
+            "dev", f"wire{port}")
+
+    def move(self, port: int) -> None:
+        """Gives the machine another address for its peers; nothing responds at the old one."""
+        self._change_peer_address("delete", port)
+        self.subnets[port] = self.subnets[port] % SUBNETS + 1
+        self._change_peer_address("add", port)
 
     @staticmethod
     def command(port: int) -> list[str]:
@@ -99,7 +116,7 @@ class Network:
     def discard(self) -> None:
         self.process.kill()
         self.process.wait()
-        for port in range(1, self.nodes + 1):
+        for port in self.ports[1:]:
             run("ip", "netns", "delete", f"n{port}")
 
     def counts(self) -> dict[str, int]:

@@ -15,6 +15,9 @@ from faults.network import CLIENTS, Network, address, compile_c, die_with_parent
 DISK_MEBIBYTES, DISK_MEBIBYTES_PER_MINUTE = 160, 30
 TERMINATION_SECONDS = 30
 REQUEST_SECONDS = 5
+COMMAND_SECONDS = 15
+# Clients must not reach a visitor on a node's machine.
+HTTP_PORT, VISITOR_HTTP_PORT = 8500, 8510
 BALLAST_STEP = 1 << 20
 # A sync failed while it served (FailureText.swift), or at its start (CommandFailure.swift).
 ENDED_BY_SYNC = {74, 2}
@@ -23,27 +26,74 @@ ARGUMENTS = ["--four-letter-words=*", "--min-session-timeout-milliseconds=2000",
              "--max-client-cnxns=0", "--http-max-conns-per-client=0"]
 
 
-class Node:
-    def __init__(self, directory: Path, number: int, network: Network, binary: Path,
-                 peers: str, library: Path, arguments: list[str], mebibytes: int) -> None:
-        self.number, self.name = number, f"n{number}"
-        self.network, self.binary = network, binary
-        self.log_path = directory / f"{self.name}.log"
-        self.trigger = directory / f"{self.name}.trigger"
-        self.disk = directory / self.name
-        self.data = self.disk / "data"
-        self.ballast = self.disk / "ballast"
-        self.library = library
-        self.host = address(number)
-        self.zookeeper = (self.host, 2181)
-        self.http = (self.host, 8500)
-        self.arguments = [f"--name={self.name}", f"--data-dir={self.data}", f"--cluster={peers}",
-                          f"--advertise={self.host}", *ARGUMENTS, *arguments]
+class Server:
+    """A process on the machine that `ports` gives its name; `ports` is its --cluster list too."""
+
+    def __init__(self, name: str, ports: dict[str, int], data: Path, log_path: Path,
+                 network: Network, binary: Path, arguments: list[str], http_port: int) -> None:
+        self.name, self.number, self.ports = name, ports[name], ports
+        self.data, self.log_path = data, log_path
+        self.network, self.binary, self.arguments = network, binary, arguments
+        self.host = address(self.number)
+        self.http = (self.host, http_port)
+        self.environment = dict(os.environ)
         self.process: subprocess.Popen | None = None
         self.paused = False
         self.told_to_end = False
         self.log_began = 0
-        self._mount(directory / f"{self.name}.image", "tmpfs" if number % 3 == 2 else "ext4",
+
+    @property
+    def peer_host(self) -> str:
+        return self.network.peer_address(self.number)
+
+    def start(self) -> None:
+        self.paused = self.told_to_end = False
+        self.log_began = self.log_path.stat().st_size if self.log_path.exists() else 0
+        peers = ",".join(f"{name}={self.network.peer_address(port)}:8300"
+                         for name, port in self.ports.items())
+        own = [f"--name={self.name}", f"--data-dir={self.data}", f"--cluster={peers}",
+               f"--advertise={self.peer_host}", f"--http-port={self.http[1]}"]
+        with open(self.log_path, "ab") as log:
+            self.process = subprocess.Popen(
+                [*self.network.command(self.number), str(self.binary), "server", *own, *ARGUMENTS,
+                 *self.arguments], stdout=log, stderr=log, stdin=subprocess.DEVNULL,
+                env=self.environment, preexec_fn=die_with_parent)
+
+    def alive(self) -> bool:
+        return self.process is not None and self.process.poll() is None
+
+    def said(self) -> str:
+        """Its log since its last start."""
+        return self.log_path.read_bytes()[self.log_began:].decode(errors="replace")
+
+    def kill(self) -> None:
+        self.told_to_end = True
+        self.process.kill()
+        self.process.wait()
+
+    def administer(self, *words: str) -> int | None:
+        """The exit code of a command of roost that asks this server; None if it does not end."""
+        command = [str(self.binary), *words, "--address", f"http://{self.host}:{self.http[1]}"]
+        try:
+            return subprocess.run(command, capture_output=True, check=False,
+                                  timeout=COMMAND_SECONDS).returncode
+        except subprocess.TimeoutExpired:
+            return None
+
+
+class Node(Server):
+    """A member of the cluster under test."""
+
+    def __init__(self, directory: Path, name: str, ports: dict[str, int], network: Network,
+                 binary: Path, library: Path, arguments: list[str], mebibytes: int) -> None:
+        self.disk = directory / name
+        super().__init__(name, ports, self.disk / "data", directory / f"{name}.log", network,
+                         binary, arguments, HTTP_PORT)
+        self.trigger = directory / f"{name}.trigger"
+        self.ballast = self.disk / "ballast"
+        self.zookeeper = (self.host, 2181)
+        self.environment |= {"LD_PRELOAD": str(library), "SYNCFAULT_TRIGGER": str(self.trigger)}
+        self._mount(directory / f"{name}.image", "tmpfs" if self.number % 3 == 2 else "ext4",
                     mebibytes)
 
     def _mount(self, image: Path, kind: str, mebibytes: int) -> None:
@@ -57,34 +107,15 @@ class Node:
         run("mkfs.ext4", "-q", "-m", "0", "-F", image)
         run("mount", "-o", "loop", image, self.disk)
 
-    def start(self) -> None:
-        self.paused = self.told_to_end = False
-        self.log_began = self.log_path.stat().st_size if self.log_path.exists() else 0
-        environment = dict(os.environ, LD_PRELOAD=str(self.library),
-                           SYNCFAULT_TRIGGER=str(self.trigger))
-        with open(self.log_path, "ab") as log:
-            self.process = subprocess.Popen(
-                [*self.network.command(self.number), str(self.binary), "server", *self.arguments],
-                stdout=log, stderr=log, stdin=subprocess.DEVNULL, env=environment,
-                preexec_fn=die_with_parent)
-
-    def alive(self) -> bool:
-        return self.process is not None and self.process.poll() is None
-
     def ended_alone(self) -> str:
         """What is wrong about its end, or "" where it runs or had cause to end."""
         if self.process is None or self.alive() or self.told_to_end:
             return ""
-        said = self.log_path.read_bytes()[self.log_began:].decode(errors="replace")
+        said = self.said()
         status = self.process.returncode
         if has_cause(status, said):
             return ""
         return f"{self.name} ended by itself with {status}: " + " | ".join(said.splitlines()[-3:])
-
-    def kill(self) -> None:
-        self.told_to_end = True
-        self.process.kill()
-        self.process.wait()
 
     def terminate(self) -> None:
         """As an operator stops it; it must end by itself, and well."""
@@ -166,14 +197,17 @@ class Cluster:
     def __init__(self, directory: Path, count: int, seed: int, binary: Path,
                  arguments: list[str], seconds: float) -> None:
         self.directory = directory
-        self.network = Network(directory, count, seed)
+        self.binary, self.arguments = binary, arguments
+        # Each node has a spare machine beside its own.
+        self.network = Network(directory, 2 * count, seed)
         library = compile_c(Path(__file__).parent / "syncfault.c", directory / "syncfault.so",
                             "-shared", "-fPIC")
-        peers = ",".join(f"n{i}={address(i)}:8300" for i in range(1, count + 1))
+        self.ports = {f"n{i}": i for i in range(1, count + 1)}
         mebibytes = DISK_MEBIBYTES + int(seconds / 60 * DISK_MEBIBYTES_PER_MINUTE)
-        self.nodes = [Node(directory, i, self.network, binary, peers, library, arguments,
+        self.nodes = [Node(directory, name, self.ports, self.network, binary, library, arguments,
                            mebibytes)
-                      for i in range(1, count + 1)]
+                      for name in self.ports]
+        self.visitors: list[Server] = []
 
     def start(self) -> None:
         for node in self.nodes:
@@ -185,6 +219,21 @@ class Cluster:
 
     def node(self, number: int) -> Node:
         return self.nodes[number - 1]
+
+    def spare_port(self, node: Node) -> int:
+        return len(self.nodes) + node.number
+
+    def visit(self, name: str, data: Path, ports: dict[str, int]) -> Server:
+        """Starts a server that is no member, until all is healed."""
+        visitor = Server(name, ports, data, Path(f"{data}.log"), self.network, self.binary,
+                         [*self.arguments, "--zookeeper-port=-1"], VISITOR_HTTP_PORT)
+        visitor.start()
+        self.visitors.append(visitor)
+        return visitor
+
+    def dismiss_visitors(self) -> None:
+        while self.visitors:
+            self.visitors.pop().kill()
 
     def fit(self) -> list[Node]:
         """Nodes of a majority that must serve: they run, reach each other and the clients."""
@@ -199,6 +248,7 @@ class Cluster:
     def undo(self) -> list[str]:
         """Heals everything: network, disks, paused and ended processes; answers as revive."""
         self.network.mend()
+        self.dismiss_visitors()
         for node in self.nodes:
             node.sync_well()
             node.make_room()
@@ -215,6 +265,7 @@ class Cluster:
         return [text for text in found if text]
 
     def discard(self) -> None:
+        self.dismiss_visitors()
         for node in self.nodes:
             if node.alive():
                 node.kill()
@@ -236,16 +287,21 @@ def leader_known_by(node: Node, seconds: float = 1) -> str:
         connection.close()
 
 
-def request(node: Node, method: str, path: str, body: bytes = b"") -> int:
-    """The status of the response; 0 if there is none."""
-    connection = http.client.HTTPConnection(*node.http, timeout=REQUEST_SECONDS)
+def ask(server: Server, method: str, path: str, body: bytes = b"") -> tuple[int, bytes]:
+    """The status and the body of the response; status 0 if there is none."""
+    connection = http.client.HTTPConnection(*server.http, timeout=REQUEST_SECONDS)
     try:
         connection.request(method, path, body)
-        return connection.getresponse().status
+        reply = connection.getresponse()
+        return reply.status, reply.read()
     except (OSError, http.client.HTTPException):
-        return 0
+        return 0, b""
     finally:
         connection.close()
+
+
+def request(server: Server, method: str, path: str, body: bytes = b"") -> int:
+    return ask(server, method, path, body)[0]
 
 
 def leader(cluster: Cluster, seconds: float = 10) -> Node | None:
@@ -255,7 +311,7 @@ def leader(cluster: Cluster, seconds: float = 10) -> Node | None:
         running = [n for n in cluster.nodes if n.alive() and not n.paused]
         named = [leader_known_by(n) for n in running]
         for node in cluster.nodes:
-            if named.count(node.host) >= cluster.majority:
+            if named.count(node.peer_host) >= cluster.majority:
                 return node
         time.sleep(0.05)
     return None

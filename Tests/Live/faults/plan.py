@@ -4,17 +4,17 @@ import random
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-# How often each is chosen. injury.py says what each does.
+# How often each is chosen. injury.py and members.py say what each does.
 KINDS = {
     "kill": 10, "vanish": 5, "pause": 10, "restart": 5, "kill-all": 2,
     "isolate": 10, "cut-off": 6, "deaf": 5, "mute": 5, "split": 8, "bridge": 3, "pair": 5,
     "slow-net": 6, "lossy-net": 6, "slow-sync": 6, "hung-sync": 6, "failed-sync": 5,
     "full-disk": 6, "transfer": 4, "full-leader": 3, "older-disk": 4, "lost-tail": 3,
+    "wiped": 4, "copy": 3, "move": 6, "old-members": 3, "other-cluster": 3,
 }
-WHOLE_CLUSTER = {"kill-all", "split", "bridge", "slow-net", "lossy-net", "transfer", "full-leader",
-                 "older-disk", "lost-tail"}
-# Struck alone: a cluster survives an older disk only while its other members are well.
-ALONE = {"full-leader", "older-disk", "lost-tail"}
+# Struck alone: a cluster survives these only while its other members are well.
+ALONE = {"full-leader", "older-disk", "lost-tail", "wiped", "copy", "old-members", "other-cluster"}
+WHOLE_CLUSTER = {"kill-all", "split", "bridge", "slow-net", "lossy-net", "transfer", "move", *ALONE}
 TOGETHER = [55, 33, 12]
 HOLD_SECONDS = (0.5, 7.0)
 CALM_SECONDS = (0.1, 2.0)

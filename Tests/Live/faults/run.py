@@ -16,8 +16,9 @@ from faults.clients.znodes import ZnodeAppender, ZnodeClient
 from faults.ending import finish, stop_well
 from faults.history import History
 from faults.injury import Injury
+from faults.members import NEED_EARLIER_CLUSTER, found_earlier_cluster
 from faults.nodes import Cluster, Node
-from faults.plan import Step, steps
+from faults.plan import KINDS, Step, steps
 from faults.wrong import WRONGS
 
 PACE_SECONDS = 0.04
@@ -104,6 +105,8 @@ class Run:
         """The report; "violations" is empty where every promise was kept."""
         report: dict | None = None
         try:
+            if not self.wrong and NEED_EARLIER_CLUSTER.intersection(self.options.only or KINDS):
+                found_earlier_cluster(self.cluster)
             self.cluster.start()
             for probe in self.probes:
                 probe.start()
