@@ -83,8 +83,9 @@ def await_waiting(engine, pod, reason):
 
 
 def voters(pod):
-    done = pod.execute(["roost", "members", "--json"])
-    return sorted(one["Name"] for one in json.loads(done.stdout)["Members"] if one["Voter"]) if done.stdout else []
+    status, body = http_get(f"{pod.http}/v1/roost/members", 10)
+    assert status == 200, body
+    return sorted(member["Name"] for member in json.loads(body)["Members"] if member["Voter"])
 
 
 def keys(pod):
@@ -138,7 +139,7 @@ def lose_a_volume(engine, writer):
     done = engine.pods[asked].execute(shlex.split(command))
     assert done.returncode == 0, done.stderr
     await_ready(engine, name)
-    eventually(lambda: voters(pod) == engine.manifest.names, what=f"{name} votes")
+    assert voters(pod) == engine.manifest.names, "it is ready before it votes"
 
 
 def test_the_manuals_containers_lose_no_acknowledged_write(engine, writer):
