@@ -9,10 +9,13 @@ from dataclasses import dataclass
 from faults.clients.base import Answer, Client, Lost, World
 from faults.clients.keys import UNKNOWN_MAX
 from faults.history import Operation
+from faults.network import CLIENTS, address
 
 TTL_SECONDS = 10
 # Long enough that sessions run out of their time meanwhile.
 OPERATIONS_MAX = 1200
+# The sessions' node in the catalog. A member's would end them when the member is removed.
+CATALOG_NODE = {"Node": "lock-holders", "Address": address(CLIENTS)}
 
 
 class Locks:
@@ -55,6 +58,7 @@ class LockClient(Client):
         self.locks = locks
         self.slot = number % len(locks.used)
         self.mine: Holding | None = None
+        self.is_registered = False
 
     def turn(self) -> None:
         key = self.locks.take(self.slot)
@@ -78,11 +82,19 @@ class LockClient(Client):
         return self.history.begin(f"lock/{key}", kind, *arguments, client=self.name,
                                   node=self.place.name)
 
+    def register(self) -> None:
+        answer = self.send("PUT", "/v1/catalog/register", json.dumps(CATALOG_NODE))
+        if answer.status != 200:
+            self.in_need(answer)
+        self.is_registered = True
+
     def open_session(self, key: str) -> None:
+        if not self.is_registered:
+            self.register()
         ttl, lazy = self.dice.random() < 0.5, self.dice.random() < 0.5
         # No checks: by default a session ends with its node's serfHealth, which a node that is cut
         # off or paused for 5 s loses, and rightly.
-        wish = {"LockDelay": "0s", "Name": self.name, "Checks": []}
+        wish = {"LockDelay": "0s", "Name": self.name, "Node": CATALOG_NODE["Node"], "Checks": []}
         wish |= {"TTL": f"{TTL_SECONDS}s"} if ttl else {}
         called = time.monotonic()
         answer = self.send("PUT", "/v1/session/create", json.dumps(wish))
