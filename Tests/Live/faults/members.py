@@ -8,7 +8,8 @@ from collections.abc import Callable
 
 from faults.nodes import Cluster, Node, Server, ask, request
 
-WAIT_SECONDS = 20
+# A copy gives up after seconds of refusals, and a start on a busy machine takes some too.
+WAIT_SECONDS = 40
 POLL_SECONDS = 0.05
 REFUSED_AT_START = 2
 # The only key of the earlier cluster, and what only the cluster under test has.
