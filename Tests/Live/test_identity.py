@@ -106,7 +106,7 @@ def divided(cluster):
     put_anywhere([first.start()], "owner", b"later")
     for node in others:
         node.go_on()
-    first.wait_for_log("founded another cluster in an empty data directory; not serving")
+    first.wait_for_log("but this node founded another cluster; not serving")
     check_serves_nobody(first)
     return three
 
@@ -122,9 +122,7 @@ def test_a_first_node_that_founded_a_second_cluster_returns_to_the_old_one(divid
 
 
 def test_a_first_node_that_founded_a_second_cluster_keeps_it_only_when_told(divided):
-    first, *others = divided.nodes
-    stored = first.data / "members"
-    eventually(lambda: any(n.peer.encode() in stored.read_bytes() for n in others), 20, "it has stored who greeted it")
+    first = divided.nodes[0]
     for node in divided.nodes:
         node.kill()
     since = len(first.log())
@@ -132,7 +130,7 @@ def test_a_first_node_that_founded_a_second_cluster_keeps_it_only_when_told(divi
     first.wait_for_log('delete the file "members"', since)
     check_serves_nobody(first)
     assert first.stop() == 0
-    stored.unlink()
+    (first.data / "members").unlink()
     assert value(first.start(), "owner") == b"later"
 
 

@@ -134,7 +134,7 @@ def test_a_node_that_waits_to_join_takes_a_new_certificate(build, authority):
     paper = authority.expired("n5")
     words = ["--peer-tls=require", *arguments(paper, authority)]
     node = newcomer(three, words, "n5")
-    eventually(lambda: "join failed, retrying" in node.log())
+    eventually(lambda: "other side says this certificate has expired" in node.log())
     paper.replace(authority.node("n5", folder="renewed"))
     node.wait_until_serving()
 
@@ -211,7 +211,7 @@ def test_who_is_no_node_does_not_join(serving, authority, stranger, kind):
                      f"--tls-key={paper.key}", f"--tls-ca={both}"]
         node = newcomer(serving, words)
         eventually(told)
-        eventually(lambda: "join failed, retrying" in node.log()
+        eventually(lambda: f"no cluster found; {serving.nodes[0].peer}: " in node.log()
                    or "rejected this node" in node.log())
         assert not node.serves()
         node.discard()
@@ -321,7 +321,7 @@ def test_a_running_cluster_changes_over_to_tls(build, authority):
         assert all(get_raw(connection, key) == b"v" for key in done[::7])
     # And what is plain now stays out.
     plain = newcomer(three, [])
-    eventually(lambda: "join failed, retrying" in plain.log())
+    eventually(lambda: f"no cluster found; {three.nodes[0].peer}: " in plain.log())
     assert not plain.serves()
 
 
