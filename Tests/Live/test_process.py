@@ -67,7 +67,8 @@ def children(pid):
 
 def request(process, path, body):
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-    opener.open(urllib.request.Request(process.http + path, json.dumps(body).encode(), method="PUT"), timeout=10).close()
+    put = urllib.request.Request(process.http + path, json.dumps(body).encode(), method="PUT")
+    opener.open(put, timeout=10).close()
 
 
 @both
@@ -77,7 +78,8 @@ def test_the_soft_limit_of_open_files_is_raised(start, role):
 
 
 @pytest.mark.parametrize(("role", "port"), [
-    ("server", "zookeeper"), ("server", "http"), ("server", "dns"), ("server", "peer"), ("agent", "http"), ("agent", "dns")])
+    ("server", "zookeeper"), ("server", "http"), ("server", "dns"), ("server", "peer"),
+    ("agent", "http"), ("agent", "dns")])
 def test_out_of_descriptors_it_waits_and_says_so_once(start, role, port):
     """It spun on accept(2), and logged nothing."""
     process = start(role)
