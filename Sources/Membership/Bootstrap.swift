@@ -274,12 +274,13 @@ package struct Bootstrap: Sendable {
         return negotiate(now: now, random: &random)
     }
 
-    /// Addresses of members whose cluster this node may join.
+    /// Addresses of members whose cluster this node may join. One wrong address in a list must not
+    /// lead it into another cluster.
     private var members: [String] {
         let found = views.filter { view in
             view.introduction.foundingID != nil
                 && (settings.listed.count <= 1 || greeters.contains(view.server.address)
-                    || settings.listed.contains { $0.name == view.server.name })
+                    || view.introduction.list == settings.listText)
         }
         return found.map(\.address) + olderMembers
     }

@@ -37,7 +37,8 @@ extension Bootstrap {
                 return settings.otherDatacenter(of: view.server.name, datacenter)
             }
             guard view.introduction.foundingID != nil else { return nil }
-            return "\(view.address) is \(view.server.name), a member of another cluster"
+            return "\(view.server.name) at \(view.address) is a member, and has another --cluster: "
+                + "these are different clusters; check the list, or use --join to enter that one"
         }
     }
 

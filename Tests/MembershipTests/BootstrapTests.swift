@@ -42,6 +42,16 @@ import Testing
         #expect(servers.ends.count == 3)
     }
 
+    @Test(arguments: [true, false])
+    func `a listed member is joined only if it has the same list`(_ isSame: Bool) {
+        var servers = NewServers()
+        servers.start(9) { $0.listed = list([2, 9]) }
+        let member = roster(entry(2)) { settings, _ in settings.listed = list([2, isSame ? 9 : 1]) }
+        servers.others["h2:1"] = .introduction(member.introduction)
+        servers.settle()
+        #expect(servers.joins == (isSame ? ["h2:1"] : []) && servers.ends.isEmpty)
+    }
+
     @Test func `one server expects three, and the cluster has the level that all share`() throws {
         var servers = NewServers()
         servers.start(3, expecting(3, seeds: []))
