@@ -62,6 +62,8 @@ package final class PeerLinks: ReplicaPeers, Sendable {
         deliver: @escaping @Sendable (PeerDelivery) -> Void
     ) {
         group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
+        // For single requests. Created later, it would trap if no descriptor is left.
+        _ = MultiThreadedEventLoopGroup.singleton
         let pool = NIOThreadPool(numberOfThreads: 1)
         pool.start()
         shared = Shared(
