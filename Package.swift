@@ -443,6 +443,7 @@ let package = Package(
             [
                 "ZooKeeperProtocol", "ConsulProtocol", "ConsulConfiguration", "DNSProtocol",
                 "HealthChecks", "PeerProtocol", "RaftStore", "Backup", "Commands", "Bytes",
+                "Membership",
             ],
             path: "Fuzz/Entry"
         ),

@@ -1,4 +1,5 @@
 import Bytes
+import Membership
 import PeerProtocol
 
 /// Frames on a node's peer port. The first byte is the frame's kind, the others are its body: a
@@ -6,6 +7,8 @@ import PeerProtocol
 package enum PeerFrameEntry {
     package static func run(_ input: [UInt8]) {
         _ = try? FrameHead(input.rawSpan, bodyBytesMax: 1 << 20)
+        // The file `members` is made of the same parts.
+        _ = StoredMembership(decoding: Array("ROOSTMB1".utf8) + input)
         guard let kind = input.first else { return }
         let body = input.rawSpan.extracting(1..<input.count)
         guard let frame = try? PeerFrame(kind: kind, body: body) else { return }
