@@ -56,7 +56,7 @@ def raise_level(cluster, to):
 
 # MARK: Joining
 
-@each_release(usual=RELEASES)
+@each_release()
 def test_a_new_node_joins_an_older_cluster(cluster, release):
     two = cluster(2, kind=release.node)
     put_anywhere(two.nodes, "of", b"before")
@@ -67,7 +67,7 @@ def test_a_new_node_joins_an_older_cluster(cluster, release):
     finish_the_upgrade(two)
 
 
-@each_release(usual=RELEASES)
+@each_release()
 def test_an_older_node_joins_a_new_cluster_whose_level_is_held(cluster, release):
     two = cluster(2, kind=Held)
     assert levels(two) == {1}

@@ -113,7 +113,7 @@ def start_old(plan, release, flags=listing, is_restored=False, **options):
 
 
 @pytest.mark.parametrize(("release", "flags", "is_restored"), [
-    *cases(listing, False, name="cluster", usual=RELEASES),
+    *cases(listing, False, name="cluster"),
     *cases(joining, False, name="join", usual=OLDEST),
     *cases(expecting, False, name="bootstrap-expect"),
     *cases(joining, True, name="restore"),
