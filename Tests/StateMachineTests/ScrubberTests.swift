@@ -124,9 +124,9 @@ import Testing
         summary.encode(into: &again)
         #expect(try StateSummary(decoding: again.bytes.rawSpan) == summary)
         writer = ByteWriter()
-        for field in UInt64(1)...20 { writer.integer(field == 1 ? 4 : field) }
+        for field in UInt64(1)...20 { writer.integer(field == 1 ? 5 : field) }
         let newer = writer.bytes
-        #expect(throws: StateError.newerLevel(found: ClusterLevel(3), newest: .two)) {
+        #expect(throws: StateError.newerLevel(found: ClusterLevel(4), newest: .three)) {
             try StateSummary(decoding: newer.rawSpan)
         }
     }
