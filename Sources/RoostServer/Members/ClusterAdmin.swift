@@ -249,7 +249,7 @@ final class ClusterAdmin: Sendable {
 }
 
 /// Why an admin request failed.
-struct AdminError: Error {
+struct AdminError: Error, CustomStringConvertible {
     /// HTTP's.
     let status: Int
     let text: String
@@ -258,4 +258,6 @@ struct AdminError: Error {
         self.status = status
         self.text = text
     }
+
+    var description: String { text }
 }
