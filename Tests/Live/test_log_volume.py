@@ -4,10 +4,11 @@ import os
 import subprocess
 
 import pytest
+import requests
 from kazoo.client import KazooClient
 from kazoo.exceptions import KazooException
 
-from servers import eventually
+from servers import Roost, eventually, http_get
 from test_disk_full import disk, take_every_block  # noqa: F401
 from test_roost_log import roost_log
 
@@ -72,8 +73,10 @@ def test_deletes_go_on_after_a_sparse_copy_and_large_writes(launch, memory_disk,
 
 
 def test_a_sparse_copy_serves_on_a_disk_without_room_for_its_holes(launch, disk):  # noqa: F811
+    """By HTTP: a full disk takes no new ZooKeeper session."""
     first = launch()
-    create_znodes(first, 20).stop()
+    for number in range(20):
+        assert requests.put(f"{first.http}/v1/kv/kept/{number}", data=bytes(5000), timeout=10).text == "true"
     assert first.stop() == 0
     place = disk("ext4", 96)
     subprocess.run(["cp", "-a", "--sparse=always", first.data, place / "data"], check=True)
@@ -81,11 +84,15 @@ def test_a_sparse_copy_serves_on_a_disk_without_room_for_its_holes(launch, disk)
     space = os.statvfs(place)
     taken = space.f_bavail * space.f_frsize - (14 << 20)
     subprocess.run(["fallocate", "-l", str(taken), place / "others"], check=True)
-    server = launch(data=place / "data")
-    client = connect(server)
-    for number in range(20):
-        client.delete_async(f"/kept/{number}").get(timeout=10)
-    client.stop()
+    server = Roost(first.directory / "copy", data=place / "data")
+    try:
+        server.spawn()
+        eventually(lambda: http_get(f"{server.http}/v1/kv/kept/0?raw") == (200, bytes(5000)), 30, "it serves reads")
+        for number in range(20):
+            assert requests.delete(f"{server.http}/v1/kv/kept/{number}", timeout=10).text == "true"
+        assert http_get(f"{server.http}/v1/kv/kept/?keys")[0] == 404
+    finally:
+        server.discard()
 
 
 def test_a_state_that_is_ahead_shows_damage_after_a_power_loss(launch):

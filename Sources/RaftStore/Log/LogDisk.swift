@@ -17,7 +17,8 @@ package protocol LogDisk: AnyObject, Sendable {
     func write(_ bytes: RawSpan, at place: Int) throws(StoreError)
     /// False if such a write would need blocks that the disk does not have.
     func canWrite(byteCount: Int, in slot: Slot) throws(StoreError) -> Bool
-    /// Allocates the blocks that slots of a sparse copy lack, while `freeBytes` stay free.
+    /// Allocates the blocks that slots of a sparse copy lack, while `freeBytes` stay free; those
+    /// of `first` also with less.
     func fillHoles(first: Slot, leaving freeBytes: Int) throws(StoreError)
     func space() throws(StoreError) -> LogSpace
     /// Adds a slot of zeros that takes `byteCount` bytes of the file. Durable when it returns.

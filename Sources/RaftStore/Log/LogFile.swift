@@ -26,6 +26,9 @@ final class LogFile: LogDisk {
     /// What a write needs on top of its bytes where it takes new blocks: the file system's own
     /// trees are copied too.
     private static let marginBytes = 256 << 10
+    /// The slot that is written to may take the rest of the reserve: the state would otherwise, and
+    /// not even a vote or a delete could be stored.
+    private static let leftByFirstBytes = 1 << 20
 
     private let table: LogTable
     private let marker: IntegrityMarker
@@ -132,7 +135,8 @@ final class LogFile: LogDisk {
     func fillHoles(first: Slot, leaving freeBytes: Int) throws(StoreError) {
         while let slot = sparse.withLock({ $0.contains(first) ? first : $0.first }) {
             // Asked before: ext4 keeps the blocks that a failed allocation got.
-            guard try space().freeBytes - slot.byteCount >= freeBytes else { return }
+            let kept = slot == first ? min(freeBytes, Self.leftByFirstBytes) : freeBytes
+            guard try space().freeBytes - slot.byteCount >= kept else { return }
             do throws(DiskError) { try file.allocate(at: slot.place, count: slot.byteCount) } catch
             {
                 guard error.isDiskFull else { throw StoreError(error) }
