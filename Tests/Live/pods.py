@@ -275,11 +275,14 @@ class Engine:
         self.key = base64.b64encode(os.urandom(32)).decode()
         (directory / "peer.key").write_text(f"{self.key}\n")
         (directory / "resolv.conf").write_text(f"nameserver {GATEWAY}\n{manifest.resolver}")
+        (directory / "resolv.conf").chmod(0o644)
 
     @contextlib.contextmanager
     def open(self):
         libc = ctypes.CDLL(None)
         with open("/proc/thread-self/ns/net") as outside, contextlib.ExitStack() as stack:
+            # Other tests' libraries change it for the whole process, and the pods are not root.
+            stack.callback(os.umask, os.umask(0o022))
             assert libc.unshare(CLONE_NEWNET) == 0
             stack.callback(libc.setns, outside.fileno(), CLONE_NEWNET)
             run("ip", "link", "add", "name", "lan", "address", "02:42:00:00:00:01", "up", "type", "bridge")

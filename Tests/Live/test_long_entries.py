@@ -7,7 +7,8 @@ import pytest
 
 from cluster import Cluster
 from jute import Session, create_body, multi_body, multi_results, operation, ustring
-from servers import http_get
+from releases import metric
+from servers import eventually, http_get
 
 pytestmark = pytest.mark.roost_only
 
@@ -56,9 +57,13 @@ def test_the_log_does_not_wait_while_a_session_with_many_ephemerals_ends(three):
     began = time.monotonic()
     assert session.reply(session.send("closeSession"), 120).err == 0
     took = time.monotonic() - began
+    ended = metric(leader, "roost_raft_commit_index")
     questions.is_over = True
     questions.join(30)
     for node in three.nodes:
+        # A follower that takes seconds for the entry sends clients away until it has applied it.
+        eventually(lambda: metric(node, "roost_raft_applied_index") >= ended, 60, f"{node.name} has applied it")
+        node.wait_until_serving()
         other = Session(node.zookeeper)
         other.must("sync", ustring("/many"))
         assert other.children("/many") == []
