@@ -336,7 +336,7 @@ package struct Bootstrap: Sendable {
         }
         for response in survey.responses {
             guard case .notReady(let text) = response.body else { continue }
-            return .wait("\(response.address) is not ready, or runs an older version: \(text)")
+            return .wait("\(response.address) may be in a cluster, and is not ready: \(text)")
         }
         return nil
     }

@@ -10,6 +10,8 @@ import Raft
 package enum DialError: Error, CustomStringConvertible, Sendable {
     case refused(PeerRefusal)
     case silent
+    /// The connection was accepted, and stayed open without a response.
+    case stalled
     /// The TLS handshake failed.
     case insecure(String)
     case frame(PeerError)
@@ -22,7 +24,7 @@ package enum DialError: Error, CustomStringConvertible, Sendable {
     package var description: String {
         switch self {
         case .refused(let refusal): refusal.text
-        case .silent: "no response"
+        case .silent, .stalled: "no response"
         case .insecure(let reason): "TLS: \(reason)"
         case .frame(let error): "invalid peer protocol: \(error)"
         case .unexpected: "unexpected response"
@@ -141,8 +143,8 @@ enum Dialler {
         connecting.cascadeFailure(to: secured)
         return connecting.flatMap { channel in
             let timeout = loop.scheduleTask(in: .milliseconds(milliseconds)) {
-                secured.fail(DialError.silent)
-                response.fail(DialError.silent)
+                secured.fail(DialError.stalled)
+                response.fail(DialError.stalled)
                 channel.close(promise: nil)
             }
             return secured.futureResult.flatMap {

@@ -96,6 +96,9 @@ extension PeerLinks {
             case .notReady: return .notReady(refusal.text)
             default: return .failed(refusal.text)
             }
+        } catch DialError.stalled {
+            // A member that is paused or overloaded must not be taken for no cluster.
+            return .notReady("it accepts connections, and does not respond")
         } catch { return .failed(DialError.text(error)) }
     }
 

@@ -71,6 +71,18 @@ import Testing
         #expect(servers.joins.count == 2)
     }
 
+    @Test func `no cluster is founded while a server that may have one is stalled`() {
+        var servers = NewServers()
+        servers.others["h9:1"] = .notReady("stalled")
+        servers.start(1, expecting(2, seeds: ["h2:1", "h9:1"]))
+        servers.start(2, expecting(2, seeds: ["h9:1"]))
+        servers.settle()
+        #expect(servers.ends.isEmpty && servers.all["h1:1"]?.reason.hasPrefix("h9:1 may") == true)
+        servers.others = [:]
+        servers.settle()
+        #expect(servers.ends.count == 2)
+    }
+
     @Test func `servers of another datacenter are named, and not counted`() {
         var servers = NewServers()
         servers.start(1, expecting(2, seeds: ["h2:1"]))

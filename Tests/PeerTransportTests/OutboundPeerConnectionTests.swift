@@ -206,6 +206,21 @@ import Testing
         try await second.links.stop()
     }
 
+    /// Three new servers founded a second cluster while the old ones were paused.
+    @Test func `a port that accepts and is silent may be a member's, a closed one not`()
+        async throws
+    {
+        let silent = try await ServerBootstrap(group: .singletonMultiThreadedEventLoopGroup)
+            .bind(host: "127.0.0.1", port: 0).get()
+        let address = "127.0.0.1:\(try #require(silent.localAddress?.port))"
+        let own = makeRoster(1).introduction
+        let stalled = await PeerLinks.inquire(address, own, plain).map(\.body)
+        #expect(stalled == [.notReady("it accepts connections, and does not respond")])
+        try await silent.close()
+        let closed = await PeerLinks.inquire("127.0.0.1:1", own, plain).map(\.body)
+        #expect(closed == [.failed("Connection refused")])
+    }
+
     @Test func `a member introduces itself at every address of a name`() async throws {
         let pair = try await Pair()
         let own = pair.first.roster.read { $0.introduction }
