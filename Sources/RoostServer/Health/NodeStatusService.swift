@@ -47,7 +47,8 @@ final class NodeStatusService: Sendable {
             loopsTurnedAt: engine.loops.ranAt,
             status: engine.sharedStatus.current
         )
-        inputs.isLogFull = counters.slots.sizes.isDiskFull
+        // Not while only growing fails: writes are accepted then, and are what ends that state.
+        inputs.isLogFull = counters.slots.room != .normal
         inputs.isStateFull = counters.isStateFull.load(ordering: .relaxed)
         inputs.awaitsVote = engine.awaitsVote.load(ordering: .relaxed)
         inputs.isLeaving = isLeaving.load(ordering: .relaxed)
