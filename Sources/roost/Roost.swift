@@ -36,7 +36,7 @@ struct Roost: AsyncParsableCommand {
               unreachable, 4 local file or configuration error, 5 damaged file, 6 wrong kind of
               file or newer format, 64 wrong usage
             """,
-        version: "0.6.0",
+        version: "0.7.0",
         subcommands: [
             AgentCommand.self,
             ServerCommand.self, KeyCommands.self, WatchCommand.self, SessionCommands.self,
