@@ -139,7 +139,10 @@ final class ServerSurroundings: ReplicaSurroundings {
 
     func removed(by peer: NodeID) {
         logger.error(
-            "this node was removed from the cluster; not serving; stop it",
+            """
+            this node was removed from the cluster; not serving; stop it, or start it with an \
+            empty data directory to join again
+            """,
             metadata: ["peer": "\(label(of: peer))"]
         )
     }

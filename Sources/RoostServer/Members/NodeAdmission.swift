@@ -24,7 +24,8 @@ struct NodeAdmission: Sendable {
         let status = sharedStatus.current
         guard status.isLeader else {
             guard !status.leaderAddress.isEmpty else {
-                return .failure(PeerRefusal(.notReady, "no leader"))
+                let text = "no leader; if most voters are lost for good, see DisasterRecovery.md"
+                return .failure(PeerRefusal(.notReady, text))
             }
             return .failure(PeerRefusal(.notLeader, status.leaderAddress))
         }
