@@ -147,6 +147,13 @@ final class Deployment {
             server.settings.seeds = [servers[1].address]
             server.settings.expected = 0
         }
+        // Its list was corrected, and the running members still have the earlier one.
+        if server.process?.bootstrap?.reason.contains("use --join") == true {
+            server.stop()
+            server.settings.listed = []
+            server.settings.seeds = servers.filter { $0 !== server }.map(\.address)
+            server.settings.expected = 0
+        }
         server.start()
     }
 
