@@ -151,6 +151,10 @@ class Closed(Exception):
     """The server closed the connection."""
 
 
+class ClosedWhileSending(Closed, ConnectionError):
+    """It did so before it had read all, as after the length of a frame that is too long."""
+
+
 class ZooKeeperError(Exception):
     def __init__(self, code):
         super().__init__(f"error {code}")
@@ -173,7 +177,10 @@ class Wire:
 
     def send_raw(self, data):
         self.socket.settimeout(SECONDS)
-        self.socket.sendall(data)
+        try:
+            self.socket.sendall(data)
+        except (ConnectionResetError, BrokenPipeError) as error:
+            raise ClosedWhileSending(f"closed while sending: {error}") from error
 
     def send_frame(self, body):
         self.send_raw(struct.pack(">i", len(body)) + body)
