@@ -72,13 +72,12 @@ extension Bootstrap {
         guard let proposer = promise.proposerEntry else { return begin(promise) }
         let fresh = all.filter { $0.request > promisedAfter }
         let isVoid: Bool
-        if let view = all.first(where: { $0.server.directoryID == proposer.directoryID }) {
+        if let view = all.first(where: { $0.server.continues(proposer) }) {
             isVoid = view.request > promisedAfter && view.introduction.founding?.id != promise.id
         } else {
             // The proposer's directory is lost. If it decided, no other voter has heard of it.
             isVoid = promise.voters.allSatisfy { voter in
-                voter.directoryID == stored.directoryID
-                    || fresh.contains { $0.server.name == voter.name }
+                own.continues(voter) || fresh.contains { $0.server.name == voter.name }
             }
         }
         guard !isVoid else {

@@ -151,4 +151,9 @@ extension MemberEntry {
     func isSame(as other: MemberEntry) -> Bool {
         name == other.name && directoryID == other.directoryID
     }
+
+    /// Whether this is that server, perhaps renamed or moved. Copies of one directory share its ID.
+    func continues(_ earlier: MemberEntry) -> Bool {
+        directoryID == earlier.directoryID && (name == earlier.name || address == earlier.address)
+    }
 }

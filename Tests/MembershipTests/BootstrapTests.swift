@@ -115,6 +115,18 @@ import Testing
         #expect(servers.all["h2:1"]?.reason.hasPrefix("waiting for n1") == true)
     }
 
+    @Test func `a copy of the proposer's directory under another name frees nobody`() throws {
+        var servers = promised()
+        let stored = try #require(servers.all["h2:1"]?.stored)
+        servers.all = [:]
+        servers.start(2, stored: stored) { $0.listed = list([1, 2, 3]) }
+        servers.start(3, stored: StoredMembership(directoryID: id(1))) {
+            $0.listed = list([1, 2, 3])
+        }
+        servers.settle()
+        #expect(servers.all["h2:1"]?.stored.founding == stored.founding)
+    }
+
     @Test(arguments: [1, 9] as [UInt8])
     func `a proposer that restarts, also on an empty disk, frees the others`(_ directory: UInt8) {
         var servers = promised()
