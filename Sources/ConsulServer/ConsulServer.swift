@@ -15,8 +15,8 @@ package import ServerMetrics
 /// replica handle's, or touch a connection of another event loop.
 ///
 /// Map: `Connections` (channel handlers, limits and timeouts), `Routing` (the table of endpoints),
-/// `Tokens` (access control and /v1/acl), `Handlers` (one file per family of endpoints), `Blocking`
-/// (queries and the clients that wait for them), `ConsulAgent` (this node's own registration).
+/// `Tokens` (access control and /v1/acl), `Handlers` (one file per family of endpoints), `Queries`
+/// (reads, and the clients that wait for them), `ConsulAgent` (this node's own registration).
 package enum ConsulFrontEnd {
     /// Adds the handlers of an accepted connection. Call it on the channel's event loop.
     package static func configure(_ channel: any Channel, loop: ConsulLoop) throws {

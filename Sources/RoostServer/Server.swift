@@ -10,14 +10,12 @@ package import Tracing
 ///
 /// It must never hold state that another module owns, or respond to a client.
 ///
-/// Map: `ServerConfiguration` has the checked settings; `Setting` lists them, `SettingsFile` reads
-/// the file, `ResolvedSettings` keeps each value's source. `Storage` opens the data directory.
-/// `ReplicaThread`, `ApplyThread` and `MaintenanceThread` are the threads, `ClientLoops` the event
-/// loops; `Engine` holds all of these. `ServerSurroundings` and `StateFiles` are what the first two
-/// act on. `FrontEnds` serves clients, each port by a `Listener`.
-/// `Members/` runs the module `Membership`, and changes the cluster.
-/// `Checks/` runs the health checks of this server's
-/// catalog node.
+/// Map: `Configuration/` has the checked settings. `Storage/` opens the data directory. `Threads/`
+/// are the threads and event loops, and `Engine/` holds them together. `Ports/` and `DNS/` listen
+/// for clients, under the limits of `Access/` and the TLS of `Security/`. `Members/` runs the module
+/// `Membership`, and changes the cluster. `Checks/` runs the health checks of this server's catalog
+/// node, `Backups/` its snapshots for users. `Probes/`, `Metrics/`, `Tracing/` and `Logs/` report on
+/// the node. `Process/` has signals, clocks and memory.
 package struct Server: Sendable {
     private let configuration: ServerConfiguration
     private let registry: MetricsRegistry

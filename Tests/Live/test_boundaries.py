@@ -74,7 +74,7 @@ def test_every_opcode_gets_values():
 
 def test_every_setting_gets_values():
     known = boundary_settings.settings(BINARY)
-    assert set(known) == set(re.findall(r"(?m)^    case (\w+)$", source("RoostServer/Setting.swift")))
+    assert set(known) == set(re.findall(r"(?m)^    case (\w+)$", source("RoostServer/Configuration/Setting.swift")))
     assert [name for name, values in known.items() if not values] == [], "add them to TEXT_SETTINGS"
     flags = {boundary_settings.flag(name) for name in known} | set(boundary_settings.AGENT_FLAGS)
     assert set(boundary_settings.agent_flags(BINARY)) - flags == set(), "add them to AGENT_FLAGS"
