@@ -1,7 +1,7 @@
 """Older servers, and nodes that change between them and this version.
 
 ROOST_OLD_BIN has their paths, with colons between them and the oldest first. Tools/test takes them from
-the releases, and Tools/upgrade-test builds one from an older commit.
+the releases, and Tools/develop/upgrade-test builds one from an older commit.
 """
 
 import functools

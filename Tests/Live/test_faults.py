@@ -1,5 +1,5 @@
-"""The judges of Tools/faults: they pass what is right, and find what is wrong, in histories made by
-hand. Clusters made wrong on purpose are judged by `Tools/faults --wrongs`."""
+"""The judges of Tools/develop/faults: they pass what is right, and find what is wrong, in histories made by
+hand. Clusters made wrong on purpose are judged by `Tools/develop/faults --wrongs`."""
 
 import itertools
 import time

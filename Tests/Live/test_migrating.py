@@ -91,7 +91,7 @@ def test_a_running_client_goes_on_with_a_cluster_that_begins_above_its_last_zxid
     assert "compared 1 states" in done.stdout, done.stdout
 
 
-@pytest.mark.skipif(not (ZooKeeper.root / "usr/share/java/zookeeper.jar").exists(), reason="needs Tools/peers setup")
+@pytest.mark.skipif(not (ZooKeeper.root / "usr/share/java/zookeeper.jar").exists(), reason="needs Tools/develop/peers setup")
 @pytest.mark.long
 def test_a_running_client_of_the_real_zookeeper_goes_on(tmp_path):
     old = ZooKeeper(tmp_path / "old")

@@ -1,4 +1,4 @@
-"""What Tools/compare-random does with two servers that are the same, and that it finds one made to differ on purpose."""
+"""What Tools/develop/compare-random does with two servers that are the same, and that it finds one made to differ on purpose."""
 
 import pytest
 

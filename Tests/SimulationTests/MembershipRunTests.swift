@@ -6,7 +6,7 @@ import Testing
         var met: Set<OperatorFault> = []
         for seed: UInt64 in 1...40 {
             let run = MembershipRun(seed: seed)
-            #expect(run.run() == nil, "Tools/simulate --members --seed \(seed) --trace")
+            #expect(run.run() == nil, "Tools/develop/simulate --members --seed \(seed) --trace")
             met.formUnion(run.faults.keys)
         }
         #expect(met == Set(OperatorFault.allCases))

@@ -17,8 +17,8 @@ struct RoostChurn: ParsableCommand {
         abstract: "Append to and compact a write-ahead log, and check its size and latency.",
         discussion: """
             EXAMPLES
-              Tools/churn --entries 20000 --seconds-max 120
-              Tools/churn --release --entries 2000000 --json
+              Tools/develop/churn --entries 20000 --seconds-max 120
+              Tools/develop/churn --release --entries 2000000 --json
 
             THE LOAD
               Commits of 1 to --batch entries; 70% of the entries have 16 to 256 bytes, 25% up to

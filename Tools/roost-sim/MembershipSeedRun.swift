@@ -16,7 +16,7 @@ struct MembershipSeedRun {
             let run = MembershipRun(seed: seed, mutant: mutant)
             if options.trace { run.tracer = { print($0) } }
             if let violation = run.run() {
-                var command = "Tools/simulate --members --seed \(seed)"
+                var command = "Tools/develop/simulate --members --seed \(seed)"
                 if let mutant { command += " --mutant \(mutant.rawValue)" }
                 try StandardStream.error.write(
                     "seed \(seed): \(violation)\nrepeat it with: \(command) --trace\n"

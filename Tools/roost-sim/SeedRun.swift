@@ -53,7 +53,7 @@ struct SeedRun {
     private func announce(_ seed: UInt64) { say("seed \(seed) (repeat: \(command(seed)))") }
 
     private func command(_ seed: UInt64) -> String {
-        var command = "Tools/simulate --seed \(seed)"
+        var command = "Tools/develop/simulate --seed \(seed)"
         if let nodes = options.nodes { command += " --nodes \(nodes)" }
         if let mutant = options.mutant { command += " --mutant \(mutant)" }
         return command

@@ -1,9 +1,9 @@
 """Real clusters under faults, each in network namespaces of its own, and the checks of what their
-clients saw. Tools/faults starts this in fresh namespaces.
+clients saw. Tools/develop/faults starts this in fresh namespaces.
 
-    Tools/faults --minutes 3 --nodes 5 --seed 7
-    Tools/faults --seconds 60 --only kill,pause     these faults only
-    Tools/faults --wrongs                           clusters made wrong on purpose must be found
+    Tools/develop/faults --minutes 3 --nodes 5 --seed 7
+    Tools/develop/faults --seconds 60 --only kill,pause     these faults only
+    Tools/develop/faults --wrongs                           clusters made wrong on purpose must be found
 
 Exit code: 0 all promises kept, 1 one was broken, 69 it could not run here.
 """
@@ -28,7 +28,7 @@ REPORT = "report.json"
 
 def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
-        prog="Tools/faults", description=__doc__,
+        prog="Tools/develop/faults", description=__doc__,
         formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--minutes", type=float, default=0, help="how long faults come")
     parser.add_argument("--seconds", type=float, default=0)
@@ -96,7 +96,7 @@ def repeat(given: argparse.Namespace, seed: int) -> str:
     words += [f"--only {given.only}"] if given.only else []
     words += [f"--pace {given.pace:g}"] if given.pace != PACE_SECONDS else []
     words += [f"--argument={a}" for a in given.argument]
-    return f"Tools/faults {' '.join(words)}"
+    return f"Tools/develop/faults {' '.join(words)}"
 
 
 def run_wrongs(given: argparse.Namespace, seed: int) -> int:

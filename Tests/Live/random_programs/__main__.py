@@ -1,10 +1,10 @@
 """Sends random programs to a real server and to Roost at once, compares every answer, and prints the shortest
 program that differs. A program follows from its seed and its number of steps.
 
-    Tools/compare-random --protocol zookeeper --minutes 5
-    Tools/compare-random --protocol consul --programs 200 --steps 20
-    Tools/compare-random --protocol zookeeper --seed 7            one program, with every step if it differs
-    Tools/compare-random --protocol consul --seed 7 --minutes 5   programs 7, 8, 9, ...
+    Tools/develop/compare-random --protocol zookeeper --minutes 5
+    Tools/develop/compare-random --protocol consul --programs 200 --steps 20
+    Tools/develop/compare-random --protocol zookeeper --seed 7            one program, with every step if it differs
+    Tools/develop/compare-random --protocol consul --seed 7 --minutes 5   programs 7, 8, 9, ...
 
 Exit code: 0 no difference, 1 differences (or a server that ended), 69 it could not run here.
 """
@@ -33,7 +33,7 @@ PROTOCOLS = {"zookeeper": ZooKeeperComparison, "consul": ConsulComparison}
 
 def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
-        prog="Tools/compare-random", description=__doc__,
+        prog="Tools/develop/compare-random", description=__doc__,
         formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--protocol", choices=list(PROTOCOLS), required=True)
     parser.add_argument("--seed", type=int, default=0, help="the first program's; alone: this program only")
@@ -63,7 +63,7 @@ class Series:
 
     def repeat(self, seed: int) -> str:
         steps = f" --steps {self.options.steps}" if self.options.steps != STEPS else ""
-        return f"Tools/compare-random --protocol {self.options.protocol} --seed {seed}{steps}"
+        return f"Tools/develop/compare-random --protocol {self.options.protocol} --seed {seed}{steps}"
 
     def say(self, text: str) -> None:
         print(f"{time.monotonic() - self.began:6.0f} s  {text}", flush=True)

@@ -1,7 +1,7 @@
-// The least that a server must do for its clients, measured by Tools/bench-grid --floor: what a
+// The least that a server must do for its clients, measured by Tools/measure/bench-grid --floor: what a
 // machine leaves to any server that sleeps while nothing comes, whatever it is written in.
 //
-//   gcc -O2 -pthread -o floor Tools/floor.c && ./floor PORT LOOPS FILE
+//   gcc -O2 -pthread -o floor Tools/measure/floor.c && ./floor PORT LOOPS FILE
 //
 // It answers roost-bench's requests of both protocols as if every key existed: a loop is a thread
 // that waits in epoll_wait, reads a socket once, and writes each answer with one call. It keeps no
