@@ -20,7 +20,7 @@ enum AgentHandler {
             case .agentMembers: .respond(try AgentMembers.list(request, loop))
             // As in Consul's agent, any other format means JSON.
             case .agentMetrics:
-                .collect(request.parameters.first("format") == "prometheus" ? .prometheus : .json)
+                .collect(request.accept.wantsPrometheus(request.parameters) ? .prometheus : .json)
             case .agentReload: .reload
             case .agentServices: .respond(try services(request, loop))
             case .agentService: try service(request, loop)

@@ -43,7 +43,7 @@ enum AgentHealth {
         if id.bytes.isEmpty { return .text(500, "Bad request: Missing serviceID") }
         let reason = "ServiceId \(id) not found"
         var json = JSONWriter()
-        if request.parameters.first("format") == "text" {
+        if request.accept.wantsText(request.parameters) {
             json.string(reason)
         } else {
             json.beginObject()
@@ -91,7 +91,7 @@ enum AgentHealth {
         _ request: Request
     ) -> Response {
         var response: Response
-        if request.parameters.first("format") == "text" {
+        if request.accept.wantsText(request.parameters) {
             response = Response(
                 head: ResponseHead(status: code, content: .text),
                 body: Array(text.utf8)

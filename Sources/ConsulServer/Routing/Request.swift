@@ -48,6 +48,7 @@ struct Request {
     var client = ClientAddress.none
     /// Token from a header; `?token=` takes precedence.
     var headerToken = ""
+    var accept = AcceptedFormats()
     /// Accessor ID of the client's token, once it is known.
     var accessor: ByteString?
     /// Whether the wait of `HandlerAction.wait` is over.
