@@ -46,7 +46,11 @@ final class BlockingQueries {
 
     // MARK: Evaluating
 
-    /// The result for a client that may wait; nil if it has to wait for the query's turn.
+    /// The result for a client that may wait; nil while the query is throttled.
+    func evaluateUnlessThrottled(_ query: StateQuery, on loop: ConsulLoop) -> QueryResult? {
+        evaluateUnlessResting(query, on: loop)
+    }
+
     func evaluateUnlessResting(_ query: StateQuery, on loop: ConsulLoop) -> QueryResult? {
         if rests.end(of: query, now: loop.replica.clock.monotonic()) != nil { return nil }
         if !postponed.isEmpty, let id = byQuery[query], postponed.contains(id) { return nil }

@@ -27,6 +27,16 @@ enum Endpoint: UInt8, CaseIterable {
     /// The rest of /v1/acl, which is not supported, by allowed methods.
     case aclGet, aclPut, aclPost, aclGetPutDelete
 
+    /// The path that names it in logs and traces.
+    var path: String { RouteTable.path(of: self) }
+
+    /// Whether the rest of the path may be a secret.
+    var hasSecretSuffix: Bool { access == .tokens }
+
+    var bodyKind: BodyLimit.Kind {
+        self == .key ? .keyValue : self == .transaction ? .transaction : .other
+    }
+
     /// Whether it reads the state; its read options are validated before anything else.
     var isRead: Bool {
         switch self {
