@@ -58,8 +58,8 @@ public enum ErrorTexts {
     /// The error of a token without a right, as since Consul 1.12 (acl/errors.go).
     /// - Parameter accessor: the token's accessor ID; nil if the client has sent no token.
     public static func denied(_ accessor: ByteString?, lacks right: AccessRight) -> String {
-        let named = right.resource.map { " on \"\($0)\"" } ?? ""
-        let lacks = "lacks permission '\(right.name)'\(named)"
+        let named = right.name.map { " on \"\($0)\"" } ?? ""
+        let lacks = "lacks permission '\(right.permission)'\(named)"
         guard let accessor, accessor != TokenDefinition.anonymous else {
             return "\(permissionDenied): anonymous token \(lacks). "
                 + "The anonymous token is used implicitly when a request does not specify a token."
@@ -155,17 +155,4 @@ public enum ErrorTexts {
     private static func verb(_ deleting: Bool) -> String { deleting ? "delete" : "set" }
 
     private static func quoted(_ text: ByteString) -> String { Strconv.quoted(text.text) }
-}
-
-/// A right that rules of Consul's ACL policies grant.
-public struct AccessRight: Equatable, Sendable {
-    /// "service:write", "operator:read", ...
-    public var name: String
-    /// The service, node or key; nil for a right without one.
-    public var resource: ByteString?
-
-    public init(_ name: String, on resource: ByteString? = nil) {
-        self.name = name
-        self.resource = resource
-    }
 }

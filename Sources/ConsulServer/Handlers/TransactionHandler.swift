@@ -214,16 +214,16 @@ extension TransactionOperation {
         case .key(let operation):
             switch operation.verb {
             case .get, .getOrEmpty, .getTree: nil
-            case .checkIndex, .checkSession: AccessRight("key:read", on: operation.key)
-            default: AccessRight("key:write", on: operation.key)
+            case .checkIndex, .checkSession: AccessRight(.key, .read, on: operation.key)
+            default: AccessRight(.key, .write, on: operation.key)
             }
         case .node(.get, _, _), .service(.get, _, _, _), .check(.get, _, _): nil
-        case .node(_, let node, _): AccessRight("node:write", on: node.name)
-        case .service(_, _, let service, _): AccessRight("service:write", on: service.name)
+        case .node(_, let node, _): AccessRight(.node, .write, on: node.name)
+        case .service(_, _, let service, _): AccessRight(.service, .write, on: service.name)
         case .check(_, let check, _):
             check.serviceID.bytes.isEmpty
-                ? AccessRight("node:write", on: check.node)
-                : AccessRight("service:write", on: check.serviceID)
+                ? AccessRight(.node, .write, on: check.node)
+                : AccessRight(.service, .write, on: check.serviceID)
         }
     }
 }

@@ -16,24 +16,24 @@ enum AgentDenial {
         case .agentService, .agentHealthByID: return try read(request, loop)
         case .agentHealthByName:
             if request.suffix.isEmpty { return Dispatch.permitted(request, on: loop) }
-            return refused(request, lacks: "service:read", on: request.suffixName)
+            return refused(request, lacks: (.service, .read), on: request.suffixName)
         case .agentServiceDeregister, .agentServiceMaintenance:
             let step = Dispatch.permitted(request, on: loop)
             if step.isInvalid || request.suffix.isEmpty { return step }
             guard let name = try service(request.suffixName, request, loop) else {
                 return .respond(.text(404, ErrorTexts.unknownService(request.suffixName)))
             }
-            return refused(request, lacks: "service:write", on: name)
+            return refused(request, lacks: (.service, .write), on: name)
         default: return try check(request, loop)
         }
     }
 
     private static func refused(
         _ request: Request,
-        lacks right: String,
+        lacks right: (AccessRight.Resource, AccessRight.Access),
         on resource: ByteString
     ) -> HandlerAction {
-        TokenGate.refused(request, lacks: AccessRight(right, on: resource))
+        TokenGate.refused(request, lacks: AccessRight(right.0, right.1, on: resource))
     }
 
     /// The name of the service that a call with this ID means.
@@ -51,7 +51,7 @@ enum AgentDenial {
     ) throws(StateError) -> HandlerAction {
         let id = request.suffixName
         if let name = try service(id, request, loop) {
-            return refused(request, lacks: "service:read", on: name)
+            return refused(request, lacks: (.service, .read), on: name)
         }
         if request.endpoint == .agentHealthByID {
             return .respond(AgentHealth.notFound(id, request))
@@ -68,7 +68,7 @@ enum AgentDenial {
         if step.isInvalid { return step }
         do throws(DecodeError) {
             let body = try ServiceBody(json: request.json(loop.limits), form: .agent)
-            return refused(request, lacks: "service:write", on: body.name)
+            return refused(request, lacks: (.service, .write), on: body.name)
         } catch {
             return .respond(.text(400, error.text))
         }
@@ -87,12 +87,12 @@ enum AgentDenial {
             return .respond(.text(400, error.text))
         }
         if id.bytes.isEmpty {
-            return refused(request, lacks: "node:write", on: AgentHandler.nodeName(loop))
+            return refused(request, lacks: (.node, .write), on: AgentHandler.nodeName(loop))
         }
         guard let name = try service(id, request, loop) else {
             return .respond(.text(404, "ServiceID \(Strconv.quoted(id.text)) does not exist"))
         }
-        return refused(request, lacks: "service:write", on: name)
+        return refused(request, lacks: (.service, .write), on: name)
     }
 
     private static func check(_ request: Request, _ loop: ConsulLoop) throws(StateError)
@@ -103,9 +103,9 @@ enum AgentDenial {
             check.id != AgentHandler.ownCheck
         else { return .respond(.text(404, ErrorTexts.unknownCheck(id))) }
         if check.serviceID.bytes.isEmpty {
-            return refused(request, lacks: "node:write", on: check.node)
+            return refused(request, lacks: (.node, .write), on: check.node)
         }
-        return refused(request, lacks: "service:write", on: check.serviceName)
+        return refused(request, lacks: (.service, .write), on: check.serviceName)
     }
 }
 

@@ -148,7 +148,7 @@ enum TokenGate {
             if let step = ReadStep.wait(request, loop, for: .leader) { return step }
             return .respond(.text(404, "Session id '\(request.suffixName)' not found"))
         }
-        return refused(request, lacks: AccessRight("session:write", on: node))
+        return refused(request, lacks: AccessRight(.session, .write, on: node))
     }
 
     private static func destruction(
@@ -159,7 +159,7 @@ enum TokenGate {
         guard let node = try sessionNode(request.suffixName, loop) else {
             return ReadStep.wait(request, loop, for: .leader) ?? .respond(.yes)
         }
-        return refused(request, lacks: AccessRight("session:write", on: node))
+        return refused(request, lacks: AccessRight(.session, .write, on: node))
     }
 
     /// The node of a session; nil: there is no such session.
@@ -192,7 +192,7 @@ enum TokenGate {
             guard let found else {
                 return .respond(.text(500, "Unknown service ID '\(service)'"))
             }
-            return refused(request, lacks: AccessRight("service:write", on: found.definition.name))
+            return refused(request, lacks: AccessRight(.service, .write, on: found.definition.name))
         }
         if !check.bytes.isEmpty {
             let found = try loop.replica.read { view throws(StateError) in
@@ -201,10 +201,10 @@ enum TokenGate {
             guard let found else { return .respond(.text(500, "Unknown check ID '\(check)'")) }
             let name = found.definition.serviceName
             if !name.bytes.isEmpty {
-                return refused(request, lacks: AccessRight("service:write", on: name))
+                return refused(request, lacks: AccessRight(.service, .write, on: name))
             }
         }
-        return refused(request, lacks: AccessRight("node:write", on: node))
+        return refused(request, lacks: AccessRight(.node, .write, on: node))
     }
 }
 
