@@ -24,6 +24,7 @@ public struct RequestHead: Equatable, Sendable {
     private var saysKeepAlive = false
     private var shownToken: String?
     private var bearerToken: String?
+    private var acceptedFormats: AcceptedFormats?
 
     /// - Parameter bytes: all lines including the empty last one, each ending in CRLF or LF.
     /// - Throws: the status line of Go's server.
@@ -71,6 +72,9 @@ public struct RequestHead: Equatable, Sendable {
         return bearerToken ?? ""
     }
 
+    /// Of the first Accept header, as in Go.
+    public var accept: AcceptedFormats { acceptedFormats ?? AcceptedFormats() }
+
     /// A length together with an encoding is refused: two servers in a row may read it differently
     /// (request smuggling).
     private func framing() throws(RequestHeadError) -> Body {
@@ -113,6 +117,8 @@ public struct RequestHead: Equatable, Sendable {
         guard Self.isText(value) else { throw .badRequest("invalid header value") }
         switch name.byteCount {
         case 4 where Self.same(name, "host"): hostCount += 1
+        case 6 where Self.same(name, "accept"):
+            if acceptedFormats == nil { acceptedFormats = AcceptedFormats(value) }
         case 6 where Self.same(name, "expect"): expect = Self.text(value)
         case 10 where Self.same(name, "connection"): readConnection(value)
         case 11 where Self.same(name, "traceparent"): traceParent = traceParent ?? Self.text(value)

@@ -309,7 +309,7 @@ final class ConsulConnection: ChannelDuplexHandler, LoopClient {
 
     private func evaluate(_ query: StateQuery, _ options: ReadOptions) {
         if options.index == 0 { return respond(Evaluator.evaluate(query, on: loop).response) }
-        let result = loop.queries.evaluateUnlessResting(query, on: loop)
+        let result = loop.queries.evaluateUnlessThrottled(query, on: loop)
         if let result, result.index > options.index || result.response.head.status >= 500 {
             return respond(result.response)
         }

@@ -45,8 +45,7 @@ final class IncomingRequest {
     private(set) var options = ResponseOptions()
     private(set) var wantsContinue = false
     private let method: Request.Method
-    private var bodyBytesMax = 0
-    private var bodyOption = ""
+    private var bodyLimit = BodyLimit()
 
     private init(_ method: Request.Method) {
         self.method = method
@@ -63,8 +62,10 @@ final class IncomingRequest {
         if let refusal = incoming.request.flatMap(SnapshotHandler.refusal) {
             return .refuse(refusal)
         }
-        incoming.setBodyBound(limits)
-        if case .length(let length) = head.body, let refusal = incoming.tooLarge(length) {
+        incoming.bodyLimit = BodyLimit(of: incoming.request?.endpoint, limits: limits)
+        if case .length(let length) = head.body,
+            let refusal = incoming.bodyLimit.refusal(bytes: length)
+        {
             return .refuse(refusal)
         }
         if !head.expect.isEmpty {
@@ -115,7 +116,8 @@ final class IncomingRequest {
                 suffix: Array(path[suffixStart...]),
                 parameters: parameters,
                 cacheControl: head.cacheControl,
-                headerToken: head.token
+                headerToken: head.token,
+                accept: head.accept
             )
         }
     }
@@ -136,27 +138,6 @@ final class IncomingRequest {
 
     // MARK: Bodies
 
-    private func setBodyBound(_ limits: ConsulLimits) {
-        switch request?.endpoint {
-        case .key:
-            bodyBytesMax = limits.valueBytesMax
-            bodyOption = "kv_max_value_size"
-        case .transaction:
-            bodyBytesMax = limits.transactionBytesMax
-            bodyOption = "txn_max_req_len"
-        default: bodyBytesMax = limits.bodyBytesMax
-        }
-    }
-
-    private func tooLarge(_ bytes: Int) -> Response? {
-        guard bytes > bodyBytesMax else { return nil }
-        if bodyOption.isEmpty { return .text(413, "Request body(\(bytes) bytes) too large") }
-        return .text(
-            413,
-            ErrorTexts.bodyTooLarge(bytes: bytes, max: bodyBytesMax, option: bodyOption)
-        )
-    }
-
     /// Appends to the body.
     /// - Returns: the refusal of a body that is too large.
     func append(_ piece: ByteBuffer) -> Response? {
@@ -165,7 +146,7 @@ final class IncomingRequest {
         } else {
             body?.writeImmutableBuffer(piece)
         }
-        return tooLarge(body?.readableBytes ?? 0)
+        return bodyLimit.refusal(bytes: body?.readableBytes ?? 0)
     }
 }
 

@@ -24,7 +24,7 @@ struct RequestTraceInfo {
     /// - Parameter isLocal: whether the client uses the Unix socket.
     mutating func record(_ request: Request, isLocal: Bool) {
         // The rest of a token's path may be a secret.
-        subject = request.endpoint.access == .tokens ? [] : request.suffix
+        subject = request.endpoint.hasSecretSuffix ? [] : request.suffix
         client = request.client
         self.isLocal = isLocal
     }
@@ -38,7 +38,7 @@ struct RequestTraceInfo {
         let method = timing.method == 255 ? "?" : RequestTiming.methods[Int(timing.method)]
         var report = RequestReport(
             .consul,
-            kind: "\(method) \(RouteTable.path(of: timing.endpoint))",
+            kind: "\(method) \(timing.endpoint.path)",
             subject: String(decoding: subject, as: UTF8.self),
             client: Self.name(of: client, isLocal: isLocal),
             began: timing.began,

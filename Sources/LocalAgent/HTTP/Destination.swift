@@ -28,6 +28,7 @@ enum Destination {
         case .found(let route, let suffix):
             var own = AgentRequest(route: route, method: head.method, suffix: suffix)
             own.parameters = QueryParameters(query.rawSpan)
+            own.accept = head.accept
             own.content = request.content
             let named = own.parameters.first("token")
             own.token = ByteString(named.isEmpty ? head.token : named)

@@ -11,6 +11,7 @@ struct AgentRequest {
     /// The path after the route: a name or an ID.
     var suffix: [UInt8] = []
     var parameters = QueryParameters()
+    var accept = AcceptedFormats()
     var content = ByteBuffer()
     /// The secret that the client showed; "": none.
     var token: ByteString = ""

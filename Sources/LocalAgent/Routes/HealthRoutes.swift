@@ -51,7 +51,7 @@ enum HealthRoutes {
     private static func notFound(_ request: AgentRequest) -> AgentResponse {
         let reason = "ServiceId \(request.name) not found"
         var json = JSONWriter()
-        if request.parameters.first("format") == "text" {
+        if request.accept.wantsText(request.parameters) {
             json.string(reason)
         } else {
             json.beginObject()
@@ -98,7 +98,7 @@ enum HealthRoutes {
         _ request: AgentRequest
     ) -> AgentResponse {
         var response = AgentResponse.json(json, status: code)
-        if request.parameters.first("format") == "text" {
+        if request.accept.wantsText(request.parameters) {
             response.head.content = .text
             response.body = Array(reason.utf8)
         }

@@ -152,7 +152,7 @@ enum IdentityRoutes {
     /// Any other format than Prometheus' means JSON, as in Consul.
     static func metrics(_ request: AgentRequest, _ facts: AgentFacts) -> AgentResponse {
         let metrics = facts.metrics
-        guard request.parameters.first("format") == "prometheus" else {
+        guard request.accept.wantsPrometheus(request.parameters) else {
             let seconds = Double(facts.now.wall - facts.began) / 1_000
             return .json(
                 MetricsBody.json(

@@ -29,27 +29,27 @@ enum RouteRights {
         func service(_ id: ByteString) -> ByteString { state.services[id]?.definition.name ?? id }
         func check(of id: ByteString) -> AccessRight {
             id.bytes.isEmpty
-                ? AccessRight("node:write", on: state.node)
-                : AccessRight("service:write", on: service(id))
+                ? AccessRight(.node, .write, on: state.node)
+                : AccessRight(.service, .write, on: service(id))
         }
         switch request.route {
         case .serviceRegister:
             let body = try? ServiceBody(json: request.json(state.limits.http), form: .agent)
-            return AccessRight("service:write", on: body?.name ?? "")
+            return AccessRight(.service, .write, on: body?.name ?? "")
         case .checkRegister:
             let body = try? CheckBody(json: request.json(state.limits.http), form: .agent)
             return check(of: body?.serviceID ?? "")
         case .serviceDeregister, .serviceMaintenance:
-            return AccessRight("service:write", on: service(request.name))
+            return AccessRight(.service, .write, on: service(request.name))
         case .checkDeregister, .checkPass, .checkWarn, .checkFail, .checkUpdate:
             return check(of: state.checks[request.name]?.definition.serviceID ?? "")
-        case .service, .healthByID: return AccessRight("service:read", on: service(request.name))
-        case .healthByName: return AccessRight("service:read", on: request.name)
-        case .maintenance: return AccessRight("node:write", on: state.node)
-        case .reload, .leave, .join, .token: return AccessRight("agent:write", on: state.node)
-        case .host: return AccessRight("operator:read")
+        case .service, .healthByID: return AccessRight(.service, .read, on: service(request.name))
+        case .healthByName: return AccessRight(.service, .read, on: request.name)
+        case .maintenance: return AccessRight(.node, .write, on: state.node)
+        case .reload, .leave, .join, .token: return AccessRight(.agent, .write, on: state.node)
+        case .host: return AccessRight(.operator, .read)
         case .identity, .version, .metrics, .members, .forceLeave, .services, .checks:
-            return AccessRight("agent:read", on: state.node)
+            return AccessRight(.agent, .read, on: state.node)
         }
     }
 }
