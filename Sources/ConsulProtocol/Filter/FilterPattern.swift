@@ -6,7 +6,7 @@
 /// repeats equal greedy ones.
 ///
 /// Map: `PatternReader` (parser), `PatternClass` (classes of characters).
-struct FilterPattern {
+package struct FilterPattern {
     private enum Step {
         case scalar(PatternClass)
         case split(Int, Int)
@@ -75,11 +75,11 @@ struct FilterPattern {
 
     private var steps: [Step] = []
     private var visits = 0
-    var stepCount: Int { steps.count }
+    package var stepCount: Int { steps.count }
     /// Whether case is ignored.
     private var foldsCase = false
 
-    init(_ pattern: String) throws(DecodeError) {
+    package init(_ pattern: String) throws(DecodeError) {
         try compile(try PatternReader.read(pattern), pattern)
         steps.append(.accept)
     }
@@ -96,7 +96,7 @@ struct FilterPattern {
     }
 
     /// Whether any part of the text matches.
-    func matches(_ text: String) -> Bool {
+    package func matches(_ text: String) -> Bool {
         let text = Array(text.unicodeScalars)
         var run = Run(text: text, marks: [Int](repeating: -1, count: steps.count))
         for position in 0...text.count {

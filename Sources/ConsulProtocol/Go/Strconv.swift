@@ -76,7 +76,7 @@ public enum Strconv {
 
     /// `strconv.Unquote` of the text between double quotes; nil: malformed. Half a surrogate pair
     /// and invalid UTF-8 become U+FFFD.
-    static func unquoted(_ body: ArraySlice<UInt8>) -> String? {
+    package static func unquoted(_ body: ArraySlice<UInt8>) -> String? {
         var bytes: [UInt8] = []
         var rest = body
         while let byte = rest.popFirst() {

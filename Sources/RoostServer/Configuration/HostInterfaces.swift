@@ -1,33 +1,55 @@
 import Bytes
+import Console
 import ConsulConfiguration
 import DNSProtocol
 import Disk
 import NIOCore
 
 extension HostInterface {
-    /// The addresses of this host.
+    /// The addresses of this host, in the order of their interfaces as in Consul.
     static func all() -> [HostInterface] {
-        guard let devices = try? System.enumerateDevices() else { return [] }
-        let defaults = defaultNames
-        return devices.compactMap { device in
+        guard let devices = try? System.enumerateDevices(), let flags = try? InterfaceFlags.all()
+        else { return [] }
+        let routes = (try? FileSystem.contents("/proc/net/route")) ?? []
+        let defaultName = defaultName(routes: String(decoding: routes, as: UTF8.self))
+        let interfaces = devices.compactMap { device -> HostInterface? in
             guard let text = device.address?.ipAddress, let address = Address(ByteString(text))
             else { return nil }
+            // An address with the label eth0:1 is one of eth0.
+            let name = String(device.name.prefix { $0 != ":" })
             return HostInterface(
-                name: device.name,
+                name: name,
                 address: address,
                 text: text,
-                isDefault: defaults.contains(device.name)
+                isDefault: name == defaultName,
+                prefixLength: device.netmask?.ipAddress.flatMap(prefixLength(ofMask:)),
+                flags: Flags(rawValue: flags[device.name] ?? 0),
+                index: device.interfaceIndex
             )
+        }
+        return interfaces.sorted { $0.index < $1.index }
+    }
+
+    private static func prefixLength(ofMask text: String) -> Int? {
+        Address(ByteString(text)).map { mask in
+            switch mask {
+            case .v4(let bits): bits.nonzeroBitCount
+            case .v6(let high, let low): high.nonzeroBitCount + low.nonzeroBitCount
+            }
         }
     }
 
-    /// The interfaces of default routes, from the kernel's table.
-    private static var defaultNames: Set<String> {
-        guard let table = try? FileSystem.contents("/proc/net/route") else { return [] }
-        let rows = String(decoding: table, as: UTF8.self).split(separator: "\n").map {
-            $0.split(whereSeparator: \.isWhitespace)
-        }
-        return Set(rows.filter { $0.count > 1 && $0[1] == "00000000" }.map { String($0[0]) })
+    /// The interface of the first default route with a gateway, which Consul takes, or else of the
+    /// first without one.
+    /// - Parameter routes: /proc/net/route, which lists equal destinations by their metric.
+    static func defaultName(routes: String) -> String? {
+        let (name, destination, gateway, mask) = (0, 1, 2, 7)
+        let zero: Substring = "00000000"
+        let defaults = routes.split(separator: "\n")
+            .map { $0.split(whereSeparator: \.isWhitespace) }
+            .filter { $0.count > mask && $0[destination] == zero && $0[mask] == zero }
+        let route = defaults.first { $0[gateway] != zero } ?? defaults.first
+        return route.map { String($0[name]) }
     }
 
     /// The address by which other nodes reach a node that listens on all, as Consul chooses it: the

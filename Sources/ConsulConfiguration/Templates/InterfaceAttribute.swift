@@ -1,0 +1,55 @@
+/// What `attr` and `join` read from an interface.
+enum InterfaceAttribute: String, CaseIterable {
+    case address, binary, broadcast, flags, hex, host, name, netmask, network, octets, port, size
+    case string, type, uint32, uint128
+    case firstUsable = "first_usable"
+    case lastUsable = "last_usable"
+    case maskBits = "mask_bits"
+
+    static func text(_ name: String, of interface: HostInterface) throws(EvaluationError) -> String
+    {
+        guard let attribute = InterfaceAttribute(rawValue: name.lowercased()) else {
+            let known = allCases.map(\.rawValue).sorted()
+            throw EvaluationError(unknown: "attribute", name, known: known)
+        }
+        guard let text = attribute.text(of: interface) else {
+            throw EvaluationError(
+                "\(interface.text) has no \(name), as it is \(interface.block.familyName)"
+            )
+        }
+        return text
+    }
+
+    /// Nil if only the other family has it.
+    private func text(of interface: HostInterface) -> String? {
+        let block = interface.block
+        // IPv4 reserves the first and the last address of a network, unless it has only two.
+        let reserved: UInt128 = block.isIPv4 && block.prefixLength < 31 ? 1 : 0
+        return switch self {
+        case .address, .host: interface.text
+        case .binary: String(block.bits, radix: 2).padded(toDigits: block.width)
+        case .broadcast: block.isIPv4 ? block.with(bits: block.lastBits).addressText : nil
+        case .firstUsable: block.with(bits: block.firstBits + reserved).addressText
+        case .flags: interface.flags.text
+        case .hex: String(block.bits, radix: 16).padded(toDigits: block.width / 4)
+        case .lastUsable: block.with(bits: block.lastBits - reserved).addressText
+        case .maskBits: String(block.prefixLength)
+        case .name: interface.name
+        case .netmask: block.with(bits: ~block.hostMask).addressText
+        case .network: block.with(bits: block.firstBits).addressText
+        case .octets: block.octets.map { String($0) }.joined(separator: " ")
+        case .port: "0"
+        case .size: Self.sizeText(of: block)
+        case .string: block.text
+        case .type: block.familyName
+        case .uint32: block.isIPv4 ? String(block.bits) : nil
+        case .uint128: block.isIPv4 ? nil : String(block.bits)
+        }
+    }
+
+    /// The number of addresses. That of ::/0 is one more than 128 bits hold.
+    private static func sizeText(of block: AddressBlock) -> String {
+        block.hostMask == .max
+            ? "340282366920938463463374607431768211456" : String(block.hostMask + 1)
+    }
+}
