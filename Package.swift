@@ -198,7 +198,11 @@ let package = Package(
         module("ZooKeeperProtocol", ["Commands", "Bytes", "ServerMetrics"]),
         module("ConsulProtocol", ["Commands", "Bytes", "ServerMetrics"]),
         module("DNSProtocol", ["Bytes"]),
-        module("ConsulConfiguration", ["ConsulProtocol", "DNSProtocol", "Disk", "Bytes"]),
+        module("Settings"),
+        module(
+            "ConsulConfiguration",
+            ["Settings", "ConsulProtocol", "DNSProtocol", "Commands", "Disk", "Bytes"]
+        ),
         module(
             "Backup",
             [
@@ -258,7 +262,7 @@ let package = Package(
             [
                 "ZooKeeperServer", "ZooKeeperProtocol", "ConsulServer", "ConsulProtocol",
                 "DNSServer", "DNSProtocol", "ConsulConfiguration", "PeerTransport",
-                "TransportSecurity",
+                "TransportSecurity", "Settings",
                 "PeerProtocol", "Disk", "Console", "UnixSockets",
                 "Membership", "AcceptControl",
                 "Replica", "RaftStore", "StateMachine", "Watches", "Backup", "HealthChecks",
@@ -285,7 +289,7 @@ let package = Package(
             "roost",
             [
                 "RoostServer", "ConsulConfiguration", "LocalAgent", "TransportSecurity", "Backup",
-                "Commands", "ConsulProtocol", "DNSServer", "UnixSockets",
+                "Commands", "ConsulProtocol", "DNSServer", "UnixSockets", "Settings",
                 "RaftStore", "Raft", "Console", "Disk", "Bytes", argumentParser, asyncHTTPClient,
                 coreMetrics, crypto, logging,
                 nioCore, nioHTTP1, nioPosix, nioSSL, swiftASN1, x509,
@@ -443,7 +447,7 @@ let package = Package(
             [
                 "ZooKeeperProtocol", "ConsulProtocol", "ConsulConfiguration", "DNSProtocol",
                 "HealthChecks", "PeerProtocol", "RaftStore", "Backup", "Commands", "Bytes",
-                "Membership",
+                "Membership", "Settings",
             ],
             path: "Fuzz/Entry"
         ),
@@ -452,7 +456,8 @@ let package = Package(
             "RoostServerTests",
             [
                 "RoostServer", "ConsulServer", "ConsulProtocol", "HealthChecks", "StateMachine",
-                "ConsulConfiguration", "SeededRandom", "Membership", "PeerProtocol",
+                "ConsulConfiguration", "SeededRandom", "Membership", "PeerProtocol", "Settings",
+                "DNSProtocol",
                 "Commands", "Bytes", "Replica", "RaftStore", "Raft", "ServerMetrics",
                 "Disk", "UnixSockets",
                 "VirtualReplica", coreMetrics, logging, nioCore, tracing, inMemoryTracing,
@@ -463,7 +468,10 @@ let package = Package(
             ["TransportSecurity", crypto, logging, nioCore, nioEmbedded, nioSSL, swiftASN1, x509]
         ),
         tests("AcceptControlTests", ["AcceptControl", logging, nioCore, nioEmbedded]),
-        tests("CommandLineTests", ["roost", argumentParser, x509]),
+        tests(
+            "CommandLineTests",
+            ["roost", "Settings", "ConsulConfiguration", argumentParser, x509]
+        ),
         tests(
             "LocalAgentTests",
             [
@@ -475,7 +483,7 @@ let package = Package(
             "ConsulConfigurationTests",
             [
                 "ConsulConfiguration", "ConsulProtocol", "DNSProtocol", "Commands", "Bytes",
-                "SeededRandom",
+                "Settings", "SeededRandom",
             ]
         ),
         tests("TidyTests", []),

@@ -1,4 +1,5 @@
 import ConsulConfiguration
+import Settings
 
 /// Consul's configuration files in both languages, to the settings and services they give.
 package enum ConsulConfigurationTextEntry {
@@ -13,6 +14,11 @@ package enum ConsulConfigurationTextEntry {
             }
         }
         guard let flags = try? ConsulFlags(["-hcl", text]) else { return }
-        _ = try? ConsulFiles.settings(flags, interfaces: [])
+        guard let files = try? ConsulFiles(flags) else { return }
+        _ = files.definitions.validationErrors(allowsScripts: false)
+        for role in Role.allCases {
+            guard let settings = try? files.settings(for: role, interfaces: []) else { continue }
+            _ = try? ResolvedSettings(layers: [settings.values], role: role)
+        }
     }
 }

@@ -1,17 +1,17 @@
 /// Reads Consul's own configuration, in HCL and JSON files and in the flags of `consul agent`, and
 /// translates it to Roost's settings.
 ///
-/// It decides nothing about a server: its result is text by the names of settings, which
-/// RoostServer checks as it checks its own. What has no meaning here becomes a warning, what would
-/// change its meaning an error. It reads the files that it is told of and nothing else; the host's
-/// addresses are a parameter.
+/// It decides nothing about a server: its result is text for the rows of `Settings`, which check it
+/// as that of any source. What has no meaning here becomes a warning, what would change its meaning
+/// an error. It reads the files that it is told of and nothing else; the host's addresses are a
+/// parameter.
 ///
 /// Map: `Text` has the parsers: `FileText` decodes bytes, `HCLParser` and `JSONFileParser` make a
 /// `SourceValue` of text. `Keys` has the keys that Consul knows (`KnownKeys`), reads them from a
 /// value (`KeyReader`) and merges files (`MergedKeys`). `ConsulFlags` are the command line,
 /// `ConsulFiles` finds and reads the files. `SettingTranslation` says what the keys are here, also
-/// those of TLS (`SecurityTranslation`); `AddressTemplate` evaluates addresses. `ConsulDefinitions`
-/// are the services and checks of the files.
+/// those of addresses (`AddressTranslation`) and TLS (`SecurityTranslation`); `Templates` evaluates
+/// address templates. `ConsulDefinitions` are the services and checks of the files.
 package enum SourceError: Error, Equatable, CustomStringConvertible, Sendable {
     /// A command line that Consul refuses too.
     case usage(String)
@@ -34,4 +34,6 @@ enum SourceLimits {
     static let filesMax = 10_000
     /// Nesting of blocks and lists.
     static let depthMax = 64
+    /// Unknown keys that one error names.
+    static let unknownKeysShownMax = 20
 }

@@ -1,4 +1,5 @@
 import Bytes
+import Commands
 package import ConsulProtocol
 
 /// The services and checks that configuration files define, as an agent registers them.
@@ -23,9 +24,41 @@ package struct ConsulDefinitions: Equatable, Sendable {
     /// `acl.tokens.config_file_service_registration`, or else `acl.tokens.default`.
     package var registrationToken = ""
 
+    /// Parts that are left out: sidecars.
+    package var warnings: [String] = []
+    /// What Consul refuses in the files' text, and the bodies no longer show.
+    fileprivate var textErrors: [String] = []
+
     package init() {}
 
     package var isEmpty: Bool { services.isEmpty && checks.isEmpty }
+
+    /// Definitions that Consul does not start with, each with its place.
+    package func validationErrors(allowsScripts: Bool) -> [String] {
+        func refusal(of check: CheckBody) -> String? {
+            if !check.probe.arguments.isEmpty, check.probe.type != "docker", !allowsScripts {
+                return "Scripts are disabled on this agent; set enable_local_script_checks = true"
+            }
+            return check.probe.refusal(allowsScripts: true)
+        }
+        var errors = textErrors
+        for service in services {
+            let body = service.body
+            guard let reason = body.objection ?? body.checks.lazy.compactMap(refusal).first
+            else { continue }
+            errors.append("\(service.place): service \(Strconv.quoted(body.name.text)): \(reason)")
+        }
+        let known = Set(services.map { $0.body.definition().id } + [""])
+        for check in checks {
+            let body = check.body
+            let unknown =
+                known.contains(body.serviceID)
+                ? nil : "ServiceID \(Strconv.quoted(body.serviceID.text)) is in no file"
+            guard let reason = body.objection ?? refusal(of: body) ?? unknown else { continue }
+            errors.append("\(check.place): check \(Strconv.quoted(body.name.text)): \(reason)")
+        }
+        return errors
+    }
 }
 
 /// A definition as a file has it.
@@ -47,10 +80,55 @@ struct DefinitionSource: Sendable {
         guard case .block(let members) = value.content else {
             throw .invalid(place: place, reason: "\(kind.rawValue) must be a block")
         }
+        var checks = [value]
         switch kind {
-        case .service, .services: definitions.services.append(try service(members))
+        case .service, .services:
+            let rest = withoutMesh(members, telling: &definitions)
+            definitions.services.append(try service(rest))
+            checks = members.filter { ["check", "checks"].contains($0.name.lowercased()) }
+                .flatMap(\.value.elements)
         case .check, .checks: definitions.checks.append(try check(members))
         }
+        for member in checks.flatMap(\.members) where Self.isDurationWithoutUnit(member) {
+            definitions.textErrors.append(
+                "\(file):\(member.position.line): \(member.name) has no unit, and so counts "
+                    + "nanoseconds; write a duration such as \"10s\""
+            )
+        }
+    }
+
+    private static func isDurationWithoutUnit(_ member: SourceValue.Member) -> Bool {
+        guard case .number = member.value.content, !member.value.isUnset else { return false }
+        let name = member.name.lowercased().filter { $0 != "_" }
+        return ["interval", "timeout", "ttl", "deregistercriticalserviceafter"].contains(name)
+    }
+
+    /// A service is of use without its sidecar: it can be found and is checked.
+    private func withoutMesh(
+        _ members: [SourceValue.Member],
+        telling definitions: inout ConsulDefinitions
+    ) -> [SourceValue.Member] {
+        let service = "\(place): service \(Strconv.quoted(Self.text("name", in: members)))"
+        var members = members
+        for index in members.indices where members[index].name.lowercased() == "connect" {
+            guard case .block(let parts) = members[index].value.single.content else { continue }
+            var kept: [SourceValue.Member] = []
+            for part in parts where part.value.content != .null {
+                switch part.name.lowercased() {
+                case "sidecar_service", "sidecarservice":
+                    definitions.warnings.append(
+                        "\(service) is registered without its sidecar: there is no service mesh"
+                    )
+                case "proxy":
+                    definitions.textErrors.append(
+                        "\(service): Consul no longer has managed proxies; remove connect.proxy"
+                    )
+                default: kept.append(part)
+                }
+            }
+            members[index].value.content = .block(kept)
+        }
+        return members
     }
 
     private func service(
@@ -74,7 +152,7 @@ struct DefinitionSource: Sendable {
     private func check(
         _ members: [SourceValue.Member]
     ) throws(SourceError) -> ConsulDefinitions.Check {
-        let body: CheckBody
+        var body: CheckBody
         let name = Self.text("name", in: members)
         do throws(DecodeError) {
             let json = members.map { JSONMember(name: $0.name, value: $0.value.json) }
@@ -83,6 +161,7 @@ struct DefinitionSource: Sendable {
         if body.id.bytes.isEmpty, body.name.bytes.isEmpty {
             throw invalid("check", name, "CheckID missing")
         }
+        if body.name.bytes.isEmpty { body.name = body.id }
         if let problem = body.probe.problem() { throw invalid("check", name, problem) }
         return .init(body: body, token: Self.text("token", in: members), place: place)
     }

@@ -1,35 +1,42 @@
 import Disk
+package import Settings
 
 /// The files and flags of a configuration, merged in Consul's order.
 package struct ConsulFiles {
+    package let flags: ConsulFlags
     private var keys = MergedKeys()
     private var found = ConsulDefinitions()
     private var skipped: [String] = []
 
-    /// Reads all files and translates them.
+    /// By the key `server`, or `-dev`; nil if neither is given.
+    package var statedRole: Role? {
+        if let isServer = keys.flag("server") { return isServer ? .server : .agent }
+        return flags.isDevelopment ? .server : nil
+    }
+
+    /// Only a server can.
+    package var asksToBootstrap: Bool {
+        keys.flag("bootstrap") == true || (keys.integer("bootstrap_expect") ?? 0) > 0
+    }
+
     /// - Parameter interfaces: the host's addresses, for templates.
-    package static func settings(
-        _ flags: ConsulFlags,
+    package func settings(
+        for role: Role,
         interfaces: [HostInterface]
     ) throws(SourceError) -> TranslatedSettings {
-        let files = try ConsulFiles(flags)
         let translation = try SettingTranslation(
-            files.keys,
-            of: flags,
+            keys,
+            for: role,
+            isDevelopment: flags.isDevelopment,
             interfaces: interfaces
         )
         var settings = translation.result
-        settings.definitions = files.definitions
-        settings.skippedFiles = files.skipped
+        settings.definitions = definitions
+        settings.skippedFiles = skipped
         return settings
     }
 
-    /// Reads all files again, for their services and checks.
-    package static func definitions(_ flags: ConsulFlags) throws(SourceError) -> ConsulDefinitions {
-        try ConsulFiles(flags).definitions
-    }
-
-    private var definitions: ConsulDefinitions {
+    package var definitions: ConsulDefinitions {
         var definitions = found
         definitions.registrationToken =
             keys.text("acl.tokens.config_file_service_registration")
@@ -37,22 +44,24 @@ package struct ConsulFiles {
         return definitions
     }
 
-    private init(_ flags: ConsulFlags) throws(SourceError) {
+    /// Reads all files.
+    package init(_ flags: ConsulFlags) throws(SourceError) {
+        self.flags = flags
         // Lists of flags come before those of files; other flags win over files.
         for assignment in flags.assignments where assignment.isList { keys.add(assignment) }
-        for path in flags.paths { try add(path, flags.format) }
+        for path in flags.paths { try add(path: path, format: flags.format) }
         for assignment in flags.assignments where !assignment.isList { keys.add(assignment) }
-        for piece in flags.pieces { try add(piece, .hcl, file: "-hcl") }
+        for piece in flags.pieces { try add(text: piece, format: .hcl, file: "-hcl") }
     }
 
     /// Adds a file, or those of a directory in the order of their names.
-    private mutating func add(_ path: String, _ format: FileFormat?) throws(SourceError) {
+    private mutating func add(path: String, format: FileFormat?) throws(SourceError) {
         guard try Self.isDirectory(path) else {
             guard let format = format ?? Self.format(of: path) else {
                 let reason = "its extension must be .hcl or .json, unless -config-format is set"
                 throw .invalid(place: path, reason: reason)
             }
-            return try add(file: path, format)
+            return try add(file: path, format: format)
         }
         let names: [String]
         do throws(DiskError) { names = try FileSystem.list(path) } catch {
@@ -65,14 +74,14 @@ package struct ConsulFiles {
         for file in names.map({ "\(folder)/\($0)" }) {
             if try Self.isDirectory(file) { continue }
             if let format = format ?? Self.format(of: file) {
-                try add(file: file, format)
+                try add(file: file, format: format)
             } else {
                 skipped.append(file)
             }
         }
     }
 
-    private mutating func add(file: String, _ format: FileFormat) throws(SourceError) {
+    private mutating func add(file: String, format: FileFormat) throws(SourceError) {
         let bytesMax = SourceLimits.fileBytesMax
         let contents: [UInt8]?
         do throws(DiskError) {
@@ -85,12 +94,12 @@ package struct ConsulFiles {
         guard let text = FileText.decode(contents) else {
             throw .invalid(place: file, reason: "not UTF-8 text; save it as UTF-8")
         }
-        try add(text, format, file: file)
+        try add(text: text, format: format, file: file)
     }
 
     private mutating func add(
-        _ text: String,
-        _ format: FileFormat,
+        text: String,
+        format: FileFormat,
         file: String
     ) throws(SourceError) {
         let value: SourceValue

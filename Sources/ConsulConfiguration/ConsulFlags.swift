@@ -1,3 +1,5 @@
+import Settings
+
 /// The flags of `consul agent`, as service units and people give them: with one or two dashes, and
 /// with the value behind `=` or as the next word.
 package struct ConsulFlags: Equatable, Sendable {
@@ -7,9 +9,6 @@ package struct ConsulFlags: Equatable, Sendable {
     private(set) var format: FileFormat?
     /// `-dev`.
     package private(set) var isDevelopment = false
-    /// False for a client agent, whatever the key `server` says: it needs no certificate, and reads
-    /// `AgentKeys`.
-    package var runsServer = true
     /// `-hcl`: pieces of configuration, which win over all.
     private(set) var pieces: [String] = []
     /// The flags that are also keys.
@@ -36,45 +35,45 @@ package struct ConsulFlags: Equatable, Sendable {
             )
             let name = parts.isEmpty ? "" : String(parts[0])
             let value = parts.count > 1 ? String(parts[1]) : nil
-            guard Self.isKnown(name) else { throw Self.unknown(word, name, others) }
-            try read(name, value, &words)
+            guard Self.isKnown(name) else { throw Self.unknown(word, named: name, others: others) }
+            try read(name, attached: value, rest: &words)
         }
     }
 
     private mutating func read(
         _ name: String,
-        _ attached: String?,
-        _ words: inout ArraySlice<String>
+        attached: String?,
+        rest words: inout ArraySlice<String>
     ) throws(SourceError) {
         if name == "dev" {
-            isDevelopment = try Self.truth(attached ?? "true", name)
+            isDevelopment = try Self.bool(attached ?? "true", of: name)
             return
         }
         let key = Self.keys[name]
         let kind = key.flatMap { KnownKeys.all[$0]?.kind } ?? .text
         if kind == .flag, let key {
-            return add(key, .flag(try Self.truth(attached ?? "true", name)), name)
+            return add(.flag(try Self.bool(attached ?? "true", of: name)), as: key, flag: name)
         }
         guard let value = attached ?? words.popFirst() else {
             throw .usage("Missing value for '-\(name)'")
         }
-        guard let key else { return try readSource(name, value) }
+        guard let key else { return try readSource(name, value: value) }
         switch kind {
         case .integer, .number:
             guard let number = Int(value) else {
                 throw .usage("The value '\(value)' is invalid for '-\(name)': not a number")
             }
-            add(key, .number("\(number)"), name)
-        case .texts: add(key, .list([SourceValue(.text(value))]), name)
+            add(.number("\(number)"), as: key, flag: name)
+        case .texts: add(.list([SourceValue(.text(value))]), as: key, flag: name)
         case .map:
             let parts = value.split(separator: ":", maxSplits: 1).map(String.init)
             let text = SourceValue(.text(parts.count > 1 ? parts[1] : ""))
-            add(key, .block([.init(name: parts.first ?? "", value: text)]), name)
-        case .text, .flag, .anything: add(key, .text(value), name)
+            add(.block([.init(name: parts.first ?? "", value: text)]), as: key, flag: name)
+        case .text, .flag, .anything: add(.text(value), as: key, flag: name)
         }
     }
 
-    private mutating func readSource(_ name: String, _ value: String) throws(SourceError) {
+    private mutating func readSource(_ name: String, value: String) throws(SourceError) {
         switch name {
         case "config-format":
             guard let format = FileFormat(rawValue: value) else {
@@ -86,12 +85,12 @@ package struct ConsulFlags: Equatable, Sendable {
         }
     }
 
-    private mutating func add(_ key: String, _ content: SourceValue.Content, _ name: String) {
+    private mutating func add(_ content: SourceValue.Content, as key: String, flag name: String) {
         assignments.append(Assignment(key: key, value: SourceValue(content), place: "-\(name)"))
     }
 
     /// As Go's `strconv.ParseBool`.
-    private static func truth(_ text: String, _ name: String) throws(SourceError) -> Bool {
+    private static func bool(_ text: String, of name: String) throws(SourceError) -> Bool {
         switch text {
         case "1", "t", "T", "true", "TRUE", "True": return true
         case "0", "f", "F", "false", "FALSE", "False": return false
@@ -102,8 +101,8 @@ package struct ConsulFlags: Equatable, Sendable {
 
     private static func unknown(
         _ word: String,
-        _ name: String,
-        _ others: [String]
+        named name: String,
+        others: [String]
     ) -> SourceError {
         let flag = word.prefix { $0 != "=" }
         let known = keys.keys.sorted().map { "-\($0)" } + sources.sorted().map { "-\($0)" }

@@ -1,3 +1,5 @@
+import Settings
+
 /// TLS. Consul has a certificate for each kind of connection, by default that of `tls.defaults`;
 /// Roost has one for all ports.
 extension SettingTranslation {
@@ -11,20 +13,21 @@ extension SettingTranslation {
         let verifying = enabled("verify_incoming", .nodes)
         let dialling =
             enabled("verify_outgoing", .nodes) ?? enabled("verify_server_hostname", .nodes)
-        if !runsServer {
+        if role == .agent {
             // A client agent may verify servers without a certificate of its own.
+            if let key = key("ca_file", .nodes) { use(key) }
             if key("cert_file", .nodes) != nil { secured.append(.nodes) }
         } else if let key = verifying ?? dialling {
             try require(["ca_file", "cert_file", "key_file"], .nodes, for: key)
             // A node that only dials with TLS accepts connections without it, as in Consul.
-            set("peerTls", verifying == nil ? "dial" : "require", from: key)
+            set(.peerTls, to: verifying == nil ? "dial" : "require", from: key)
             secured.append(.nodes)
         }
-        if runsServer, (keys.integer("ports.https") ?? -1) > 0 {
+        if role == .server, (keys.integer("ports.https") ?? -1) > 0 {
             try require(["cert_file", "key_file"], .https, for: "ports.https")
             if let key = enabled("verify_incoming", .https) {
                 try require(["ca_file"], .https, for: key)
-                set("httpsClientAuth", "need", from: key)
+                set(.httpsClientAuth, to: "need", from: key)
             }
             secured.append(.https)
         }
@@ -35,18 +38,11 @@ extension SettingTranslation {
     /// Consul's key of gossip closes the peer port.
     private mutating func translateKey() {
         let key = keys.text("encrypt") ?? ""
-        guard runsServer else {
-            if !key.isEmpty { ignore("encrypt", "an agent reaches servers by HTTP") }
+        guard role == .server else {
+            if !key.isEmpty { ignore("encrypt", because: "an agent reaches servers by HTTP") }
             return
         }
-        if !key.isEmpty { set("peerKey", key, from: "encrypt") }
-        let settings = [
-            ("encrypt_verify_incoming", "peerKeyVerifyIncoming"),
-            ("encrypt_verify_outgoing", "peerKeyVerifyOutgoing"),
-        ]
-        for (name, setting) in settings {
-            if let verifies = keys.flag(name) { set(setting, "\(verifies)", from: name) }
-        }
+        if !key.isEmpty { set(.peerKey, to: key, from: "encrypt") }
     }
 
     private mutating func translateFiles(_ secured: [Connections]) throws(SourceError) {
@@ -54,16 +50,21 @@ extension SettingTranslation {
             guard let key = key("tls_min_version", connections), keys.text(key)?.last == "3" else {
                 continue
             }
-            throw invalid(key, "TLS 1.2 is served too; remove this")
+            throw invalid(key, because: "TLS 1.2 is served too; remove this")
         }
-        let settings = [("ca_file", "tlsCa"), ("cert_file", "tlsCert"), ("key_file", "tlsKey")]
+        let settings: [(String, Setting)] = [
+            ("ca_file", .tlsCa), ("cert_file", .tlsCert), ("key_file", .tlsKey),
+        ]
         for (name, setting) in settings {
             let given = secured.compactMap { key(name, $0) }
             guard let first = given.first, let path = keys.text(first) else { continue }
             if let other = given.first(where: { keys.text($0) != path }) {
-                throw invalid(other, "differs from \(first), but one certificate serves all ports")
+                throw invalid(
+                    other,
+                    because: "differs from \(first), but one certificate serves all ports"
+                )
             }
-            set(setting, path, from: first)
+            set(setting, to: path, from: first)
         }
     }
 
@@ -88,9 +89,26 @@ extension SettingTranslation {
         for name in names {
             if let key = key(name, connections), keys.text(key)?.isEmpty == false { continue }
             guard name == "ca_file", key("ca_path", connections) != nil else {
-                throw invalid(purpose, "needs \(name)")
+                throw invalid(purpose, because: "needs \(name)")
             }
-            throw invalid(purpose, "needs ca_file; Roost reads one file, not a ca_path")
+            throw invalid(purpose, because: "needs ca_file; Roost reads one file, not a ca_path")
         }
+    }
+}
+
+/// How a client agent verifies servers.
+package struct AgentKeys: Equatable, Sendable {
+    /// The file of authorities that sign the servers' certificates; "": none.
+    package let authority: String
+    /// `verify_server_hostname`: the name in the servers' certificates.
+    package let serverName: String?
+
+    init(_ keys: MergedKeys) {
+        authority =
+            keys.text("tls.internal_rpc.ca_file") ?? keys.text("tls.defaults.ca_file") ?? ""
+        let domain = (keys.text("domain") ?? "consul").split(separator: ".").joined(separator: ".")
+        serverName =
+            keys.flag("tls.internal_rpc.verify_server_hostname") == true
+            ? "server.\(keys.text("datacenter")?.lowercased() ?? "dc1").\(domain)" : nil
     }
 }

@@ -1,11 +1,15 @@
 import ArgumentParser
+import ConsulConfiguration
 import Foundation
+import LocalAgent
 import RoostServer
+import Settings
 
-struct ConfigCommands: AsyncParsableCommand {
+struct ConfigCommands: AsyncParsableCommand, SettingCommand {
+    static let role: Role? = nil
     static let configuration = CommandConfiguration(
         commandName: "config",
-        abstract: "Check and show server settings.",
+        abstract: "Check and show the settings of a server or agent.",
         discussion: """
             EXAMPLES
               roost config check --config /etc/roost/roost.json
@@ -22,11 +26,12 @@ struct ConfigCheck: AsyncParsableCommand {
         commandName: "check",
         abstract: "Print effective settings and their sources.",
         discussion: """
-            Takes the flags of roost server and reads the same file, environment and certificates,
-            but starts nothing. Brackets show the effective value. Secrets are hidden. Suspicious
-            settings are warnings on standard error.
+            Takes the flags of a start and reads the same file, environment and certificates, but
+            starts nothing. Brackets show the effective value. Secrets are hidden. Suspicious
+            settings are warnings on standard error. As in Consul, files without server = true are
+            a client agent's.
 
-            Exit code 4: invalid configuration.
+            Exit code 4: invalid configuration, or a service or check that would not work.
 
             EXAMPLES
               roost config check --config /etc/roost/roost.json
@@ -38,7 +43,8 @@ struct ConfigCheck: AsyncParsableCommand {
 
     @Flag(help: "Only print settings that differ from the default.") var changed = false
     @Flag(help: "Print JSON lines.") var json = false
-    @OptionGroup var options: SettingOptions
+    @Option(help: "Judge as roost server or as roost agent does.") var role: CommandRole?
+    @OptionGroup var options: SettingOptions<ConfigCommands>
 
     func validate() throws { _ = try options.consulFlags() }
 
@@ -50,20 +56,16 @@ struct ConfigCheck: AsyncParsableCommand {
     }
 
     func run() async throws {
-        let (settings, resolved) = try await options.readConfiguration()
-        do {
-            let warnings = settings.warnings + (try await settings.checkCredentials())
-            warnings.forEach { Terminal.printError("warning: \($0)") }
-        } catch {
-            throw CommandFailure.configuration("\(error)").reported()
-        }
-        let rows = Setting.allCases.compactMap { setting -> Row? in
-            guard let entry = resolved.entry(setting), !changed || entry.source != .standard else {
+        let settings = try options.sources(role: role?.role).loadOrExit()
+        try await Self.judge(settings).forEach { Terminal.printError("warning: \($0)") }
+        let rows = Setting.all.compactMap { setting -> Row? in
+            let entry = settings.settings.entry(setting)
+            guard setting.isUsed(by: settings.role), !changed || entry.source != .byDefault else {
                 return nil
             }
             let isHidden = setting.isSecret && !entry.value.description.isEmpty
             return Row(
-                setting: setting.rawValue,
+                setting: setting.key,
                 value: isHidden ? "(secret)" : entry.value.description,
                 meaning: settings.meaning(of: setting),
                 source: entry.source.description
@@ -77,6 +79,33 @@ struct ConfigCheck: AsyncParsableCommand {
             ]
         }
         Terminal.table(["SETTING", "VALUE", "FROM"], cells)
+    }
+
+    /// The warnings of a start. What would fail or be left out is printed, with exit code 4.
+    static func judge(_ settings: ServerConfiguration) async throws -> [String] {
+        do {
+            let errors = settings.definitionErrors
+            guard errors.isEmpty else {
+                throw CommandFailure.configuration(errors.joined(separator: "; "))
+            }
+            guard settings.role == .agent else {
+                return settings.warnings + (try await settings.checkCredentials())
+            }
+            let security = try ClientSecurity.parse([]).resolved(
+                ProcessInfo.processInfo.environment
+            )
+            // A unit may name the servers by a flag, as with consul validate.
+            _ = try AgentConfiguration(settings, security: security, servers: "server.invalid")
+            guard AgentConfiguration.servers(in: settings.settings) == nil else {
+                return settings.warnings
+            }
+            return settings.warnings + [
+                "these are a client agent's settings, and it cannot start with them alone: "
+                    + AgentConfiguration.missingServers
+            ]
+        } catch {
+            throw CommandFailure.configuration("\(error)").reported()
+        }
     }
 }
 
@@ -98,24 +127,26 @@ struct ConfigShow: AsyncParsableCommand {
     @Flag(help: "Include defaults.") var all = false
     @Flag(help: "Include secrets.") var secrets = false
     @Flag(help: "Print one line.") var json = false
-    @OptionGroup var options: SettingOptions
+    @Option(help: "Judge as roost server or as roost agent does.") var role: CommandRole?
+    @OptionGroup var options: SettingOptions<ConfigCommands>
 
     func validate() throws { _ = try options.consulFlags() }
 
     func run() async throws {
-        let resolved = try await options.readConfiguration().resolved
+        let resolved = try options.sources(role: role?.role).loadOrExit().settings
         var members: [String: FileValue] = [:]
-        if resolved.entry(.peerKey)?.value != .text("") {
+        if !resolved.text(.peerKey).isEmpty {
             Terminal.printError(
                 "warning: the peer key is left out; put it in a file, and set "
-                    + "\"\(Setting.peerKeyFile.rawValue)\""
+                    + "\"\(Setting.peerKeyFile.key)\""
             )
         }
-        for setting in Setting.allCases where secrets && setting != .peerKey || !setting.isSecret {
-            guard let entry = resolved.entry(setting), all || entry.source != .standard else {
+        for setting in Setting.all where secrets && setting != .peerKey || !setting.isSecret {
+            let entry = resolved.entry(setting)
+            guard setting.isUsed(by: resolved.role), all || entry.source != .byDefault else {
                 continue
             }
-            members[setting.rawValue] = FileValue(value: entry.value)
+            members[setting.key] = FileValue(value: entry.value)
         }
         if json { return try Terminal.json(members) }
         let encoder = JSONEncoder()
@@ -124,12 +155,12 @@ struct ConfigShow: AsyncParsableCommand {
     }
 
     private struct FileValue: Encodable {
-        var value: Setting.Default
+        var value: SettingValue
 
         func encode(to encoder: any Encoder) throws {
             var container = encoder.singleValueContainer()
             switch value {
-            case .text(let text): try container.encode(text)
+            case .text, .bool: try container.encode(value.description)
             case .number(let number): try container.encode(number)
             }
         }
@@ -146,23 +177,13 @@ struct ConfigReference: AsyncParsableCommand {
             """
     )
 
-    func run() async throws {
-        do {
-            Terminal.write(Data(try SettingReference.markdown().utf8))
-        } catch {
-            throw CommandFailure.configuration("\(error)").reported()
-        }
-    }
+    func run() async throws { Terminal.write(Data(SettingReference.markdown.utf8)) }
 }
 
-extension SettingOptions {
-    /// Reads the configuration as at startup; prints an error and exits with its code.
-    fileprivate func readConfiguration() async throws -> (
-        settings: ServerConfiguration, resolved: ResolvedSettings
-    ) {
-        let resolved = ResolvedSettings()
-        do { return (try configuration(resolved: resolved), resolved) } catch {
-            throw CommandFailure.configuration("\(error)").reported()
-        }
-    }
+/// The value of `--role`.
+enum CommandRole: String, CaseIterable, ExpressibleByArgument {
+    case server
+    case agent
+
+    fileprivate var role: Role { self == .server ? .server : .agent }
 }

@@ -42,11 +42,12 @@ struct Roost: AsyncParsableCommand {
             ServerCommand.self, KeyCommands.self, WatchCommand.self, SessionCommands.self,
             LockCommand.self, TreeCommand.self, StatusCommand.self, TopCommand.self,
             MembersCommand.self, RaftCommands.self, SnapshotCommands.self, LogLevelCommand.self,
-            TLSCommands.self, TokenFamily.self, ConfigCommands.self,
+            TLSCommands.self, TokenFamily.self, ConfigCommands.self, ValidateCommand.self,
+            ReloadCommand.self, LeaveCommand.self, VersionCommand.self,
         ]
     )
 
     static func main() async {
-        await main(ValueSource.shielded())
+        await main(ConsulSpelling.translated(ValueSource.shielded()))
     }
 }

@@ -4,8 +4,10 @@ import CoreMetrics
 import Foundation
 import Logging
 import RoostServer
+import Settings
 
-struct ServerCommand: AsyncParsableCommand {
+struct ServerCommand: AsyncParsableCommand, SettingCommand {
+    static let role: Role? = .server
     static let configuration = CommandConfiguration(
         commandName: "server",
         abstract: "Run a server until Ctrl-C or SIGTERM.",
@@ -16,7 +18,6 @@ struct ServerCommand: AsyncParsableCommand {
 
             The flags of consul agent work too, and so do its files (-config-dir, -config-file) in
             HCL and JSON; see Migrating.md. What is set in Roost's way overrides them.
-            --enable-script-checks and --enable-local-script-checks allow checks that are commands.
 
             EXAMPLES
               roost server
@@ -29,22 +30,19 @@ struct ServerCommand: AsyncParsableCommand {
             """
     )
 
-    @OptionGroup var options: SettingOptions
+    @OptionGroup var options: SettingOptions<ServerCommand>
 
     func validate() throws { _ = try options.consulFlags() }
 
     func run() async throws {
         await ServiceProcess.fitToLimits()
+        try await Self.serve(options.sources().loadOrExit())
+    }
+
+    static func serve(_ settings: ServerConfiguration) async throws {
         do {
             try ServerConfiguration.checkAddressSpace()
-            let settings = try options.configuration()
-            if settings.consul?.isServer == false {
-                throw ConfigurationError.file(
-                    path: "server = false",
-                    reason: "makes a client agent: start it with roost agent, or remove the line"
-                )
-            }
-            defer { Self.removeDevelopmentData(settings) }
+            defer { removeDevelopmentData(settings) }
             let logLevel = ServerLog.bootstrap(settings)
             settings.warnings.forEach { Logger(label: "roost").warning("\($0)") }
             let registry = MetricsRegistry()
@@ -59,10 +57,10 @@ struct ServerCommand: AsyncParsableCommand {
             )
             defer { tracer?.close() }
             try await server.run()
-        } catch let problem as ConfigurationError {
-            throw CommandFailure.configuration("\(problem)").reported()
-        } catch let problem as StartupError where problem.isConfiguration {
-            throw CommandFailure.configuration("\(problem)").reported()
+        } catch let error as ConfigurationError {
+            throw CommandFailure.configuration("\(error)").reported()
+        } catch let error as StartupError where error.isConfiguration {
+            throw CommandFailure.configuration("\(error)").reported()
         } catch {
             throw CommandFailure.server("\(error)").reported()
         }
@@ -73,5 +71,14 @@ struct ServerCommand: AsyncParsableCommand {
         guard settings.dataDirectory == ConsulSource.temporaryDirectory else { return }
         // Left to the system's cleaning of temporary files if it fails.
         try? FileManager.default.removeItem(atPath: settings.dataDirectory)
+    }
+}
+
+extension SettingSources {
+    /// Prints an error, and throws its exit code.
+    func loadOrExit() throws -> ServerConfiguration {
+        do { return try ServerConfiguration.load(from: self) } catch {
+            throw CommandFailure.configuration("\(error)").reported()
+        }
     }
 }

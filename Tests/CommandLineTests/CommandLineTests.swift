@@ -1,6 +1,7 @@
 import ArgumentParser
+import ConsulConfiguration
 import Foundation
-import RoostServer
+import Settings
 import Testing
 
 @testable import roost
@@ -107,13 +108,40 @@ import Testing
     /// `--dns-port -1`, as documented, was "Missing value".
     @Test func `a number may be negative, also as a word of its own`() throws {
         let server = try ServerCommand.parse(["--dns-port", "-1", "--zookeeper-port", "-1"])
-        #expect(server.options.dnsPort == "-1" && server.options.zookeeperPort == "-1")
+        #expect(server.options.flags == [.dnsPort: "-1", .zookeeperPort: "-1"])
     }
 
-    @Test(arguments: Setting.allCases) func `every setting has its flag`(_ setting: Setting) throws
-    {
+    @Test(arguments: Setting.all) func `every setting has its flag`(_ setting: Setting) throws {
         let server = try ServerCommand.parse([setting.flag, "1"])
         #expect(server.options.flags == [setting: "1"])
+    }
+
+    @Test func `a switch may stand alone, and a list's flag be repeated`() throws {
+        let words = """
+            --enable-script-checks -config-dir /x --leave-on-terminate false --node-meta a:1 \
+            --node-meta b:2 --retry-join n1 --enable-syslog
+            """
+        let agent = try AgentCommand.parse(words.split(separator: " ").map(String.init))
+        #expect(
+            agent.options.flags == [
+                .enableScriptChecks: "true", .leaveOnTerminate: "false", .nodeMeta: "a:1\nb:2",
+                .enableSyslog: "true",
+            ]
+        )
+        #expect(try agent.options.consulFlags().paths == ["/x"])
+    }
+
+    @Test func `the help of a role has its settings only`() {
+        let (server, agent) = (ServerCommand.helpMessage(), AgentCommand.helpMessage())
+        #expect(server.contains("--zookeeper-port <") && !server.contains("--dns-servers <"))
+        #expect(agent.contains("--dns-servers <") && !agent.contains("--zookeeper-port <"))
+    }
+
+    @Test func `the commands of service units take Consul's spelling`() throws {
+        let words = ConsulSpelling.translated(["reload", "-http-addr=h:1", "-token", "t"])
+        let reload = try #require(try Roost.parseAsRoot(words) as? ReloadCommand)
+        #expect(reload.options.address == "h:1" && reload.options.access.token == "t")
+        #expect(ConsulSpelling.translated(["agent", "-dev"]) == ["agent", "-dev"])
     }
 
     /// `roost kv put app/offset -5` was "Unknown option '-5'".
@@ -134,6 +162,7 @@ import Testing
             KeyPut.self, KeyDelete.self, KeyList.self, SessionCreate.self, SessionList.self,
             SessionInfo.self, SessionRenew.self, SessionDestroy.self,
             ConfigCommands.self, ConfigCheck.self, ConfigShow.self, ConfigReference.self,
+            ValidateCommand.self, ReloadCommand.self, LeaveCommand.self, VersionCommand.self,
         ]
         for command in commands {
             #expect(command.configuration.discussion.contains("EXAMPLE"))

@@ -1,6 +1,7 @@
 import Bytes
 import ConsulProtocol
 import Foundation
+import Settings
 import Testing
 
 @testable import ConsulConfiguration
@@ -23,7 +24,7 @@ import Testing
     }
 
     private func read(_ words: [String]) throws -> TranslatedSettings {
-        try ConsulFiles.settings(ConsulFlags(words), interfaces: [])
+        try ConsulFiles(ConsulFlags(words)).settings(for: .server, interfaces: [])
     }
 
     private func problem(_ words: [String]) throws -> String {
@@ -41,10 +42,10 @@ import Testing
             try read(["-log-level", "err", "-retry-join", "flag", "-config-dir", folder])
         }
         let texts = settings.values.mapValues(\.text)
-        #expect(texts["name"] == "b" && texts["datacenter"] == "a" && texts["logLevel"] == "err")
-        #expect(texts["retryJoin"] == "flag:8300,a:8300,b:8300")
-        #expect(settings.values["name"]?.place.hasSuffix("/b.json:1") == true)
-        #expect(settings.values["logLevel"]?.place == "-log-level")
+        #expect(texts[.name] == "b" && texts[.datacenter] == "a" && texts[.logLevel] == "err")
+        #expect(texts[.retryJoin] == "flag:8300,a:8300,b:8300")
+        #expect(settings.values[.name]?.source.description.hasSuffix("/b.json:1") == true)
+        #expect(settings.values[.logLevel]?.source.description == "-log-level")
         #expect(settings.warnings.count == 1 && settings.warnings[0].contains("/c.txt"))
     }
 
@@ -53,8 +54,11 @@ import Testing
         let settings = try withFiles(["consul.conf": Array("log_level = \"warn\"".utf8)]) {
             try read(words + ["-config-dir=\($0)/"])
         }
-        #expect(settings.values["name"] == .init(text: "last", key: "node_name", place: "-hcl:1"))
-        #expect(settings.values["logLevel"]?.text == "warn" && settings.warnings == [])
+        #expect(
+            settings.values[.name]
+                == GivenValue("last", from: .consul(key: "node_name", place: "-hcl:1"))
+        )
+        #expect(settings.values[.logLevel]?.text == "warn" && settings.warnings == [])
     }
 
     @Test func `a file reads the same however it was saved`() throws {
@@ -68,7 +72,7 @@ import Testing
         ]
         for bytes in saved {
             let settings = try withFiles(["a.hcl": bytes]) { try read(["-config-dir", $0]) }
-            #expect(settings.values["name"]?.text == "n\u{e9}", "\(bytes)")
+            #expect(settings.values[.name]?.text == "n\u{e9}", "\(bytes)")
         }
     }
 
@@ -112,14 +116,14 @@ import Testing
             """
         try withFiles(["a.hcl": Array(text.utf8)]) { folder in
             let flags = try ConsulFlags(["-config-dir", folder])
-            let first = try ConsulFiles.settings(flags, interfaces: []).definitions
+            let first = try ConsulFiles(flags).definitions
             #expect(first.services.map(\.body.name) == ["web"] && first.checks.count == 1)
             #expect(first.registrationToken == "t")
             #expect(first.services[0].place == "\(folder)/a.hcl:2")
-            #expect(try ConsulFiles.definitions(flags) == first)
+            #expect(try ConsulFiles(flags).definitions == first)
             try Data(#"{"service": {"name": "db"}}"#.utf8)
                 .write(to: URL(fileURLWithPath: "\(folder)/b.json"))
-            let second = try ConsulFiles.definitions(flags)
+            let second = try ConsulFiles(flags).definitions
             #expect(second.services.map(\.body.name) == ["web", "db"])
         }
     }

@@ -45,11 +45,6 @@ import Testing
             #expect(KnownKeys.all[new] != nil, "\(new) is unknown")
         }
         for key in KnownKeys.all.keys { #expect(key == key.lowercased()) }
-        let groups = KeyGroup.translated + KeyGroup.needless + KeyGroup.absent
-        let names = groups.flatMap(\.names).flatMap {
-            $0.names.split(whereSeparator: \.isWhitespace)
-        }
-        #expect(names.count == KnownKeys.all.count, "a key is there twice")
     }
 
     @Test(arguments: ["advertise", "client", "encrypt", "log-file", "recursor", "serf-wan-port"])

@@ -69,6 +69,33 @@ import Testing
         #expect(definitions.checks[0].body.serviceID == "a")
     }
 
+    @Test func `a service is registered without its sidecar`() throws {
+        let definitions = try read(
+            #"service { name = "w", connect { sidecar_service { port = 1 }, native = true } }"#
+        )
+        #expect(definitions.services.map(\.body.isConnectNative) == [true])
+        #expect(
+            definitions.warnings.count == 1 && definitions.warnings[0].contains("no service mesh")
+        )
+        #expect(definitions.validationErrors(allowsScripts: false) == [])
+    }
+
+    @Test(arguments: [
+        (#"check { name = "a", ttl = "9s", service_id = "wbe" }"#, #""wbe" is in no file"#),
+        (#"check { name = "a", args = ["true"], interval = "9s" }"#, "Scripts are disabled"),
+        (#"service { name = "w", check { args = ["x"], interval = "9s" } }"#, "Scripts are"),
+        (#"check { name = "a", tcp = "h:1", interval = 5 }"#, "interval has no unit"),
+        (#"service { name = "w", checks = [{ ttl = 30 }] }"#, "ttl has no unit"),
+        (#"service { name = "w", connect { proxy {} } }"#, "remove connect.proxy"),
+        (#"service { name = "w", address = "0.0.0.0" }"#, "Invalid service address"),
+        (#"check { id = "a", ttl = "9s", status = "fine" }"#, "Bad check status"),
+    ])
+    func `a definition that cannot work is named`(_ text: String, _ told: String) throws {
+        let errors = try read(text).validationErrors(allowsScripts: false)
+        #expect(errors.count == 1, "\(errors)")
+        #expect(errors.allSatisfy { $0.hasPrefix("web.hcl:1: ") && $0.contains(told) }, "\(errors)")
+    }
+
     /// The reasons are those of Consul 1.8.7.
     @Test(arguments: [
         (#"service { port = 1 }"#, #"service "": Service name missing"#),
@@ -85,7 +112,6 @@ import Testing
         (#"service { name = "w", weights { passing = 0 } }"#, "Passing must be greater than 0"),
         (#"service { name = "w", port = "80" }"#, "of type int"),
         (#"service { name = "w", colour = "red" }"#, #"unknown field "colour""#),
-        (#"service { name = "w", connect { sidecar_service {} } }"#, "there is no service mesh"),
         (#"service = "web""#, "service must be a block"),
     ])
     func `a wrong definition is told with its place`(_ text: String, _ told: String) throws {

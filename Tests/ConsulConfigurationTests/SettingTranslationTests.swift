@@ -1,5 +1,6 @@
 import Bytes
 import DNSProtocol
+import Settings
 import Testing
 
 @testable import ConsulConfiguration
@@ -15,13 +16,19 @@ import Testing
 
     private func translate(
         _ text: String,
-        _ words: [String] = []
+        _ words: [String] = [],
+        role: Role = .server
     ) throws -> TranslatedSettings {
         let flags = try ConsulFlags(words)
         var keys = MergedKeys()
         let reader = try KeyReader(HCLParser.parse(text), file: "a.hcl")
         for assignment in reader.assignments + flags.assignments { keys.add(assignment) }
-        return try SettingTranslation(keys, of: flags, interfaces: Self.interfaces).result
+        return try SettingTranslation(
+            keys,
+            for: role,
+            isDevelopment: flags.isDevelopment,
+            interfaces: Self.interfaces
+        ).result
     }
 
     /// The setting that one line of configuration gives.
@@ -30,7 +37,10 @@ import Testing
         ("ports { http = 0 }", "httpPort", "-1"), ("ports { dns = 53 }", "dnsPort", "53"),
         ("ports { server = 7300 }", "peerPort", "7300"), ("log_json = true", "logFormat", "json"),
         ("bind_addr = \"[::]\"", "bind", "::"), ("client_addr = \"::\"", "clientBind", "::"),
-        ("client_addr = \"127.0.0.1 0.0.0.0\"", "clientBind", "0.0.0.0"),
+        ("client_addr = \"127.0.0.1 0.0.0.0 ::1\"", "clientBind", "0.0.0.0,::1"),
+        ("client_addr = \"10.0.0.5 127.0.0.1 10.0.0.5\"", "clientBind", "10.0.0.5,127.0.0.1"),
+        ("recursors = [\"{{ GetPrivateIP }}\"]", "dnsRecursors", "10.0.0.5"),
+        ("tagged_addresses { wan = \"::1\" }", "taggedAddresses", "wan:::1"),
         (#"bind_addr = "{{ GetInterfaceIP \"eth1\" }}""#, "bind", "198.18.0.5"),
         (#"advertise_addr = "{{ GetPrivateIP }}""#, "advertise", "10.0.0.5"),
         (
@@ -63,22 +73,22 @@ import Testing
         ("", "clientBind", "127.0.0.1"), ("", "bind", "0.0.0.0"),
     ])
     func `a key becomes a setting`(_ text: String, _ setting: String, _ wanted: String) throws {
+        let setting = try #require(Setting.named(setting))
         #expect(try translate(text).values[setting]?.text == wanted)
     }
 
     @Test(arguments: [
         ("", "aclEnabled"), ("acl { tokens { default = \"x\" } }", "aclDefaultToken"),
         ("ports { serf_wan = -1 }", "peerPort"), ("node_name = \"\"", "name"),
-        ("verify_incoming = false", "peerTls"), ("ports { https = -1 }", "tlsCert"),
-        ("cert_file = \"c.pem\"", "tlsCert"),
     ])
     func `a key without effect in Consul sets nothing`(_ text: String, _ setting: String) throws {
+        let setting = try #require(Setting.named(setting))
         #expect(try translate(text).values[setting] == nil)
     }
 
     @Test(arguments: [
         ("client_addr = \"\"", "client_addr: without an address"),
-        ("client_addr = \"10.0.0.1 10.0.0.2\"", "one address can be served, not 2"),
+        ("bind_addr = \"10.0.0.1 10.0.0.2\"", "takes one address, not 2"),
         ("client_addr = \"unix:///x\"", "served only in addresses.http"),
         ("bind_addr = \"{{ GetInterfaceIP \\\"wg0\\\" }}\"", "gives no address of this host"),
         ("bind_addr = \"{{ env \\\"IP\\\" }}\"", "cannot be evaluated here"),
@@ -87,9 +97,6 @@ import Testing
         ("retry_join = [\"provider=aws tag_key=x\"]", "list their addresses"),
         ("http_config { block_endpoints = [\"/v1/kv\"] }", "no endpoints are blocked here"),
         ("dns_config { node_ttl = \"5\" }", "dns_config.node_ttl: invalid duration"),
-        ("verify_incoming = true", "tls.defaults.verify_incoming: needs ca_file"),
-        ("verify_outgoing = true ca_path = \"/ca\"", "Roost reads one file, not a ca_path"),
-        ("ports { https = 8501 }", "ports.https: needs cert_file"),
     ])
     func `what would mean something else is refused`(_ text: String, _ told: String) throws {
         let error = #expect(throws: SourceError.self) { _ = try translate(text) }
@@ -97,30 +104,70 @@ import Testing
         #expect(description.contains(told) && description.hasPrefix("a.hcl:1: "), "\(description)")
     }
 
-    @Test func `certificates serve all ports`() throws {
-        let files = "ca_file = \"ca\" cert_file = \"cert\" key_file = \"key\""
-        let secure = try translate("\(files) verify_incoming = true ports { https = 8501 }").values
-        #expect(secure["tlsCa"]?.text == "ca" && secure["tlsCert"]?.text == "cert")
-        #expect(secure["tlsKey"]?.text == "key" && secure["peerTls"]?.text == "require")
-        #expect(secure["httpsClientAuth"]?.text == "need" && secure["httpsPort"]?.text == "8501")
-        #expect(try translate("\(files) verify_outgoing = true").values["peerTls"]?.text == "dial")
-        #expect(throws: SourceError.self) {
-            let other = "tls { https { cert_file = \"other\" } } ports { https = 8501 }"
-            _ = try translate("\(files) verify_incoming = true \(other)")
+    @Test func `a client agent takes the hosts of its servers`() throws {
+        let words = ["-retry-join", "10.0.0.2:7", "-node-meta", "rack:7", "-server-port", "1"]
+        let text = "acl { tokens { agent = \"t\" } } retry_join = [\"{{ GetPrivateIP }}\"]"
+        let values = try translate(text, words, role: .agent).values.mapValues(\.text)
+        #expect(values[.retryJoin] == "10.0.0.5:8300,10.0.0.2:8300")
+        #expect(values[.aclAgentToken] == "t" && values[.nodeMeta] == "rack:7")
+    }
+
+    @Test func `a limit above what is served is lowered`() throws {
+        let settings = try translate("limits { kv_max_value_size = 99999999 }")
+        #expect(settings.values[.kvMaxValueSize]?.text == "16777216")
+        #expect(settings.warnings.first?.contains("lowered to 16777216") == true)
+    }
+
+    private static func sample(of name: String, _ key: KnownKeys.Key) -> SourceValue.Content {
+        switch key.kind {
+        case .flag: .flag(!key.holdsAnyway)
+        case .integer, .number: .number("7")
+        case .texts: .list([SourceValue(.text("7s"))])
+        case .map, .anything: .block([.init(name: "a", value: SourceValue(.text("7s")))])
+        case .text: .text(name.contains("addr") ? "10.0.0.7" : "7s")
         }
     }
 
-    @Test func `a client agent needs no certificate, and knows its servers`() throws {
-        var flags = try ConsulFlags(["-retry-join", "10.0.0.2:8301", "-node-meta", "rack:7"])
-        flags.runsServer = false
-        var keys = MergedKeys()
-        let text = "verify_outgoing = true ca_file = \"ca\" acl { tokens { agent = \"t\" } }"
-        let reader = try KeyReader(HCLParser.parse(text), file: "a.hcl")
-        for assignment in reader.assignments + flags.assignments { keys.add(assignment) }
-        let settings = try SettingTranslation(keys, of: flags, interfaces: []).result
-        #expect(settings.agent.servers == ["10.0.0.2"] && settings.agent.token == "t")
-        #expect(settings.agent.metadata == ["rack": "7"] && settings.agent.authority == "ca")
-        #expect(settings.warnings == [])
+    @Test(arguments: Role.allCases)
+    func `every key is translated, warned of or refused`(_ role: Role) throws {
+        #expect(KnownKeys.all.count > 300)
+        // `server` is the role itself.
+        for (name, key) in KnownKeys.all where name != "server" {
+            var keys = MergedKeys()
+            let value = SourceValue(Self.sample(of: name, key))
+            keys.add(Assignment(key: name, value: value, place: "a.hcl:1"))
+            let result: TranslatedSettings
+            do {
+                result = try SettingTranslation(
+                    keys,
+                    for: role,
+                    isDevelopment: false,
+                    interfaces: []
+                ).result
+            } catch {
+                #expect(error.description.hasPrefix("a.hcl:1: \(name): "))
+                continue
+            }
+            let source = SettingSource.consul(key: name, place: "a.hcl:1")
+            let isTranslated = result.values.values.contains { $0.source == source }
+            let isRead =
+                role == .agent
+                && (result.agent != AgentKeys(MergedKeys()) || name.hasSuffix("_registration"))
+            let isWarnedOf = result.warnings.contains { $0.contains(name) }
+            #expect(isTranslated || isRead || isWarnedOf, "\(name) is dropped")
+        }
+    }
+
+    @Test func `a row's key is known, and has no second meaning`() {
+        let groups = KeyGroup.combined + KeyGroup.security + KeyGroup.absent
+        let listed = groups.flatMap { $0.names.map(\.names) + [$0.flagsThatHold] }
+            .flatMap { $0.split(whereSeparator: \.isWhitespace).map(String.init) }
+        #expect(Set(listed).count == listed.count)
+        for key in Setting.all.compactMap(\.consul) {
+            for name in key.names {
+                #expect(listed.contains(name) == (key.form == .combined), "\(name)")
+            }
+        }
     }
 
     @Test func `what has no effect is one warning, by reason`() throws {
@@ -134,7 +181,7 @@ import Testing
             """
         #expect(
             try translate(text).warnings == [
-                "ignored of Consul's configuration: connect.enabled, ports.grpc (there is no "
+                "ignored Consul settings: connect.enabled, ports.grpc (there is no "
                     + "service mesh); reconnect_timeout, serf_lan (there is no gossip; nodes "
                     + "connect to ports.server)"
             ]
@@ -144,61 +191,18 @@ import Testing
     @Test func `the key of gossip is the peer key`() throws {
         let text = "encrypt = \"file\"\nencrypt_verify_incoming = false"
         let values = try translate(text).values
-        #expect(values["peerKey"]?.text == "file")
-        #expect(values["peerKeyVerifyIncoming"]?.text == "false")
-        #expect(values["peerKeyVerifyOutgoing"] == nil)
-        #expect(try translate("", ["-encrypt", "flag=="]).values["peerKey"]?.text == "flag==")
+        #expect(values[.peerKey]?.text == "file")
+        #expect(values[.peerKeyVerifyIncoming]?.text == "false")
+        #expect(values[.peerKeyVerifyOutgoing] == nil)
+        #expect(try translate("", ["-encrypt", "flag=="]).values[.peerKey]?.text == "flag==")
     }
 
     @Test func `-dev needs nothing else`() throws {
         let values = try translate("", ["-dev"]).values
-        #expect(values["bind"]?.text == "127.0.0.1" && values["bootstrapExpect"]?.text == "1")
-        #expect(values["logLevel"] == .init(text: "debug", key: "logLevel", place: "-dev"))
+        #expect(values[.bind]?.text == "127.0.0.1" && values[.bootstrapExpect]?.text == "1")
+        #expect(values[.logLevel] == GivenValue("debug", from: .consulDefault("-dev")))
         #expect(
-            try translate("", ["-dev", "-log-level", "warn"]).values["logLevel"]?.text == "warn"
+            try translate("", ["-dev", "-log-level", "warn"]).values[.logLevel]?.text == "warn"
         )
-    }
-}
-
-@Suite struct AddressTemplateTests {
-    private static let interfaces = [
-        ("lo", "127.0.0.1"), ("eth1", "192.168.1.5"), ("eth0", "10.0.0.5"), ("eth0", "fd00::5"),
-        ("tun0", "203.0.114.9"),
-    ].compactMap { name, text -> HostInterface? in
-        Address(ByteString(text)).map {
-            HostInterface(name: name, address: $0, text: text, isDefault: name == "eth0")
-        }
-    }
-
-    @Test(arguments: [
-        ("10.0.0.1", "10.0.0.1"), ("{{GetPrivateIP}}", "10.0.0.5"),
-        ("{{ GetPublicIP }}", "203.0.114.9"), ("{{ GetInterfaceIP `eth1` }}", "192.168.1.5"),
-        ("127.0.0.1 {{ GetPrivateIP }}", "127.0.0.1 10.0.0.5"),
-        (#"{{ GetPrivateInterfaces | include "type" "IPv6" | attr "address" }}"#, "fd00::5"),
-        (
-            #"{{ GetAllInterfaces | include "network" "192.168.0.0/16" | attr "address" }}"#,
-            "192.168.1.5"
-        ),
-        (
-            #"{{ GetAllInterfaces | exclude "name" "^(lo|eth)" | join "address" " " }}"#,
-            "203.0.114.9"
-        ),
-        (
-            #"{{ GetPrivateInterfaces | limit 2 | join "address" " " }}"#,
-            "10.0.0.5 fd00::5"
-        ),
-        (#"{{ GetInterfaceIP "wg0" }}"#, ""),
-    ])
-    func `templates give addresses`(_ text: String, _ wanted: String) {
-        #expect(AddressTemplate.expand(text, Self.interfaces) == wanted)
-    }
-
-    @Test(arguments: [
-        "{{ GetPrivateIP", "{{ }}", "{{ env `IP` }}", "{{ GetAllInterfaces }}",
-        "{{ GetAllInterfaces | sort `size` | attr `address` }}",
-        "{{ GetAllInterfaces | include `name` `(` | attr `address` }}",
-    ])
-    func `others cannot be evaluated`(_ text: String) {
-        #expect(AddressTemplate.expand(text, Self.interfaces) == nil)
     }
 }

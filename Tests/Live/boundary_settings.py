@@ -30,13 +30,14 @@ TEXTS = texts(LONGEST)
 # Each setting that is no number and no switch must be here, so that none sends the test beyond loopback.
 TEXT_SETTINGS = {
     **dict.fromkeys(words("bind clientBind httpBind httpsBind dnsBind advertise"), HOSTS),
-    **dict.fromkeys(words("join retryJoin dnsRecursors"), ADDRESSES),
-    **dict.fromkeys(words("tlsCert tlsKey tlsCa peerKeyFile backupDirectory traceFile"), PATHS),
-    **dict.fromkeys(words("name datacenter fourLetterWords logLevel logFormat"), TEXTS),
+    **dict.fromkeys(words("join retryJoin dnsRecursors servers dnsServers"), ADDRESSES),
+    **dict.fromkeys(words("tlsCert tlsKey tlsCa peerKeyFile backupDirectory traceFile logFile pidFile"), PATHS),
+    **dict.fromkeys(words("name datacenter fourLetterWords logLevel logFormat nodeId syslogFacility"), TEXTS),
     **dict.fromkeys(words("httpsClientAuth zookeeperClientAuth peerTls peerKey"), TEXTS),
-    **dict.fromkeys(words("aclDefaultPolicy aclInitialManagementToken aclDefaultToken aclDnsToken"), TEXTS),
+    **dict.fromkeys(words("aclDefaultPolicy aclInitialManagementToken aclDefaultToken aclDnsToken aclAgentToken"), TEXTS),
     **dict.fromkeys(words("dnsDomain dnsAltDomain dnsRecursorStrategy"), TEXTS),
     **dict.fromkeys(words("httpSocketUser httpSocketGroup httpSocketMode"), TEXTS + digits()),
+    **dict.fromkeys(words("nodeMeta taggedAddresses"), TEXTS + framed("a:{}")),
     "dataDir": DIRECTORIES,
     "cluster": framed("n1=127.0.0.1:{}"),
     "httpSocket": framed("unix://./{}"),
@@ -50,8 +51,7 @@ COMPANIONS = {"httpSocket.+": "--http-socket=unix://./socket", "backup[IK].*": "
               "traceOneIn": "--trace-file=trace", "traceFile": "--trace-one-in=1", "acl[DI].*": "--acl-enabled=true",
               "dnsRecursor[ST].*": "--dns-recursors=127.0.0.1:1"}
 # Flags of the agent that are no settings of the server.
-AGENT_FLAGS = {"--servers": ADDRESSES, "--dns-servers": ADDRESSES, "--node-meta": TEXTS + framed("a:{}"),
-               "--tls-server-name": TEXTS,
+AGENT_FLAGS = {"--tls-server-name": TEXTS,
                **dict.fromkeys(("--config", "--ca-file", "--client-cert", "--client-key"), PATHS)}
 
 
@@ -74,6 +74,8 @@ def settings(binary):
             found[name] = [b"", b"\xff", *digits(), *digits(limits(explanation))]
         else:
             found[name] = [b"true", b"false", b"", b"-1"] if default in ("true", "false") else TEXT_SETTINGS.get(name)
+    # The machine's syslog is not the test's.
+    found["enableSyslog"].remove(b"true")
     return found
 
 
@@ -124,16 +126,23 @@ def agent_trials(binary, known):
 
 def consul_keys():
     """The kind of each key of Consul's configuration."""
-    groups = re.findall(r'\b(text|flag|integer|number|texts|map|anything): ("""[^"]+"""|"[^"]+")',
-                        source("ConsulConfiguration/Keys/KeyGroups.swift"))
-    return {key: kind for kind, keys in groups for key in keys.strip('"').split()}
+    groups = re.findall(r'\b(text|flag|trueFlag|integer|number|texts|map|anything): ("""[^"]+"""|"[^"]+")',
+                        source("ConsulConfiguration/Keys/*.swift"))
+    kinds = {key: kind.replace("trueF", "f") for kind, keys in groups for key in keys.strip('"').split()}
+    of_form = {"seconds": "text", "milliseconds": "text", "list": "texts", "headers": "map"}
+    of_row = {"number": "integer", "port": "integer", "bool": "flag", "pairs": "map"}
+    for row in source("Settings/Rows/*.swift").split("= Setting(")[1:]:
+        if named := re.search(r'consul: \.key\(\s*"([^"]+)"(?:,\s*as: \.(\w+))?', row):
+            kind = of_row.get(re.search(r"kind: \.(\w+)", row)[1], "text")
+            kinds.setdefault(named[1], of_form.get(named[2], kind))
+    return kinds
 
 
 def consul_values(key, kind):
     if kind in ("integer", "number"):
         return [*NUMBERS, b""]
     if kind == "flag":
-        return [True, False, -1]
+        return [False, -1] if key == "enable_syslog" else [True, False, -1]
     if re.search(r"join|recursors|gateways$|_address(es)?$|statsd_addr|_url", key):
         values = ADDRESSES
     elif re.search(r"addr(?!ess.)|^addresses\.|^serf_[lw]an$", key):

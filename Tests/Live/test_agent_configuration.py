@@ -88,7 +88,7 @@ def test_its_node_has_the_id_and_address_of_the_file(launch, configured):
     assert (node["ID"], node["Address"]) == (NODE_ID, "127.0.0.5")
     dig = subprocess.run(["dig", "@127.0.0.2", "-p", str(agent.dns), "+short", "m1.node.consul"], capture_output=True, text=True)
     assert dig.stdout.split() == ["127.0.0.5"]
-    assert "ignored by an agent" not in agent.log() and "ignored of Consul" not in agent.log()
+    assert "ignored by an agent" not in agent.log() and "ignored Consul" not in agent.log()
 
 
 def test_what_only_servers_use_is_named(launch, configured):

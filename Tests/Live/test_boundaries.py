@@ -74,7 +74,7 @@ def test_every_opcode_gets_values():
 
 def test_every_setting_gets_values():
     known = boundary_settings.settings(BINARY)
-    assert set(known) == set(re.findall(r"(?m)^    case (\w+)$", source("RoostServer/Configuration/Setting.swift")))
+    assert set(known) == set(re.findall(r"static let (\w+) = Setting\(", source("Settings/Rows/*.swift")))
     assert [name for name, values in known.items() if not values] == [], "add them to TEXT_SETTINGS"
     flags = {boundary_settings.flag(name) for name in known} | set(boundary_settings.AGENT_FLAGS)
     assert set(boundary_settings.agent_flags(BINARY)) - flags == set(), "add them to AGENT_FLAGS"
@@ -425,8 +425,8 @@ class Starts:
 
     def is_new(self, trial, arguments, options):
         """Whether it is accepted, and makes a configuration that no earlier trial made."""
-        done = subprocess.run([BINARY, "config", "show", "--secrets", *arguments], capture_output=True, check=False,
-                              timeout=SECONDS, **options)
+        done = subprocess.run([BINARY, "config", "show", "--role=server", "--secrets", *arguments],
+                              capture_output=True, check=False, timeout=SECONDS, **options)
         assert done.returncode in (0, *self.REFUSALS), f"{trial.what}: {done.returncode}\n{done.stderr[-5000:]}"
         made = hash((done.stdout, trial.what.startswith(("check", "service")) and trial.what))
         if done.returncode or made in self.seen:

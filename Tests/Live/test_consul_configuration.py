@@ -211,3 +211,39 @@ def test_a_client_agent_s_configuration_starts_no_server(tmp_path):
     file.write_text(json.dumps({"server": False, "data_dir": str(tmp_path), "bind_addr": "127.0.0.1"}))
     done = run("server", "-config-file", str(file))
     assert done.returncode == 4 and "server = false" in done.stderr, done
+
+
+def test_agent_starts_a_server_where_consul_does(tmp_path, started):
+    """With the file and the commands of Consul's Go test SDK, and those of service units."""
+    assert json.loads(run("version", "-format=json").stdout)["Version"].startswith("1.")
+    server = Configured(tmp_path / "n1", "n1", main=usual(tmp_path) + """
+        bootstrap = true
+        node_id = "0a1b2c3d-0000-4000-8000-000000000001"
+        service {
+          name = "shop"
+          connect { sidecar_service {} }
+        }
+        """)
+    server.command = lambda: [BINARY, "agent", "-config-dir", str(server.folder)]
+    started(server)
+    assert run("validate", "-quiet", str(server.folder)).returncode == 0
+    server.start()
+    eventually(lambda: json.loads(http_get(f"{server.http}/v1/catalog/service/shop")[1]), what="shop is listed")
+    assert "without its sidecar" in server.log()
+    server.write("more.hcl", 'service { name = "more" }')
+    assert run("reload", f"-http-addr={server.http}").returncode == 0
+    eventually(lambda: json.loads(http_get(f"{server.http}/v1/catalog/service/more")[1]), what="more is listed")
+
+
+def test_the_check_judges_a_client_as_a_client(tmp_path):
+    file = tmp_path / "main.hcl"
+    client = f'data_dir = "{tmp_path}"\nbind_addr = "127.0.0.1"\nretry_join = ["n1"]\n'
+    file.write_text(client)
+    done = run("config", "check", "-config-file", str(file))
+    assert (done.returncode, done.stderr) == (0, "") and "leaveOnTerminate" in done.stdout, done
+    assert "peerPort" not in done.stdout
+    done = run("config", "check", "--role", "server", "-config-file", str(file))
+    assert done.returncode == 0 and "start it with roost agent" in done.stderr, done
+    file.write_text(client + 'check { name = "a", ttl = "9s", service_id = "wbe" }')
+    done = run("config", "check", "-config-file", str(file))
+    assert done.returncode == 4 and 'main.hcl:4: check "a": ServiceID "wbe"' in done.stderr, done

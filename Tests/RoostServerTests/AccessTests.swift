@@ -1,6 +1,7 @@
 import ConsulServer
 import Foundation
 import Logging
+import Settings
 import Synchronization
 import Testing
 
@@ -15,12 +16,8 @@ import Testing
         try FileManager.default.createDirectory(at: directory, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(at: directory) }
         let file = directory.appendingPathComponent("acl-bootstrap-reset")
-        let settings = try ServerConfiguration.load(
-            flags: [.aclEnabled: "true"],
-            file: nil,
-            environment: [:],
-            resolved: ResolvedSettings()
-        )
+        let sources = SettingSources(command: .server, flags: [.aclEnabled: "true"])
+        let settings = try ServerConfiguration.load(from: sources)
         let lines = Lines()
         let tokens = settings.access.tokens(in: directory.path, lines.logger)
         #expect(tokens.bootstrapReset() == 0)

@@ -2,6 +2,7 @@ import Bytes
 import ConsulProtocol
 import Foundation
 import Logging
+import Settings
 import Testing
 
 @testable import ConsulConfiguration
@@ -15,7 +16,7 @@ import Testing
         flags: [Setting: String] = [:],
         file: String? = nil,
         environment: [String: String] = [:],
-        resolved: ResolvedSettings = ResolvedSettings()
+        command: Role? = .server
     ) throws -> ServerConfiguration {
         let folder = FileManager.default.temporaryDirectory
             .appendingPathComponent("consul-source-\(UUID())")
@@ -26,11 +27,13 @@ import Testing
         let settings = folder.appendingPathComponent("roost.json")
         try (file ?? "{}").write(to: settings, atomically: true, encoding: .utf8)
         return try ServerConfiguration.load(
-            flags: flags,
-            file: settings.path,
-            environment: environment,
-            consul: try ConsulFlags(["-config-file", consul.path] + words),
-            resolved: resolved
+            from: SettingSources(
+                command: command,
+                flags: flags,
+                file: settings.path,
+                environment: environment,
+                consul: try ConsulFlags(["-config-file", consul.path] + words)
+            )
         )
     }
 
@@ -42,20 +45,19 @@ import Testing
     private static let usual = "data_dir = \"/x\" bind_addr = \"127.0.0.1\""
 
     @Test func `what is set in Roost's way wins`() throws {
-        let resolved = ResolvedSettings()
         let settings = try load(
             "\(Self.usual)\nports { http = 1, https = -1, dns = 1, server = 1 }",
             ["-server-port", "2"],
             flags: [.httpPort: "5"],
             file: #"{"httpPort": 3, "dnsPort": 3}"#,
-            environment: ["ROOST_HTTP_PORT": "4"],
-            resolved: resolved
+            environment: ["ROOST_HTTP_PORT": "4"]
         )
+        let resolved = settings.settings
         #expect((settings.httpPort, settings.names.port, settings.peerPort) == (5, 3, 2))
         #expect(settings.dataDirectory == "/x" && settings.zooKeeperPort == nil)
-        #expect(resolved.entry(.httpPort)?.source == .flag)
-        #expect(resolved.entry(.peerPort)?.source.description == "-server-port")
-        #expect(resolved.entry(.httpsPort)?.source.description.hasSuffix("consul.hcl:2") == true)
+        #expect(resolved.entry(.httpPort).source == .flag)
+        #expect(resolved.entry(.peerPort).source.description == "-server-port")
+        #expect(resolved.entry(.httpsPort).source.description.hasSuffix("consul.hcl:2"))
     }
 
     @Test(arguments: [
@@ -95,18 +97,45 @@ import Testing
     }
 
     @Test func `definitions are handed on`() throws {
-        let settings = try load("\(Self.usual) server = false service { name = \"web\" }")
+        let settings = try load("\(Self.usual) service { name = \"web\" }")
         let source = try #require(settings.consul)
-        #expect(source.isServer == false)
         #expect(source.definitions.services.map(\.body.name) == ["web"])
         // The file is gone.
         #expect(throws: ConfigurationError.self) { _ = try source.reread() }
     }
 
-    @Test func `each translated key has its setting`() {
-        let uses = (KeyGroup.translated + KeyGroup.needless + KeyGroup.absent).map(\.use)
-        for case .setting(let name, _) in uses {
-            #expect(Setting(rawValue: name) != nil, "\(name)")
-        }
+    @Test(
+        arguments: [
+            ("", [], .agent, .agent), ("", [], nil, .agent), ("", [], .server, .server),
+            ("server = true", [], .agent, .server), ("", ["-server"], .agent, .server),
+            ("", ["-dev"], .agent, .server), ("server = false", ["-dev"], .agent, .agent),
+            ("server = true", ["-server=false"], nil, .agent), ("server = true", [], nil, .server),
+            ("bootstrap_expect = 3", [], nil, .server),
+            ("bootstrap_expect = 3", [], .agent, .agent),
+        ] as [(String, [String], Role?, Role)]
+    )
+    func `the role comes from the files`(
+        text: String,
+        words: [String],
+        command: Role?,
+        role: Role
+    ) throws {
+        #expect(try load("\(Self.usual) \(text)", words, command: command).role == role)
+    }
+
+    @Test func `a client's files make no voter unsaid`() throws {
+        let client = "\(Self.usual) retry_join = [\"n1\"]"
+        #expect(try load(client).warnings.contains { $0.contains("start it with roost agent") })
+        #expect(try load("\(client) server = true").warnings == [])
+        #expect(try problem("\(client) server = false").contains("start it with roost agent"))
+        let named = try load("\(client) server = true", flags: [.servers: "n1"], command: .agent)
+        #expect(named.role == .agent && named.warnings.count == 1)
+    }
+
+    @Test func `an agent sends its default token without acl enabled`() throws {
+        let text = "\(Self.usual) acl { tokens { default = \"t\" } }"
+        #expect(try load(text, command: .agent).access.defaultToken == "t")
+        let server = try load("\(text) server = true")
+        #expect(server.warnings.contains { $0.contains("acl.tokens.default (acl.enabled is not") })
     }
 }

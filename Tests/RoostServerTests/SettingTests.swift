@@ -1,5 +1,9 @@
+import DNSProtocol
 import Foundation
+import PeerProtocol
+import Replica
 import RoostServer
+import Settings
 import Testing
 
 @Suite struct SettingTests {
@@ -21,20 +25,21 @@ import Testing
             path = place
         }
         defer { if let path { try? FileManager.default.removeItem(at: path) } }
-        let resolved = ResolvedSettings()
         let settings = try ServerConfiguration.load(
-            flags: flags,
-            file: path?.path,
-            environment: environment,
-            resolved: resolved
+            from: SettingSources(
+                command: .server,
+                flags: flags,
+                file: path?.path,
+                environment: environment
+            )
         )
-        return (settings, resolved)
+        return (settings, settings.settings)
     }
 
     @Test func `the committed reference is what the settings say`() throws {
         let page = Self.repository
             .appendingPathComponent("Sources/RoostServer/Docs.docc/Configuration.md")
-        let wanted = try SettingReference.markdown()
+        let wanted = SettingReference.markdown
         if ProcessInfo.processInfo.environment["ROOST_REWRITE"] == "1" {
             try wanted.write(to: page, atomically: true, encoding: .utf8)
         }
@@ -46,11 +51,11 @@ import Testing
     }
 
     @Test func `the reference has a row for every setting, and the bounds of numbers`() throws {
-        let rows = try SettingReference.markdown().split(separator: "\n")
-        for setting in Setting.allCases {
+        let rows = SettingReference.markdown.split(separator: "\n")
+        for setting in Setting.all {
             let row = try #require(rows.first { $0.hasPrefix("| `\(setting.flag)` |") })
             #expect(row.contains("`\(setting.variable)`"))
-            if case .number = setting.standard {
+            if setting.range != nil {
                 #expect(row.contains(/\(-?\d+ to \d+\) \|$/), "\(row)")
             }
         }
@@ -65,18 +70,53 @@ import Testing
         #expect((settings.httpPort, settings.zooKeeperPort, settings.peerPort) == (1, 2, 3))
         #expect(resolved.entry(.httpPort) == .init(value: .number(1), source: .flag))
         #expect(resolved.entry(.zookeeperPort) == .init(value: .number(2), source: .environment))
-        #expect(resolved.entry(.peerPort)?.value == .number(3))
-        guard case .file(let path) = resolved.entry(.peerPort)?.source else {
+        #expect(resolved.entry(.peerPort).value == .number(3))
+        guard case .file(let path) = resolved.entry(.peerPort).source else {
             Issue.record("not from the file: \(String(describing: resolved.entry(.peerPort)))")
             return
         }
         #expect(path.contains("roost-setting-"))
-        #expect(resolved.entry(.datacenter) == .init(value: .text("dc1"), source: .standard))
+        #expect(resolved.entry(.datacenter) == .init(value: .text("dc1"), source: .byDefault))
     }
 
-    @Test func `every setting of a reading has its entry`() throws {
-        let resolved = try read().resolved
-        #expect(Setting.allCases.filter { resolved.entry($0) == nil } == [])
+    @Test func `every row is in a list, under its own name`() throws {
+        let folder = Self.repository.appendingPathComponent("Sources/Settings/Rows")
+        var names: [String] = []
+        for file in try FileManager.default.contentsOfDirectory(atPath: folder.path) {
+            let text = try String(contentsOf: folder.appendingPathComponent(file), encoding: .utf8)
+            names += text.matches(of: /static let (\w+) = Setting\(/).map { String($0.1) }
+        }
+        #expect(names.sorted() == Setting.all.map(\.key).sorted())
+    }
+
+    @Test func `ranges end at the limits of the modules`() {
+        for setting in [Setting.juteMaxBuffer, .kvMaxValueSize, .txnMaxReqLen] {
+            #expect(setting.range?.upperBound == ReplicaLimits.requestBytesMax)
+        }
+        #expect(Setting.firstIndex.range?.upperBound == Int(Founding.firstIndexMax))
+        #expect(Setting.dnsUdpAnswerLimit.range == Response.DatagramBounds.plainAnswers)
+    }
+
+    @Test(arguments: Role.allCases)
+    func `every default is valid, and another role's setting is named`(_ role: Role) throws {
+        for setting in Setting.all {
+            let usual = [setting: GivenValue(setting.defaultValue.description, from: .flag)]
+            #expect(try ResolvedSettings(layers: [usual], role: role).unusedWarning == nil)
+            guard !setting.isUsed(by: role) else { continue }
+            let other = [setting: GivenValue("?", from: .environment)]
+            let resolved = try ResolvedSettings(layers: [other], role: role)
+            #expect(resolved.unusedWarning?.hasSuffix(": \(setting.variable)") == true)
+            #expect(resolved.entry(setting).value == setting.defaultValue)
+        }
+    }
+
+    @Test func `pairs have commas between them only in a variable`() throws {
+        let variable = try read(environment: ["ROOST_NODE_META": "b:1,a=x:y,b:2"]).resolved
+        #expect(variable.pairs(.nodeMeta).map { "\($0.key) \($0.value)" } == ["a x:y", "b 2"])
+        let flag = try read(flags: [.nodeMeta: "a:1,2"]).resolved
+        #expect(flag.pairs(.nodeMeta).map(\.value) == ["1,2"])
+        #expect(throws: ConfigurationError.self) { _ = try read(flags: [.nodeMeta: "a"]) }
+        #expect(throws: ConfigurationError.self) { _ = try read(flags: [.nodeMeta: "a b:1"]) }
     }
 
     @Test func `a text that looks like a number stays a text`() throws {
@@ -85,7 +125,7 @@ import Testing
     }
 
     @Test func `the name of a setting says whether it is a secret`() {
-        #expect(Setting.allCases.contains { !$0.isSecret })
+        #expect(Setting.all.contains { !$0.isSecret })
         #expect(!Setting.dataDir.isSecret && !Setting.name.isSecret)
     }
 
@@ -131,7 +171,7 @@ import Testing
         ("10.0.0.1", "n1=10.0.0.1:8300,n2=10.0.0.2:8300", ["survive no more"]),
         ("127.0.0.1", "", []),
     ])
-    func `what is hardly meant is doubted`(
+    func `a suspicious cluster is warned of`(
         _ bind: String,
         _ cluster: String,
         _ wanted: [String]
@@ -141,7 +181,7 @@ import Testing
         ]
         let warnings = try read(flags: flags).settings.warnings
         #expect(warnings.count == wanted.count)
-        for (doubt, part) in zip(warnings, wanted) { #expect(doubt.contains(part)) }
+        for (warning, part) in zip(warnings, wanted) { #expect(warning.contains(part)) }
     }
 
     /// With a default of deny an operator took the cluster for closed, and nothing said otherwise.
@@ -163,7 +203,7 @@ import Testing
         #expect(settings.commonWarnings == [])
     }
 
-    @Test func `a port that the others do not know is doubted`() throws {
+    @Test func `a port that the others do not know is warned of`() throws {
         let cluster = "n1=10.0.0.1:8300,n2=10.0.0.2:8300,n3=10.0.0.3:8300"
         let warnings = try read(
             flags: [

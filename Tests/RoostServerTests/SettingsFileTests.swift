@@ -1,5 +1,6 @@
 import Foundation
 import RoostServer
+import Settings
 import Testing
 
 /// The configuration file as people write and save it.
@@ -12,7 +13,8 @@ import Testing
             .appendingPathComponent("roost-file-\(UUID()).json")
         try Data(bytes).write(to: file)
         defer { try? FileManager.default.removeItem(at: file) }
-        return try ServerConfiguration.load(flags: [:], file: file.path, environment: environment)
+        let sources = SettingSources(command: .server, file: file.path, environment: environment)
+        return try ServerConfiguration.load(from: sources)
     }
 
     private func problem(_ text: String) throws -> String {
@@ -52,7 +54,7 @@ import Testing
             "{\n\"data_dir\": \"x\"}",
             "line 2: unknown setting \"data_dir\"; did you mean \"dataDir\"?"
         ),
-        (#"{"server": {"a": 1}}"#, "unknown setting \"server\"; see roost server --help"),
+        (#"{"cloud": {"a": 1}}"#, "unknown setting \"cloud\"; see roost server --help"),
         (#"{"httpPort": "many"}"#, ".json: \"httpPort\" is \"many\"; expected -1 to 65535"),
         (#"{"logLevel": "loud"}"#, ".json: \"logLevel\" is \"loud\"; expected trace"),
     ])

@@ -1,10 +1,12 @@
+import Settings
+
 /// A key's value in one source.
 struct Assignment: Equatable, Sendable {
     /// As in `KnownKeys`.
     let key: String
-    let value: SourceValue
+    var value: SourceValue
     /// PATH:LINE, or a flag.
-    let place: String
+    var place: String
 
     var isList: Bool { KnownKeys.all[key]?.kind == .texts }
 }
@@ -15,16 +17,21 @@ struct KeyReader {
     private(set) var assignments: [Assignment] = []
     private(set) var definitions: [DefinitionSource] = []
     private var renamed: [Assignment] = []
-    private var unknown: [(line: Int, text: String)] = []
+    private var unknown: [(line: Int, path: String)] = []
 
     init(_ value: SourceValue, file: String) throws(SourceError) {
         self.file = file
         guard case .block(let members) = value.content else { return }
         try read(members, below: "")
         if let first = unknown.first {
-            let others = unknown.dropFirst().map { "; line \($0.line): \($0.text)" }.joined()
-            throw .invalid(place: "\(file):\(first.line)", reason: first.text + others)
+            let shown = unknown.prefix(SourceLimits.unknownKeysShownMax)
+            let others = shown.dropFirst().map { "; line \($0.line): \(Self.error(for: $0.path))" }
+            let rest = unknown.count > shown.count ? "; \(unknown.count - shown.count) more" : ""
+            let reason = Self.error(for: first.path) + others.joined() + rest
+            throw .invalid(place: "\(file):\(first.line)", reason: reason)
         }
+        assignments.removeAll { $0.value.content == .null }
+        renamed.removeAll { $0.value.content == .null }
         let given = Set(assignments.map(\.key))
         assignments += renamed.filter { renamed in
             KnownKeys.all[renamed.key]?.kind == .texts || !given.contains(renamed.key)
@@ -43,25 +50,23 @@ struct KeyReader {
                     definitions.append(DefinitionSource(kind: kind, value: value, file: file))
                 }
             } else if let key = KnownKeys.renamed[path] {
-                try check(member.value, key, place)
+                try check(member.value, of: key, at: place)
                 renamed.append(Assignment(key: key, value: member.value, place: place))
             } else if KnownKeys.all[path] != nil {
-                try check(member.value, path, place)
+                try check(member.value, of: path, at: place)
                 assignments.append(Assignment(key: path, value: member.value, place: place))
             } else if KnownKeys.blocks.contains(path) {
-                try readBlock(member.value, path, place)
+                try readBlock(member.value, named: path, at: place)
             } else {
-                unknown.append((member.position.line, Self.objection(to: path)))
+                unknown.append((member.position.line, path))
             }
         }
-        assignments.removeAll { $0.value.content == .null }
-        renamed.removeAll { $0.value.content == .null }
     }
 
     private mutating func readBlock(
         _ value: SourceValue,
-        _ path: String,
-        _ place: String
+        named path: String,
+        at place: String
     ) throws(SourceError) {
         switch value.single.content {
         case .null: return
@@ -73,16 +78,16 @@ struct KeyReader {
 
     private func check(
         _ value: SourceValue,
-        _ key: String,
-        _ place: String
+        of key: String,
+        at place: String
     ) throws(SourceError) {
         guard value.content != .null, let known = KnownKeys.all[key],
-            let expected = known.kind.objection(to: value)
+            let expected = known.kind.expectation(insteadOf: value)
         else { return }
         throw .invalid(place: place, reason: "\(key) must be \(expected)")
     }
 
-    private static func objection(to path: String) -> String {
+    private static func error(for path: String) -> String {
         let keys = KnownKeys.all.keys.sorted() + KnownKeys.blocks.sorted()
         let definitions = DefinitionSource.Kind.allCases.map(\.rawValue)
         let nearest = NearestName.find(path, in: keys + definitions)

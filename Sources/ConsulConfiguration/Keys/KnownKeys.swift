@@ -1,18 +1,35 @@
+import Settings
+
 /// The keys of Consul's configuration: those of version 1.22 and of older ones since 1.8, with what
 /// they take and what becomes of them here. Paths are in lower case, with dots.
 enum KnownKeys {
     struct Key: Sendable {
         let kind: ValueKind
         let use: KeyUse
+        /// Of a flag: true, not false, says what Roost does anyway.
+        var holdsAnyway = false
+
+        /// Whether the value asks for something that is not so without the key.
+        func hasEffect(_ value: SourceValue) -> Bool { value.isUnset == holdsAnyway }
     }
 
     static let all: [String: Key] = {
         var all: [String: Key] = [:]
-        for group in KeyGroup.translated + KeyGroup.needless + KeyGroup.absent {
+        for group in KeyGroup.combined + KeyGroup.security + KeyGroup.absent {
             for (kind, names) in group.names {
                 for name in names.split(whereSeparator: \.isWhitespace) {
                     all[String(name)] = Key(kind: kind, use: group.use)
                 }
+            }
+            for name in group.flagsThatHold.split(whereSeparator: \.isWhitespace) {
+                all[String(name)] = Key(kind: .flag, use: group.use, holdsAnyway: true)
+            }
+        }
+        for setting in Setting.all {
+            guard let key = setting.consul, key.form != .combined else { continue }
+            for name in key.names {
+                let kind = ValueKind(of: setting, form: key.form)
+                all[name] = Key(kind: kind, use: .setting(setting, key.form))
             }
         }
         return all
@@ -75,16 +92,27 @@ enum ValueKind: Sendable {
     case map
     case anything
 
+    fileprivate init(of setting: Setting, form: ConsulKey.Form) {
+        switch (form, setting.kind) {
+        case (.seconds, _), (.milliseconds, _): self = .text
+        case (.list, _), (_, .list): self = .texts
+        case (.headers, _), (_, .pairs): self = .map
+        case (_, .text), (_, .choice): self = .text
+        case (_, .number): self = .integer
+        case (_, .bool): self = .flag
+        }
+    }
+
     /// What is expected instead of the value; nil if it is of this kind.
-    func objection(to value: SourceValue) -> String? {
+    func expectation(insteadOf value: SourceValue) -> String? {
         switch (self, value.single.content) {
         case (.text, .text), (.flag, .flag), (.integer, .number), (.number, .number): return nil
         case (.map, .block(let members)):
-            let isMap = members.allSatisfy { Self.text.objection(to: $0.value) == nil }
+            let isMap = members.allSatisfy { Self.text.expectation(insteadOf: $0.value) == nil }
             return isMap ? nil : name
         case (.texts, _):
             guard case .list(let elements) = value.content else { return name }
-            return elements.allSatisfy { Self.text.objection(to: $0) == nil } ? nil : name
+            return elements.allSatisfy { Self.text.expectation(insteadOf: $0) == nil } ? nil : name
         case (.anything, _): return nil
         default: return name
         }
@@ -102,31 +130,14 @@ enum ValueKind: Sendable {
     }
 }
 
-/// What becomes of a key.
+/// What becomes of a key: it is translated, named in a warning, or refused.
 enum KeyUse: Sendable {
-    /// Roost has a setting of this name with the same meaning.
-    case setting(String, ValueForm = .plain)
-    /// The translations read it, with others.
-    case combined
-    /// Nothing has to be done: it is so anyway, or tunes what is not here.
-    case needless
+    /// A row of `Settings` names it.
+    case setting(Setting, ConsulKey.Form)
+    /// A translation reads it, with others. If none uses it, a warning gives this reason.
+    case combined(otherwise: String)
     /// Has no effect, which a warning says with this reason.
     case absent(String)
     /// An error with this reason, since the server would do something else than is meant.
     case refused(String)
-}
-
-/// How a setting writes a value of Consul's.
-enum ValueForm: Sendable {
-    case plain
-    case lowercase
-    /// Off is -1 in Roost, 0 or less in Consul.
-    case port
-    /// Durations, rounded up.
-    case seconds
-    case milliseconds
-    /// True for false.
-    case inverted
-    /// A map as lines, NAME: VALUE.
-    case headers
 }

@@ -3,26 +3,21 @@ struct MergedKeys {
     private var assignments: [String: Assignment] = [:]
 
     mutating func add(_ assignment: Assignment) {
-        guard let earlier = assignments[assignment.key] else {
-            assignments[assignment.key] = assignment
-            return
-        }
-        let content: SourceValue.Content
+        var merged = assignment
+        // Taken out, so that its list grows in place.
+        var earlier = assignments.removeValue(forKey: assignment.key)?.value
         switch KnownKeys.all[assignment.key]?.kind ?? .anything {
-        case .texts: content = .list(earlier.value.elements + assignment.value.elements)
+        case .texts:
+            var elements = earlier.take()?.elements ?? []
+            elements += assignment.value.elements
+            merged.value.content = .list(elements)
         case .map:
-            var members = MemberList()
-            for member in earlier.value.members + assignment.value.members {
-                members.replace(with: member)
-            }
-            content = .block(members.all)
-        default: content = assignment.value.content
+            var members = earlier.take()?.members ?? []
+            members += assignment.value.members
+            merged.value.content = .block(members)
+        default: break
         }
-        assignments[assignment.key] = Assignment(
-            key: assignment.key,
-            value: SourceValue(content, at: assignment.value.position),
-            place: assignment.place
-        )
+        assignments[assignment.key] = merged
     }
 
     /// Sorted by key.
@@ -47,7 +42,9 @@ struct MergedKeys {
     }
 
     func map(_ key: String) -> [(name: String, text: String)] {
-        (assignments[key]?.value.members ?? []).map { ($0.name, $0.value.plainText ?? "") }
+        var members = MemberList()
+        for member in assignments[key]?.value.members ?? [] { members.replace(with: member) }
+        return members.all.map { ($0.name, $0.value.plainText ?? "") }
     }
 }
 

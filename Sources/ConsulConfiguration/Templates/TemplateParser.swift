@@ -1,3 +1,5 @@
+import Settings
+
 /// Parses the tokens of a template.
 ///
 ///     nodes    = { text | "{{" ( pipeline | control | "break" | "continue" | call ) "}}" }

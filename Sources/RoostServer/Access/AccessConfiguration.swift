@@ -1,7 +1,7 @@
 import ConsulServer
 import Disk
 import Logging
-import Replica
+import Settings
 import ZooKeeperServer
 
 /// Settings of access control and client limits.
@@ -17,14 +17,10 @@ package struct AccessConfiguration: Sendable {
     package var http: HTTPConfiguration
     package var validatesKeys: Bool
 
-    init(reading settings: SettingReader) throws(ConfigurationError) {
-        isEnabled = try settings.truth(.aclEnabled)
+    init(reading settings: ResolvedSettings) throws(ConfigurationError) {
+        isEnabled = settings.bool(.aclEnabled)
         http = try HTTPConfiguration(reading: settings)
-        let policy = settings.text(.aclDefaultPolicy)
-        guard ["allow", "deny"].contains(policy) else {
-            throw .value(.aclDefaultPolicy, policy, wanted: "allow or deny")
-        }
-        allowsByDefault = policy == "allow"
+        allowsByDefault = settings.text(.aclDefaultPolicy) == "allow"
         initialManagementToken = settings.text(.aclInitialManagementToken)
         defaultToken = settings.text(.aclDefaultToken)
         let digest = settings.text(.superDigest)
@@ -37,16 +33,15 @@ package struct AccessConfiguration: Sendable {
         }
         superDigest = digest.isEmpty ? nil : digest
         zooKeeperConnectionsPerAddressMax =
-            try settings.number(.maxClientCnxns, in: 0...1_000_000)
-        zooKeeperRequestBytesMax = try settings.number(
-            .juteMaxBuffer,
-            in: 1_024...ReplicaLimits.requestBytesMax
-        )
+            settings.number(.maxClientCnxns)
+        zooKeeperRequestBytesMax = settings.number(.juteMaxBuffer)
         httpConnectionsPerAddressMax =
-            try settings.number(.httpMaxConnsPerClient, in: 0...1_000_000)
-        validatesKeys = try settings.truth(.validateKeys)
+            settings.number(.httpMaxConnsPerClient)
+        validatesKeys = settings.bool(.validateKeys)
+        // An agent sends its default token to the servers, which may have ACLs.
         let isMeant =
-            !allowsByDefault || !initialManagementToken.isEmpty || !defaultToken.isEmpty
+            !allowsByDefault || !initialManagementToken.isEmpty
+            || !defaultToken.isEmpty && settings.role == .server
         guard isEnabled || !isMeant else {
             throw .value(.aclEnabled, "false", wanted: "true, because other ACL settings are set")
         }
@@ -113,15 +108,5 @@ package struct AccessConfiguration: Sendable {
             metadata: ["file": "\(path)", "reason": "\(reason)"]
         )
         return 0
-    }
-}
-
-extension SettingReader {
-    func truth(_ setting: Setting) throws(ConfigurationError) -> Bool {
-        switch text(setting) {
-        case "true": return true
-        case "false": return false
-        case let other: throw .value(setting, other, wanted: "true or false")
-        }
     }
 }

@@ -1,5 +1,6 @@
 package import ConsulProtocol
 import ConsulServer
+import Settings
 package import UnixSockets
 
 /// Settings of the connections to Consul's HTTP API.
@@ -15,7 +16,7 @@ package struct HTTPConfiguration: Sendable {
         HTTPPortPolicy(responseHeaders: responseHeaders, writers: writers)
     }
 
-    init(reading settings: SettingReader) throws(ConfigurationError) {
+    init(reading settings: ResolvedSettings) throws(ConfigurationError) {
         let headers = settings.text(.httpResponseHeaders)
         do throws(DecodeError) { responseHeaders = try ResponseHeaders(text: headers) } catch {
             throw .value(.httpResponseHeaders, headers, wanted: error.text)

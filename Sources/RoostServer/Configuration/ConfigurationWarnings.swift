@@ -1,7 +1,9 @@
 import Bytes
+import ConsulConfiguration
 import Disk
 import PeerTransport
 import RaftStore
+package import Settings
 package import TransportSecurity
 
 extension ServerConfiguration {
@@ -21,10 +23,26 @@ extension ServerConfiguration {
 }
 
 extension ServerConfiguration {
-    /// Valid but suspicious settings of a server.
+    /// Valid but suspicious settings, and those without effect.
     package var warnings: [String] {
-        guard consul?.isServer != false else { return commonWarnings }
-        return commonWarnings + peerPortWarnings + addressSpaceWarnings
+        guard role == .server else { return commonWarnings + agentWarnings }
+        return commonWarnings + roleWarnings + peerPortWarnings + addressSpaceWarnings
+    }
+
+    private var agentWarnings: [String] {
+        guard consul?.statedRole == .server else { return [] }
+        return ["ignored server = true: \(Setting.servers.flag) makes this a client agent"]
+    }
+
+    /// Consul's clients and servers have the same service unit, and a client's file lacks `server`.
+    private var roleWarnings: [String] {
+        guard let consul, consul.statedRole == nil, cluster.isEmpty, join == nil,
+            settings.number(.bootstrapExpect) == 0
+        else { return [] }
+        return [
+            "this node is a server and votes, but Consul would be a client with these files: "
+                + "start it with roost agent, or say server = true"
+        ]
     }
 
     private var peerPortWarnings: [String] {
@@ -64,11 +82,7 @@ extension ServerConfiguration {
 
     /// Those that concern agents too.
     package var commonWarnings: [String] {
-        var warnings = strayVariables.map { name in
-            let nearest = NearestSetting.name(like: name, of: \.variable)
-            return "ignored unknown variable \(name)"
-                + (nearest.map { "; did you mean \($0)?" } ?? "")
-        }
+        var warnings = sources.variables.warnings
         let others = cluster.filter { $0.name != name && !Self.isLoopback($0.address.host) }
         if Self.isLoopback(bind), let other = others.first {
             warnings.append(
@@ -87,16 +101,25 @@ extension ServerConfiguration {
                 "\(voterCount) voters survive no more failures than \(voterCount - 1)"
             )
         }
-        return warnings + consulWarnings
+        return warnings + consulWarnings + [settings.unusedWarning].compactMap { $0 }
     }
 
     private var consulWarnings: [String] {
         guard let consul else { return [] }
-        guard FileSystem.exists("\(dataDirectory)/raft/raft.db") else { return consul.warnings }
-        return consul.warnings + [
+        let warnings = consul.warnings + definitionErrors
+        guard FileSystem.exists("\(dataDirectory)/raft/raft.db") else { return warnings }
+        return warnings + [
             "\(dataDirectory) has Consul's data, which is not read; copy it as Migrating.md says"
         ]
     }
+
+    /// Services and checks that Consul refuses, and that cannot work here either. A start goes on
+    /// with a warning; `roost config check` fails.
+    package var definitionErrors: [String] {
+        consul?.definitions.validationErrors(allowsScripts: allowsLocalScripts) ?? []
+    }
+
+    package var allowsLocalScripts: Bool { enableScriptChecks || enableLocalScriptChecks }
 
     static func isLoopback(_ host: String) -> Bool {
         host == "localhost" || host == "::1" || host.hasPrefix("127.")

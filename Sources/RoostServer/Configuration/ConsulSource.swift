@@ -1,49 +1,49 @@
 package import ConsulConfiguration
 import Foundation
+package import Settings
 
 /// Consul's own configuration, as far as it is more than settings.
 package struct ConsulSource: Sendable {
     private let flags: ConsulFlags
     private let settings: TranslatedSettings
+    /// By the key `server` or `-dev`; nil if neither is given.
+    package let statedRole: Role?
+    /// Whether the files' checks may be commands.
+    var allowsScripts = false
 
-    /// The key `server`; nil if it is not set. `roost server` runs a server in both cases.
-    package var isServer: Bool? { settings.isServer }
     /// What only a client agent reads.
     package var agent: AgentKeys { settings.agent }
-    /// `-dev`.
-    package var isDevelopment: Bool { flags.isDevelopment }
     /// The services and checks that the files define, as they were at startup.
     package var definitions: ConsulDefinitions { settings.definitions }
 
     /// Keys without effect, and files that were skipped.
     var warnings: [String] { settings.warnings }
 
-    /// Reads the files.
-    init(_ flags: ConsulFlags, interfaces: [HostInterface]) throws(ConfigurationError) {
-        self.flags = flags
-        do throws(SourceError) {
-            settings = try ConsulFiles.settings(flags, interfaces: interfaces)
-        } catch { throw ConfigurationError(error) }
-    }
-
-    /// Reads the files again, for a reload. Settings need a restart.
-    package func reread() throws(ConfigurationError) -> ConsulDefinitions {
-        do throws(SourceError) { return try ConsulFiles.definitions(flags) } catch {
+    static func files(_ flags: ConsulFlags) throws(ConfigurationError) -> ConsulFiles {
+        do throws(SourceError) { return try ConsulFiles(flags) } catch {
             throw ConfigurationError(error)
         }
     }
 
+    init(_ files: ConsulFiles, role: Role, interfaces: [HostInterface]) throws(ConfigurationError) {
+        flags = files.flags
+        statedRole = files.statedRole
+        do throws(SourceError) {
+            settings = try files.settings(for: role, interfaces: interfaces)
+        } catch { throw ConfigurationError(error) }
+    }
+
+    /// Reads the files again, for a reload. Settings need a restart.
+    func reread() throws(ConfigurationError) -> (ConsulDefinitions, warnings: [String]) {
+        let found = try Self.files(flags).definitions
+        return (found, found.warnings + found.validationErrors(allowsScripts: allowsScripts))
+    }
+
     /// The settings with their keys and places.
-    var layer: [Setting: SettingReader.Given] {
-        var layer: [Setting: SettingReader.Given] = [:]
-        for (name, value) in settings.values {
-            guard let setting = Setting(rawValue: name) else { continue }
-            let source = ResolvedSettings.Source.consul(key: value.key, place: value.place)
-            layer[setting] = .init(text: value.text, source: source)
-        }
-        if isDevelopment, layer[.dataDir] == nil {
-            let source = ResolvedSettings.Source.consul(key: "data_dir", place: "-dev")
-            layer[.dataDir] = .init(text: Self.temporaryDirectory, source: source)
+    var layer: [Setting: GivenValue] {
+        var layer = settings.values
+        if flags.isDevelopment, layer[.dataDir] == nil {
+            layer[.dataDir] = GivenValue(Self.temporaryDirectory, from: .consulDefault("-dev"))
         }
         return layer
     }
@@ -51,4 +51,13 @@ package struct ConsulSource: Sendable {
     /// Where a server started with `-dev` keeps its data until it stops.
     package static let temporaryDirectory = FileManager.default.temporaryDirectory
         .appendingPathComponent("roost-dev-\(ProcessInfo.processInfo.processIdentifier)").path
+}
+
+extension ConfigurationError {
+    fileprivate init(_ error: SourceError) {
+        switch error {
+        case .usage(let text): self = .file(path: "command line", reason: text)
+        case .invalid(let place, let reason): self = .file(path: place, reason: reason)
+        }
+    }
 }

@@ -4,6 +4,7 @@ import ConsulConfiguration
 import DNSProtocol
 import Disk
 import NIOCore
+import Settings
 
 extension HostInterface {
     /// The addresses of this host, in the order of their interfaces as in Consul.

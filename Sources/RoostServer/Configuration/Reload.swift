@@ -16,7 +16,11 @@ struct Reload: Sendable {
     /// - Throws: `ConfigurationError` or `CredentialError`; what could not be read stays as it was.
     func perform() async throws {
         await credentialStore?.refresh(isAsked: true)
-        if let source { definitions.yield(try source.reread()) }
+        if let source {
+            let (found, warnings) = try source.reread()
+            warnings.forEach { logger.warning("\($0)") }
+            definitions.yield(found)
+        }
         try peerKeys.perform()
     }
 

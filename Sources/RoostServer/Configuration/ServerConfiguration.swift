@@ -1,12 +1,15 @@
 package import Bytes
-package import ConsulConfiguration
+import ConsulConfiguration
 import Foundation
 package import Logging
-import PeerProtocol
 import RaftStore
+package import Settings
 
-/// All settings of a server, checked.
+/// The settings of a server, checked against each other. An agent has those that both roles use.
 package struct ServerConfiguration: Sendable {
+    /// All of them. One that needs no check beyond its row is read here, where it is used.
+    package let settings: ResolvedSettings
+    package var node: NodeConfiguration
     package var name: String
     /// False if the name is the default, the host's.
     package var isNameGiven: Bool
@@ -54,59 +57,43 @@ package struct ServerConfiguration: Sendable {
     package var slowOperationMilliseconds: Int
     package var traceFile: String
     package var traceOneIn: Int
-    /// Variables that begin with ROOST_ but name no setting.
-    package var strayVariables: [String] = []
     /// Nil if nothing of Consul's own configuration was given.
     package var consul: ConsulSource?
-    var sources = SettingSources()
+    let sources: SettingSources
+
+    package var role: Role { settings.role }
+    package var keyValueBytesMax: Int { settings.number(.kvMaxValueSize) }
+    package var transactionBytesMax: Int { settings.number(.txnMaxReqLen) }
 
     /// Reads the files, the environment and the flags.
-    /// - Parameters:
-    ///   - flags: values from the command line.
-    ///   - file: path of a JSON object of settings by name.
-    ///   - consul: Consul's own flags, which name its files. All other sources win over them.
-    ///   - resolved: receives each setting's value and source.
     package static func load(
-        flags: [Setting: String],
-        file: String?,
-        environment: [String: String],
-        consul: ConsulFlags = ConsulFlags(),
-        resolved: ResolvedSettings = ResolvedSettings()
+        from sources: SettingSources
     ) throws(ConfigurationError) -> ServerConfiguration {
-        let sources = SettingSources(
-            flags: flags,
-            variables: variables(environment),
-            file: file,
-            consul: consul
-        )
-        let (reader, source) = try sources.read(resolved)
+        let (settings, consul) = try sources.read()
         do throws(ConfigurationError) {
-            var settings = try ServerConfiguration(reading: reader)
-            settings.sources = sources
-            settings.strayVariables = strayVariables(environment)
-            if let source { try settings.adopt(source, resolved) }
-            return settings
-        } catch { throw error.withSource(in: resolved) }
+            var configuration = try ServerConfiguration(reading: settings, from: sources)
+            if let consul { try configuration.adopt(consul) }
+            return configuration
+        } catch { throw error.withSource(in: settings) }
     }
 
     /// Applies what Consul requires of its configuration.
-    private mutating func adopt(
-        _ source: ConsulSource,
-        _ resolved: ResolvedSettings
-    ) throws(ConfigurationError) {
+    private mutating func adopt(_ source: ConsulSource) throws(ConfigurationError) {
         consul = source
-        guard resolved.entry(.dataDir)?.source != .standard else {
+        guard settings.isGiven(.dataDir) else {
             throw .file(path: "data_dir", reason: "cannot be empty; set it or --data-dir")
         }
-        let isAdvertised = resolved.entry(.advertise)?.value != .text("") || !cluster.isEmpty
+        let isAdvertised = !settings.text(.advertise).isEmpty || !cluster.isEmpty
         if Self.isEveryAddress(bind), !isAdvertised {
             advertise = try HostInterface.advertised(
                 listeningOn: bind,
                 among: HostInterface.all()
             )
         }
-        let isAlone = resolved.entry(.bootstrapExpect)?.value == .number(1)
-        if source.isServer == true, !isAlone, cluster.isEmpty, join == nil, search == nil {
+        let isAlone = settings.number(.bootstrapExpect) == 1
+        if role == .server, source.statedRole == .server, !isAlone, cluster.isEmpty, join == nil,
+            search == nil
+        {
             search = ClusterSearch(servers: [], expected: 0)
         }
     }
@@ -115,7 +102,13 @@ package struct ServerConfiguration: Sendable {
         address == "0.0.0.0" || address == "::"
     }
 
-    private init(reading settings: SettingReader) throws(ConfigurationError) {
+    private init(
+        reading settings: ResolvedSettings,
+        from sources: SettingSources
+    ) throws(ConfigurationError) {
+        self.settings = settings
+        self.sources = sources
+        node = try NodeConfiguration(reading: settings)
         let name = settings.text(.name)
         isNameGiven = !name.isEmpty
         self.name = name.isEmpty ? ProcessInfo.processInfo.hostName : name
@@ -125,80 +118,74 @@ package struct ServerConfiguration: Sendable {
             DataPath.isSnapshot(directory) ? directory : DataPath.directory(of: directory)
         bind = settings.text(.bind)
         clientAddresses = ClientAddresses(reading: settings, bind: bind)
-        zooKeeperPort = try settings.port(.zookeeperPort)
-        httpPort = try settings.port(.httpPort)
-        peerPort = try settings.number(.peerPort, in: 0...65_535)
+        zooKeeperPort = settings.port(.zookeeperPort)
+        httpPort = settings.port(.httpPort)
+        peerPort = settings.number(.peerPort)
         cluster = try ClusterMember.list(settings.text(.cluster))
         datacenter = settings.text(.datacenter)
-        isLevelHeld = try settings.truth(.holdLevel)
-        firstIndex = UInt64(try settings.number(.firstIndex, in: 1...Int(Founding.firstIndexMax)))
-        enableScriptChecks = try settings.truth(.enableScriptChecks)
-        enableLocalScriptChecks = try settings.truth(.enableLocalScriptChecks)
-        let loops = try settings.number(.eventLoops, in: 0...64)
+        isLevelHeld = settings.bool(.holdLevel)
+        firstIndex = UInt64(settings.number(.firstIndex))
+        enableScriptChecks = settings.bool(.enableScriptChecks)
+        enableLocalScriptChecks = settings.bool(.enableLocalScriptChecks)
+        let loops = settings.number(.eventLoops)
         let processors = ProcessInfo.processInfo.activeProcessorCount
         eventLoopCount = loops == 0 ? min(processors, ServerLimits.eventLoopsByDefaultMax) : loops
-        pollMicroseconds = Int64(try settings.number(.pollMicroseconds, in: 0...10_000))
-        tickMilliseconds = try settings.number(.tickMilliseconds, in: 10...600_000)
-        let least = try settings.number(.minSessionTimeoutMilliseconds, in: 0...Int(Int32.max))
-        let most = try settings.number(.maxSessionTimeoutMilliseconds, in: 0...Int(Int32.max))
+        pollMicroseconds = Int64(settings.number(.pollMicroseconds))
+        tickMilliseconds = settings.number(.tickMilliseconds)
+        let least = settings.number(.minSessionTimeoutMilliseconds)
+        let most = settings.number(.maxSessionTimeoutMilliseconds)
         minSessionTimeoutMilliseconds = least == 0 ? 2 * tickMilliseconds : least
         maxSessionTimeoutMilliseconds = most == 0 ? 20 * tickMilliseconds : most
         fourLetterWords = settings.text(.fourLetterWords).split(separator: ",").map {
             $0.trimmingCharacters(in: .whitespaces)
         }
-        snapshotLogBytesMin = try settings.number(.snapshotLogMegabytes, in: 1...1_048_576) << 20
-        let resident = try settings.number(.residentMegabytes, in: 0...1_048_576)
+        snapshotLogBytesMin = settings.number(.snapshotLogMegabytes) << 20
+        let resident = settings.number(.residentMegabytes)
         residentBytesMax = resident == 0 ? nil : resident << 20
         access = try AccessConfiguration(reading: settings)
         names = try DNSConfiguration(reading: settings, datacenter: datacenter, access)
         let backupDirectory = settings.text(.backupDirectory)
-        let interval = try settings.number(.backupIntervalSeconds, in: 1...31_536_000)
-        let kept = try settings.number(.backupKeep, in: 1...100_000)
+        let interval = settings.number(.backupIntervalSeconds)
+        let kept = settings.number(.backupKeep)
         backup =
             backupDirectory.isEmpty
             ? nil : .init(directory: backupDirectory, intervalSeconds: interval, keptMax: kept)
         logLevel = try Self.logLevel(settings)
-        let format = settings.text(.logFormat)
-        guard ["text", "json"].contains(format) else {
-            throw .value(.logFormat, format, wanted: Setting.logFormat.explanation)
-        }
-        isLogJSON = format == "json"
+        isLogJSON = settings.text(.logFormat) == "json"
         security = try SecuritySettings(reading: settings)
         guard httpPort != nil || security.httpsPort != nil || access.http.socket != nil else {
             throw .value(.httpPort, "-1", wanted: "a port, unless \(Setting.httpsPort.flag) is set")
         }
-        slowOperationMilliseconds = try settings.number(
-            .slowOperationMilliseconds,
-            in: 0...86_400_000
-        )
+        slowOperationMilliseconds = settings.number(.slowOperationMilliseconds)
         traceFile = settings.text(.traceFile)
-        traceOneIn = try settings.number(.traceOneIn, in: 0...1_000_000_000)
-        join = try Self.addresses(settings, .join, port: peerPort).first
+        traceOneIn = settings.number(.traceOneIn)
+        join = try Self.addresses(of: .join, in: settings, port: peerPort).first
         advertise = settings.text(.advertise)
         if advertise.isEmpty {
             advertise = Self.isEveryAddress(bind) ? ProcessInfo.processInfo.hostName : bind
         }
-        try readSearch(settings)
+        guard settings.role == .server else { return }
+        try readSearch()
         try checkMembership()
     }
 
     /// As Consul names levels, too: `WARN`, `err`.
     private static func logLevel(
-        _ settings: SettingReader
+        _ settings: ResolvedSettings
     ) throws(ConfigurationError) -> Logger.Level {
         let text = settings.text(.logLevel)
         let name = text.lowercased()
         let names = ["warn": "warning", "err": "error"]
         guard let level = Logger.Level(rawValue: names[name] ?? name) else {
-            throw .value(.logLevel, text, wanted: Setting.logLevel.explanation)
+            throw .value(.logLevel, text, wanted: Setting.logLevel.help)
         }
         return level
     }
 
     /// HOST:PORT, or HOST for the given port; several are separated by commas.
     private static func addresses(
-        _ settings: SettingReader,
-        _ setting: Setting,
+        of setting: Setting,
+        in settings: ResolvedSettings,
         port: Int
     ) throws(ConfigurationError) -> [HostPort] {
         let text = settings.text(setting)
@@ -216,11 +203,10 @@ package struct ServerConfiguration: Sendable {
 
     /// `--cluster` names all initial voters, and `--join` alone a cluster that exists: then nothing
     /// has to be found.
-    private mutating func readSearch(_ settings: SettingReader) throws(ConfigurationError) {
-        let voters = 0...ClusterMember.countMax
-        let expected = try settings.number(.bootstrapExpect, in: voters)
-        let servers = try Self.addresses(settings, .retryJoin, port: peerPort)
-        let joined = try Self.addresses(settings, .join, port: peerPort)
+    private mutating func readSearch() throws(ConfigurationError) {
+        let expected = settings.number(.bootstrapExpect)
+        let servers = try Self.addresses(of: .retryJoin, in: settings, port: peerPort)
+        let joined = try Self.addresses(of: .join, in: settings, port: peerPort)
         seeds = servers + joined
         // It joins a cluster that it finds there, and founds its own otherwise.
         if cluster.isEmpty, expected == 1, joined.isEmpty, !servers.isEmpty, peerPort != 0 {
@@ -269,63 +255,10 @@ package struct ServerConfiguration: Sendable {
 
     /// The peer port: the one in `cluster`, unless `peerPort` was set.
     package var ownPeerPort: Int {
-        guard case .number(peerPort) = Setting.peerPort.standard else { return peerPort }
+        guard case .number(peerPort) = Setting.peerPort.defaultValue else { return peerPort }
         return ownMember?.address.port ?? peerPort
     }
 
     /// What peers use to reach this node, unless `cluster` names it.
     var ownAddress: HostPort { HostPort(host: advertise, port: ownPeerPort) }
-
-    private static func variables(_ environment: [String: String]) -> [Setting: String] {
-        var values: [Setting: String] = [:]
-        for setting in Setting.allCases {
-            guard let text = environment[setting.variable], !isOfService(setting.variable, text)
-            else { continue }
-            values[setting] = text
-        }
-        return values
-    }
-
-    /// They may be another program's, or mistyped settings.
-    private static func strayVariables(_ environment: [String: String]) -> [String] {
-        let known = Set(Setting.allCases.map(\.variable) + Self.otherVariables)
-        return environment.keys.sorted().filter { name in
-            name.hasPrefix("ROOST_") && !known.contains(name)
-                && !isOfService(name, environment[name] ?? "")
-        }
-    }
-
-    /// Whether Kubernetes, or Docker with --link, sets the variable for a service whose name begins
-    /// with roost: ROOST_SERVICE_HOST, ROOST_HTTP_PORT_8500_TCP_ADDR, ROOST_HTTP_PORT=tcp://...
-    private static func isOfService(_ name: String, _ value: String) -> Bool {
-        name.contains(/_SERVICE_(HOST|PORT)|_PORT_[0-9]+_(TCP|UDP|SCTP)/)
-            || name.hasSuffix("_PORT") && value.contains("://")
-    }
-
-    /// Variables that other parts of the project read.
-    private static let otherVariables = [
-        "ROOST_ACL_AGENT_TOKEN", "ROOST_BIN", "ROOST_CACERT", "ROOST_CLIENT_CERT",
-        "ROOST_CLIENT_KEY", "ROOST_CONFIG", "ROOST_DNS_SERVERS", "ROOST_FUZZ", "ROOST_HTTP_ADDR",
-        "ROOST_NODE_META", "ROOST_OLD_BIN", "ROOST_REWRITE", "ROOST_SERVERS",
-        "ROOST_TLS_SERVER_NAME",
-    ]
-}
-
-/// The addresses on which the ports of clients listen.
-package struct ClientAddresses: Hashable, Sendable {
-    package var zooKeeper: String
-    package var http: String
-    package var https: String
-    package var dns: String
-
-    init(reading settings: SettingReader, bind: String) {
-        func address(_ setting: Setting, or standard: String) -> String {
-            let text = settings.text(setting)
-            return text.isEmpty ? standard : text
-        }
-        zooKeeper = address(.clientBind, or: bind)
-        http = address(.httpBind, or: zooKeeper)
-        https = address(.httpsBind, or: zooKeeper)
-        dns = address(.dnsBind, or: zooKeeper)
-    }
 }

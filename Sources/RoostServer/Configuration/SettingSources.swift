@@ -1,32 +1,73 @@
-import ConsulConfiguration
+package import ConsulConfiguration
+package import Settings
 
 /// Where a process's settings come from. The files can be read again while it runs.
-struct SettingSources: Sendable {
-    var flags: [Setting: String] = [:]
-    var variables: [Setting: String] = [:]
-    var file: String?
-    var consul = ConsulFlags()
+package struct SettingSources: Sendable {
+    /// The role that the command names; nil: the settings decide.
+    private let command: Role?
+    private let flags: [Setting: String]
+    private let file: String?
+    private let consul: ConsulFlags
+    let variables: SettingVariables
+
+    /// - Parameters:
+    ///   - flags: values from the command line, which win over the environment.
+    ///   - file: path of a JSON object of settings, over which the environment wins.
+    ///   - consul: Consul's own flags, which name its files. All other sources win over them.
+    package init(
+        command: Role?,
+        flags: [Setting: String] = [:],
+        file: String? = nil,
+        environment: [String: String] = [:],
+        consul: ConsulFlags = ConsulFlags()
+    ) {
+        self.command = command
+        self.flags = flags
+        self.file = file
+        self.consul = consul
+        variables = SettingVariables(environment)
+    }
 
     /// Reads the files. The source is nil if nothing of Consul's own configuration was given.
-    func read(
-        _ resolved: ResolvedSettings
-    ) throws(ConfigurationError) -> (settings: SettingReader, source: ConsulSource?) {
-        var layers = [
-            SettingReader.layer(flags, from: .flag),
-            SettingReader.layer(variables, from: .environment),
-        ]
+    func read() throws(ConfigurationError) -> (settings: ResolvedSettings, source: ConsulSource?) {
+        var own = variables.values.mapValues { GivenValue($0, from: .environment) }
+        for (setting, text) in flags { own[setting] = GivenValue(text, from: .flag) }
         if let file {
-            layers.append(SettingReader.layer(try SettingsFile.read(file), from: .file(file)))
+            for (setting, text) in try SettingsFile.read(file) where own[setting] == nil {
+                own[setting] = GivenValue(text, from: .file(file))
+            }
         }
-        guard !consul.isEmpty else { return (SettingReader(layers, resolved), nil) }
-        let source = try ConsulSource(consul, interfaces: HostInterface.all())
-        return (SettingReader(layers + [source.layer], resolved), source)
+        for (setting, given) in own where setting.isAddress && given.text.contains("{{") {
+            own[setting]?.text = try Self.expand(given, of: setting)
+        }
+        let files = consul.isEmpty ? nil : try ConsulSource.files(consul)
+        let role = try RoleChoice(command: command, own: own, files: files).role()
+        guard let files else { return (try ResolvedSettings(layers: [own], role: role), nil) }
+        var source = try ConsulSource(files, role: role, interfaces: HostInterface.all())
+        let settings = try ResolvedSettings(layers: [own, source.layer], role: role)
+        source.allowsScripts =
+            settings.bool(.enableScriptChecks) || settings.bool(.enableLocalScriptChecks)
+        return (settings, source)
+    }
+
+    /// Consul takes `--bind` for `-bind`, so its users write templates here too.
+    private static func expand(
+        _ given: GivenValue,
+        of setting: Setting
+    ) throws(ConfigurationError) -> String {
+        var wanted = "a template that gives an address of this host"
+        do throws(TemplateError) {
+            let text = try AddressTemplate.expand(given.text, interfaces: HostInterface.all())
+            let addresses = text.split(whereSeparator: \.isWhitespace)
+            if !addresses.isEmpty { return addresses.joined(separator: ",") }
+        } catch { wanted = "a valid template: \(error)" }
+        throw .value(setting, given.text, wanted: wanted, source: given.source)
     }
 
     func peerKeys() throws(ConfigurationError) -> PeerKeySettings {
-        let resolved = ResolvedSettings()
-        do throws(ConfigurationError) {
-            return try PeerKeySettings(reading: read(resolved).settings)
-        } catch { throw error.withSource(in: resolved) }
+        let settings = try read().settings
+        do throws(ConfigurationError) { return try PeerKeySettings(reading: settings) } catch {
+            throw error.withSource(in: settings)
+        }
     }
 }

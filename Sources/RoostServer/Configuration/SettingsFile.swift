@@ -1,5 +1,6 @@
 import ConsulConfiguration
 import Disk
+import Settings
 
 /// The configuration file: one JSON object of settings by name, in UTF-8 or UTF-16, with or without
 /// a byte-order mark. Errors name line and column.
@@ -32,11 +33,11 @@ enum SettingsFile {
         guard case .block(let members) = file.content else { return [:] }
         var values: [Setting: String] = [:]
         for member in members {
-            guard let setting = Setting(rawValue: member.name) else {
+            guard let setting = Setting.named(member.name) else {
                 let location = "\(path), line \(member.position.line)"
                 throw .unknown(member.name, location: location)
             }
-            values[setting] = try value(of: member, path)
+            values[setting] = try value(of: member, path: path)
         }
         return values
     }
@@ -44,7 +45,7 @@ enum SettingsFile {
     /// Nil for null, which leaves the default.
     private static func value(
         of member: SourceValue.Member,
-        _ path: String
+        path: String
     ) throws(ConfigurationError) -> String? {
         switch member.value.content {
         case .null: return nil

@@ -2,6 +2,7 @@ import Bytes
 import DNSProtocol
 package import DNSServer
 import NIOCore
+import Settings
 
 /// Settings of Consul's DNS interface.
 package struct DNSConfiguration: Sendable {
@@ -13,11 +14,11 @@ package struct DNSConfiguration: Sendable {
     private static let seconds = 0...Int(Int32.max)
 
     init(
-        reading settings: SettingReader,
+        reading settings: ResolvedSettings,
         datacenter: String,
         _ access: AccessConfiguration
     ) throws(ConfigurationError) {
-        port = try settings.port(.dnsPort)
+        port = settings.port(.dnsPort)
         let domain = settings.text(.dnsDomain)
         guard let name = DomainName(ByteString(domain)),
             var names = DNSSettings(datacenter: ByteString(datacenter), domain: name)
@@ -27,18 +28,15 @@ package struct DNSConfiguration: Sendable {
             guard let name = DomainName(ByteString(alternate)), names.serve(alternate: name)
             else { throw .value(.dnsAltDomain, alternate, wanted: "a domain name, or nothing") }
         }
-        names.isPassingOnly = try settings.truth(.dnsOnlyPassing)
+        names.isPassingOnly = settings.bool(.dnsOnlyPassing)
         names.datagram = Response.DatagramBounds(
-            plainAnswersMax: try settings.number(
-                .dnsUdpAnswerLimit,
-                in: Response.DatagramBounds.plainAnswers
-            ),
-            saysTruncated: try settings.truth(.dnsEnableTruncate)
+            plainAnswersMax: settings.number(.dnsUdpAnswerLimit),
+            saysTruncated: settings.bool(.dnsEnableTruncate)
         )
-        names.addressAnswersMax = try settings.number(.dnsAddressLimit, in: 0...65_535)
-        names.addsMetadata = try settings.truth(.dnsNodeMetaTxt)
-        names.isCompressed = try !settings.truth(.dnsDisableCompression)
-        let staleSeconds = try settings.number(.dnsMaxStaleSeconds, in: Self.seconds)
+        names.addressAnswersMax = settings.number(.dnsAddressLimit)
+        names.addsMetadata = settings.bool(.dnsNodeMetaTxt)
+        names.isCompressed = !settings.bool(.dnsDisableCompression)
+        let staleSeconds = settings.number(.dnsMaxStaleSeconds)
         names.staleMillisecondsMax = staleSeconds == 0 ? nil : Int64(staleSeconds) * 1_000
         names.access.isEnabled = access.isEnabled
         names.access.allowsByDefault = access.allowsByDefault
@@ -52,14 +50,12 @@ package struct DNSConfiguration: Sendable {
     // MARK: Times
 
     private static func readTimes(
-        _ settings: SettingReader,
+        _ settings: ResolvedSettings,
         _ names: inout DNSSettings
     ) throws(ConfigurationError) {
-        func time(_ setting: Setting) throws(ConfigurationError) -> UInt32 {
-            UInt32(try settings.number(setting, in: seconds))
-        }
-        names.nodeSecondsToLive = try time(.dnsNodeTtlSeconds)
-        names.serviceSecondsToLive.set(try time(.dnsServiceTtlSeconds), for: "*")
+        func time(_ setting: Setting) -> UInt32 { UInt32(settings.number(setting)) }
+        names.nodeSecondsToLive = time(.dnsNodeTtlSeconds)
+        names.serviceSecondsToLive.set(time(.dnsServiceTtlSeconds), for: "*")
         for part in settings.text(.dnsServiceTtls).split(separator: ",") {
             let sides = part.drop { $0 == " " }
                 .split(separator: "=", omittingEmptySubsequences: false)
@@ -68,16 +64,16 @@ package struct DNSConfiguration: Sendable {
             else { throw .value(.dnsServiceTtls, String(part), wanted: "NAME=SECONDS") }
             names.serviceSecondsToLive.set(UInt32(ttl), for: ByteString(String(sides[0])))
         }
-        names.authorityTimes.refreshSeconds = try time(.dnsSoaRefreshSeconds)
-        names.authorityTimes.retrySeconds = try time(.dnsSoaRetrySeconds)
-        names.authorityTimes.expireSeconds = try time(.dnsSoaExpireSeconds)
-        names.authorityTimes.minimumSeconds = try time(.dnsSoaMinTtlSeconds)
+        names.authorityTimes.refreshSeconds = time(.dnsSoaRefreshSeconds)
+        names.authorityTimes.retrySeconds = time(.dnsSoaRetrySeconds)
+        names.authorityTimes.expireSeconds = time(.dnsSoaExpireSeconds)
+        names.authorityTimes.minimumSeconds = time(.dnsSoaMinTtlSeconds)
     }
 
     // MARK: Recursors
 
     private static func recursors(
-        _ settings: SettingReader
+        _ settings: ResolvedSettings
     ) throws(ConfigurationError) -> RecursorSettings {
         var recursors = RecursorSettings()
         for part in settings.text(.dnsRecursors).split(separator: ",") {
@@ -91,13 +87,9 @@ package struct DNSConfiguration: Sendable {
             let count = "\(recursors.addresses.count) addresses"
             throw .value(.dnsRecursors, count, wanted: "at most \(DNSLimits.recursorsMax)")
         }
-        let strategy = settings.text(.dnsRecursorStrategy)
-        guard ["sequential", "random"].contains(strategy) else {
-            throw .value(.dnsRecursorStrategy, strategy, wanted: "sequential or random")
-        }
-        recursors.isRandom = strategy == "random"
+        recursors.isRandom = settings.text(.dnsRecursorStrategy) == "random"
         recursors.timeoutMilliseconds = Int64(
-            try settings.number(.dnsRecursorTimeoutMilliseconds, in: 1...60_000)
+            settings.number(.dnsRecursorTimeoutMilliseconds)
         )
         return recursors
     }

@@ -1,9 +1,10 @@
 package import Bytes
+import Settings
 
 /// An initial voter, as `--cluster` names it.
 package struct ClusterMember: Hashable, Sendable {
     /// More voters slow down each write, and hardly improve availability.
-    static let countMax = 9
+    static let countMax = Setting.bootstrapExpect.range?.upperBound ?? 0
 
     package var name: String
     package var address: HostPort

@@ -2,6 +2,7 @@ import Bytes
 import Commands
 import Crypto
 import Membership
+import Settings
 
 extension ServerConfiguration {
     /// - Parameter name: the data directory's, if it has one.

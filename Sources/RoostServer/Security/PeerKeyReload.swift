@@ -1,3 +1,4 @@
+import Settings
 import TransportSecurity
 
 /// Gives a running node the keys that its configuration has now.
@@ -14,7 +15,7 @@ struct PeerKeyReload: Sendable {
                 .peerKey,
                 "",
                 wanted: "a key; to turn it off, first reload with "
-                    + "\(Setting.peerKeyVerifyIncoming.rawValue) false"
+                    + "\(Setting.peerKeyVerifyIncoming.key) false"
             )
         }
         try keyring.use(policy)

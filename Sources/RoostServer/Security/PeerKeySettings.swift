@@ -1,4 +1,5 @@
 import Disk
+import Settings
 import TransportSecurity
 
 /// Checked settings of the key that nodes share. The file is read only by `policy`.
@@ -6,15 +7,15 @@ struct PeerKeySettings: Sendable {
     private let given: PeerKeyPolicy
     private let file: String
 
-    init(reading settings: SettingReader) throws(ConfigurationError) {
+    init(reading settings: ResolvedSettings) throws(ConfigurationError) {
         let text = settings.text(.peerKey)
         guard let keys = PeerKey.list(text), keys.isEmpty == text.isEmpty else {
             throw .value(.peerKey, text, wanted: PeerKey.form)
         }
         given = PeerKeyPolicy(
             keys: keys,
-            verifiesIncoming: try settings.truth(.peerKeyVerifyIncoming),
-            verifiesOutgoing: try settings.truth(.peerKeyVerifyOutgoing)
+            verifiesIncoming: settings.bool(.peerKeyVerifyIncoming),
+            verifiesOutgoing: settings.bool(.peerKeyVerifyOutgoing)
         )
         file = settings.text(.peerKeyFile)
     }

@@ -1,4 +1,5 @@
 package import PeerTransport
+import Settings
 package import TransportSecurity
 
 /// Checked settings of TLS.
@@ -13,11 +14,11 @@ package struct SecuritySettings: Sendable {
     package var peers: PeerSecurity.Mode
     var peerKeys: PeerKeySettings
 
-    init(reading settings: SettingReader) throws(ConfigurationError) {
-        httpsPort = try settings.port(.httpsPort)
-        zooKeeperSecurePort = try settings.port(.zookeeperSecurePort)
-        httpsClients = try Self.clients(settings, .httpsClientAuth)
-        zooKeeperClients = try Self.clients(settings, .zookeeperClientAuth)
+    init(reading settings: ResolvedSettings) throws(ConfigurationError) {
+        httpsPort = settings.port(.httpsPort)
+        zooKeeperSecurePort = settings.port(.zookeeperSecurePort)
+        httpsClients = settings.text(.httpsClientAuth) == "need" ? .certified : .anybody
+        zooKeeperClients = settings.text(.zookeeperClientAuth) == "need" ? .certified : .anybody
         let mode = settings.text(.peerTls)
         guard let peers = PeerSecurity.Mode(rawValue: mode) else {
             throw .value(.peerTls, mode, wanted: "off, accept, dial or require")
@@ -32,19 +33,8 @@ package struct SecuritySettings: Sendable {
     /// Whether a connection to the peer port needs neither certificate nor key.
     var isPeerPortOpen: Bool { peers != .require && !peerKeys.closesPort }
 
-    private static func clients(
-        _ settings: SettingReader,
-        _ setting: Setting
-    ) throws(ConfigurationError) -> TLSPortPolicy.Clients {
-        switch settings.text(setting) {
-        case "none": return .anybody
-        case "need": return .certified
-        case let other: throw .value(setting, other, wanted: "none or need")
-        }
-    }
-
     private static func files(
-        _ settings: SettingReader
+        _ settings: ResolvedSettings
     ) throws(ConfigurationError) -> CredentialFiles? {
         let certificate = settings.text(.tlsCert)
         let key = settings.text(.tlsKey)

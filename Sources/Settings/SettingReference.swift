@@ -1,44 +1,36 @@
 /// The reference of all settings, generated from `Setting`. `roost config reference` prints it; a
 /// test compares it with `Docs.docc/Configuration.md`.
 package enum SettingReference {
-    package static func markdown() throws(ConfigurationError) -> String {
-        let resolved = ResolvedSettings()
-        _ = try ServerConfiguration.load(
-            flags: [:],
-            file: nil,
-            environment: [:],
-            resolved: resolved
-        )
-        return head + SettingTopic.allCases.map { section($0, resolved) }.joined()
-    }
+    package static var markdown: String { head + SettingTopic.allCases.map(section).joined() }
 
-    private static func section(_ topic: SettingTopic, _ resolved: ResolvedSettings) -> String {
-        let rows = Setting.allCases.filter { $0.topic == topic }.map { row($0, resolved) }
+    private static func section(_ topic: SettingTopic) -> String {
+        let rows = Setting.all.filter { $0.topic == topic }.map(row)
         let page = topic.page.map { "See [\($0)](\($0).md).\n\n" } ?? ""
         return "\n## \(topic.rawValue)\n\n\(page)\(columns)\(rows.joined())"
     }
 
-    private static func row(_ setting: Setting, _ resolved: ResolvedSettings) -> String {
-        var meaning = setting.explanation
-        if let range = resolved.range(setting) {
-            meaning += " (\(range.lowerBound) to \(range.upperBound))"
-        }
-        let standard = setting.standard.description
-        let shown = standard.isEmpty ? "" : "`\(standard)`"
-        return "| `\(setting.flag)` | `\(setting.rawValue)` | `\(setting.variable)` | \(shown) | "
-            + meaning.replacing("|", with: "\\|") + " |\n"
+    private static func row(_ setting: Setting) -> String {
+        func code(_ text: String) -> String { text.isEmpty ? "" : "`\(text)`" }
+        let range = setting.range.map { " (\($0.lowerBound) to \($0.upperBound))" } ?? ""
+        let cells = [
+            code(setting.flag), code(setting.key), code(setting.variable),
+            code(setting.defaultValue.description), "\(setting.users)",
+            code(setting.consul?.names.first ?? ""),
+            setting.help.replacing("|", with: "\\|") + range,
+        ]
+        return "| \(cells.joined(separator: " | ")) |\n"
     }
 
     private static let columns = """
-        | flag | in the file | variable | default | what it means |
-        |---|---|---|---|---|
+        | flag | in the file | variable | default | for | Consul's key | what it means |
+        |---|---|---|---|---|---|---|
 
         """
 
     private static let head = """
         # Configuration
 
-        Every setting of `roost server`, by topic, with its default and its range.
+        Every setting of `roost server` and `roost agent`, by topic, with its default and its range.
         `roost config reference` prints this page.
 
         A setting can be given in three places. A flag wins over an environment variable, a
@@ -54,11 +46,13 @@ package enum SettingReference {
 
         The file may be UTF-8 or UTF-16; JSON has no comments. An unknown key in the file is an
         error; an unknown `ROOST_` variable is a warning. `null` leaves a setting at its default.
-        Port 0 takes any free port, which the log names.
+        Port 0 takes any free port, which the log names. A flag for true or false means true if it
+        stands alone. A setting that only the other role uses is named in a warning.
+        [Consul's files](Migrating.md#consuls-configuration) are read too.
 
         | command | what it does |
         |---|---|
-        | `roost config check` | reads the settings as `roost server` does, starts \
+        | `roost config check` | reads the settings as a start does, starts \
         nothing; prints each value and its source, or the error (exit code 4) |
         | `roost config show` | prints the file with the same settings |
 
@@ -66,7 +60,7 @@ package enum SettingReference {
 }
 
 /// The sections of the reference, in order.
-enum SettingTopic: String, CaseIterable {
+package enum SettingTopic: String, CaseIterable, Sendable {
     case node = "Node and cluster"
     case clients = "Clients"
     case sessions = "ZooKeeper sessions"
@@ -76,6 +70,7 @@ enum SettingTopic: String, CaseIterable {
     case storage = "Storage"
     case backup = "Scheduled backups"
     case logs = "Logs and traces"
+    case agent = "Agents"
 
     /// The page with details.
     var page: String? {
@@ -88,6 +83,7 @@ enum SettingTopic: String, CaseIterable {
         case .access: "Tokens"
         case .backup: "Backup"
         case .logs: "Monitoring"
+        case .agent: "Agent"
         }
     }
 }

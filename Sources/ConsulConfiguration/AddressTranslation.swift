@@ -1,0 +1,104 @@
+import Bytes
+import DNSProtocol
+import Settings
+
+/// The keys that have addresses. Each may be a template, which may give several or none.
+extension SettingTranslation {
+    mutating func translateAddresses() throws(SourceError) {
+        if keys.text("client_addr")?.isEmpty == true {
+            throw invalid("client_addr", because: "without an address no client could connect")
+        }
+        for setting in [Setting.bind, .advertise, .clientBind, .httpBind, .httpsBind, .dnsBind] {
+            guard let key = setting.consul?.names.first else { continue }
+            try translate(key, to: setting)
+        }
+        if let advertised = result.values[.advertise]?.text, Self.isEvery(advertised) {
+            throw invalid("advertise_addr", because: "cannot be 0.0.0.0, :: or [::]")
+        }
+        let recursors = try addresses(in: keys.texts("recursors"), of: "recursors")
+        if !recursors.isEmpty {
+            set(.dnsRecursors, to: recursors.joined(separator: ","), from: "recursors")
+        }
+        try translateSeeds()
+    }
+
+    private mutating func translate(_ key: String, to setting: Setting) throws(SourceError) {
+        guard let text = keys.text(key), !text.isEmpty else { return }
+        var addresses = try addresses(in: [text], of: key)
+        // As in Consul, the other keys then count as not set.
+        if addresses.isEmpty, setting == .bind || setting == .clientBind {
+            throw invalid(key, because: "\(text) gives no address of this host")
+        }
+        if setting == .httpBind { try takeSocket(from: &addresses) }
+        if addresses.contains(where: Self.isSocket) {
+            let reason = "a Unix socket is served only in addresses.http; give an address"
+            throw invalid(key, because: reason)
+        }
+        if setting == .bind || setting == .advertise, addresses.count > 1 {
+            let found = addresses.joined(separator: " ")
+            throw invalid(key, because: "takes one address, not \(addresses.count): \(found)")
+        }
+        // The address that stands for all of its family includes the others.
+        for every in addresses.filter(Self.isEvery) {
+            addresses.removeAll { $0 != every && $0.contains(":") == every.contains(":") }
+        }
+        if !addresses.isEmpty { set(setting, to: addresses.joined(separator: ","), from: key) }
+    }
+
+    /// If no other address is left, the port stays closed, as in Consul.
+    private mutating func takeSocket(from addresses: inout [String]) throws(SourceError) {
+        let key = "addresses.http"
+        let sockets = addresses.filter(Self.isSocket)
+        guard let socket = sockets.first else { return }
+        guard sockets.count == 1 else {
+            throw invalid(key, because: "one Unix socket can be served, not \(sockets.count)")
+        }
+        set(.httpSocket, to: socket, from: key)
+        addresses.removeAll(where: Self.isSocket)
+        if addresses.isEmpty { set(.httpPort, to: "-1", from: key) }
+    }
+
+    private static func isSocket(_ address: String) -> Bool { address.hasPrefix("unix://") }
+
+    private static func isEvery(_ address: String) -> Bool {
+        address == "0.0.0.0" || address == "::"
+    }
+
+    /// Each once, in their order.
+    private func addresses(in texts: [String], of key: String) throws(SourceError) -> [String] {
+        var words: [Substring] = []
+        for text in texts {
+            do throws(TemplateError) {
+                let expanded = try AddressTemplate.expand(text, interfaces: interfaces)
+                words += expanded.split(whereSeparator: \.isWhitespace)
+            } catch { throw invalid(key, because: "\(text) cannot be evaluated here: \(error)") }
+        }
+        var seen: Set<String> = []
+        return words.map { $0 == "[::]" ? "::" : String($0) }.filter { seen.insert($0).inserted }
+    }
+
+    private mutating func translateSeeds() throws(SourceError) {
+        let key = "retry_join"
+        guard !keys.texts(key).contains(where: { $0.contains("provider=") }) else {
+            let reason = "servers are not looked up at cloud providers; list their addresses"
+            throw invalid(key, because: reason)
+        }
+        let servers = try addresses(in: keys.texts(key), of: key).map(peer)
+        guard !servers.isEmpty else { return }
+        set(.retryJoin, to: servers.joined(separator: ","), from: key)
+        use("ports.serf_lan")
+    }
+
+    /// HOST:PORT of a server's peer port. Consul names the port of gossip instead, which Roost does
+    /// not have. An agent takes the usual peer port for the server's HTTP port.
+    private func peer(_ text: String) -> String {
+        let gossipPort = keys.integer("ports.serf_lan") ?? 8301
+        let peerPort = role == .agent ? 8300 : keys.integer("ports.server") ?? 8300
+        if Address(ByteString(text)) == nil, let given = HostPort(text) {
+            let port = given.port == gossipPort || role == .agent ? peerPort : given.port
+            return HostPort(host: given.host, port: port).text
+        }
+        let host = text.filter { $0 != "[" && $0 != "]" }
+        return HostPort(host: host, port: peerPort).text
+    }
+}

@@ -1,0 +1,28 @@
+import Bytes
+package import Commands
+import ConsulProtocol
+import Settings
+
+/// What the catalog says of this node beside its name and address.
+package struct NodeConfiguration: Sendable {
+    /// Nil: that of the data directory.
+    package var id: UUIDValue?
+    package var metadata: [Metadatum]
+    package var taggedAddresses: [Metadatum]
+
+    init(reading settings: ResolvedSettings) throws(ConfigurationError) {
+        func pairs(_ setting: Setting) -> [Metadatum] {
+            settings.pairs(setting).map {
+                Metadatum(key: ByteString($0.key), value: ByteString($0.value))
+            }
+        }
+        let text = settings.text(.nodeId)
+        id = UUIDValue(Array(text.utf8))
+        guard id != nil || text.isEmpty else { throw .value(.nodeId, text, wanted: "a UUID") }
+        metadata = pairs(.nodeMeta)
+        taggedAddresses = pairs(.taggedAddresses)
+        if let reason = MetadataRules.objection(to: metadata) {
+            throw .value(.nodeMeta, settings.text(.nodeMeta), wanted: "valid metadata: \(reason)")
+        }
+    }
+}

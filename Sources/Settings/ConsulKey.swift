@@ -1,0 +1,31 @@
+/// A setting's name in Consul's configuration, and how its value is written there.
+package struct ConsulKey: Sendable {
+    package enum Form: Sendable {
+        /// As the setting's own kind.
+        case plain
+        case lowercase
+        /// Off is 0 or less.
+        case port
+        /// A size that has no maximum in Consul; a larger one is lowered, with a warning.
+        case limit
+        /// Durations, which are rounded up.
+        case seconds
+        case milliseconds
+        /// True for false.
+        case inverted
+        /// A list of texts.
+        case list
+        /// A map, which becomes lines of NAME: VALUE.
+        case headers
+        /// Its meaning depends on other keys, so ConsulConfiguration translates it by code.
+        case combined
+    }
+
+    /// Paths in lower case, with dots.
+    package let names: [String]
+    package let form: Form
+
+    static func key(_ names: String..., as form: Form = .plain) -> ConsulKey {
+        ConsulKey(names: names, form: form)
+    }
+}

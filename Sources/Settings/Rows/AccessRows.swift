@@ -1,0 +1,94 @@
+extension Setting {
+    static let accessRows: [Setting] = [
+        aclEnabled, aclDefaultPolicy, aclInitialManagementToken, aclDefaultToken, aclDnsToken,
+        superDigest, validateKeys, enableScriptChecks, enableLocalScriptChecks,
+    ]
+
+    package static let aclEnabled = Setting(
+        "aclEnabled",
+        topic: .access,
+        kind: .bool(false),
+        for: .both,
+        consul: .key("acl.enabled", as: .combined),
+        help: "true: HTTP requests need ACL tokens; see Tokens.md."
+    )
+
+    package static let aclDefaultPolicy = Setting(
+        "aclDefaultPolicy",
+        topic: .access,
+        kind: .choice(["allow", "deny"]),
+        for: .both,
+        consul: .key("acl.default_policy", as: .combined),
+        help: "allow or deny requests without a token or policy."
+    )
+
+    package static let aclInitialManagementToken = Setting(
+        "aclInitialManagementToken",
+        topic: .access,
+        kind: .text(""),
+        for: .servers,
+        trait: .secret,
+        consul: .key("acl.tokens.initial_management", as: .combined),
+        help: "Secret of a management token to create at startup."
+    )
+
+    package static let aclDefaultToken = Setting(
+        "aclDefaultToken",
+        topic: .access,
+        kind: .text(""),
+        for: .both,
+        trait: .secret,
+        consul: .key("acl.tokens.default", as: .combined),
+        help: "Token secret for HTTP requests that send none."
+    )
+
+    package static let aclDnsToken = Setting(
+        "aclDnsToken",
+        topic: .access,
+        kind: .text(""),
+        for: .servers,
+        trait: .secret,
+        consul: .key("acl.tokens.dns", as: .combined),
+        help: "Token secret for DNS queries; empty: --acl-default-token."
+    )
+
+    package static let superDigest = Setting(
+        "superDigest",
+        topic: .access,
+        kind: .text(""),
+        for: .servers,
+        trait: .secret,
+        help: "ZooKeeper superuser, super:HASH; empty: none."
+    )
+
+    package static let validateKeys = Setting(
+        "validateKeys",
+        topic: .access,
+        kind: .bool(false),
+        for: .servers,
+        consul: .key(
+            "disable_kv_key_validation",
+            "disable_http_unprintable_char_filter",
+            as: .inverted
+        ),
+        help: "true: refuse keys with a .. segment or a space at either end, as Consul 1.22 does."
+    )
+
+    package static let enableScriptChecks = Setting(
+        "enableScriptChecks",
+        topic: .access,
+        kind: .bool(false),
+        for: .both,
+        consul: .key("enable_script_checks"),
+        help: "true: run checks that are commands, also those registered over HTTP."
+    )
+
+    package static let enableLocalScriptChecks = Setting(
+        "enableLocalScriptChecks",
+        topic: .access,
+        kind: .bool(false),
+        for: .both,
+        consul: .key("enable_local_script_checks"),
+        help: "true: run checks that are commands if a configuration file has them."
+    )
+}

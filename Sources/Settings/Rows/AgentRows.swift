@@ -1,0 +1,41 @@
+extension Setting {
+    static let agentRows: [Setting] = [
+        servers, dnsServers, aclAgentToken, leaveOnTerminate,
+    ]
+
+    package static let servers = Setting(
+        "servers",
+        topic: .agent,
+        kind: .text(""),
+        for: .agents,
+        help: "HTTP addresses of servers, HOST or HOST:PORT, comma-separated; empty: --retry-join."
+    )
+
+    package static let dnsServers = Setting(
+        "dnsServers",
+        topic: .agent,
+        kind: .text(""),
+        for: .agents,
+        help:
+            "DNS addresses of servers, HOST:PORT, comma-separated; empty: port 8600 of all servers."
+    )
+
+    package static let aclAgentToken = Setting(
+        "aclAgentToken",
+        topic: .agent,
+        kind: .text(""),
+        for: .agents,
+        trait: .secret,
+        consul: .key("acl.tokens.agent"),
+        help: "Token secret for the agent's own requests; empty: --acl-default-token."
+    )
+
+    package static let leaveOnTerminate = Setting(
+        "leaveOnTerminate",
+        topic: .agent,
+        kind: .bool(false),
+        for: .agents,
+        consul: .key("leave_on_terminate"),
+        help: "true: leave the catalog when stopped, which ends this machine's sessions."
+    )
+}

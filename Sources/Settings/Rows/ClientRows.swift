@@ -1,0 +1,192 @@
+extension Setting {
+    static let clientRows: [Setting] = [
+        clientBind, httpBind, zookeeperPort, httpPort, eventLoops, pollMicroseconds,
+        fourLetterWords, maxClientCnxns, juteMaxBuffer, httpMaxConnsPerClient, kvMaxValueSize,
+        txnMaxReqLen, httpSocket, httpSocketUser, httpSocketGroup, httpSocketMode,
+        httpResponseHeaders, allowWriteHttpFrom, tickMilliseconds, minSessionTimeoutMilliseconds,
+        maxSessionTimeoutMilliseconds,
+    ]
+
+    package static let clientBind = Setting(
+        "clientBind",
+        topic: .clients,
+        kind: .text(""),
+        for: .both,
+        trait: .address,
+        consul: .key("client_addr", as: .combined),
+        help: "Addresses of the clients' ports, comma-separated; empty: as --bind."
+    )
+
+    package static let httpBind = Setting(
+        "httpBind",
+        topic: .clients,
+        kind: .text(""),
+        for: .both,
+        trait: .address,
+        consul: .key("addresses.http", as: .combined),
+        help: "Addresses of the HTTP port; empty: as --client-bind."
+    )
+
+    package static let zookeeperPort = Setting(
+        "zookeeperPort",
+        topic: .clients,
+        kind: .port(2181),
+        for: .servers,
+        help: "ZooKeeper client port; 0: any free port, -1: off."
+    )
+
+    package static let httpPort = Setting(
+        "httpPort",
+        topic: .clients,
+        kind: .port(8500),
+        for: .both,
+        consul: .key("ports.http", as: .port),
+        help: "Consul HTTP API port; 0: any free port, -1: off."
+    )
+
+    package static let eventLoops = Setting(
+        "eventLoops",
+        topic: .clients,
+        kind: .number(0, in: 0...64),
+        for: .servers,
+        help: "Threads that serve clients; 0: one per processor, at most 4."
+    )
+
+    package static let pollMicroseconds = Setting(
+        "pollMicroseconds",
+        topic: .clients,
+        kind: .number(500, in: 0...10_000),
+        for: .both,
+        help: "How long a thread polls before it sleeps, while requests come closely; 0: never."
+    )
+
+    package static let fourLetterWords = Setting(
+        "fourLetterWords",
+        topic: .clients,
+        kind: .text("srvr"),
+        for: .servers,
+        help: "Allowed ZooKeeper four-letter words, comma-separated; *: all."
+    )
+
+    package static let maxClientCnxns = Setting(
+        "maxClientCnxns",
+        topic: .clients,
+        kind: .number(60, in: 0...1_000_000),
+        for: .servers,
+        help: "Maximum ZooKeeper connections per client address; 0: no limit."
+    )
+
+    package static let juteMaxBuffer = Setting(
+        "juteMaxBuffer",
+        topic: .clients,
+        kind: .number(1_048_575, in: 1_024...(16 << 20)),
+        for: .servers,
+        help:
+            "Maximum ZooKeeper request in bytes (jute.maxbuffer); above 2 MB no node may run 0.5.0."
+    )
+
+    package static let httpMaxConnsPerClient = Setting(
+        "httpMaxConnsPerClient",
+        topic: .clients,
+        kind: .number(200, in: 0...1_000_000),
+        for: .servers,
+        consul: .key("limits.http_max_conns_per_client"),
+        help: "Maximum HTTP connections per client address; 0: no limit."
+    )
+
+    package static let kvMaxValueSize = Setting(
+        "kvMaxValueSize",
+        topic: .clients,
+        kind: .number(524_288, in: 1...(16 << 20)),
+        for: .servers,
+        consul: .key("limits.kv_max_value_size", as: .limit),
+        help: "Maximum value of a key in bytes; above 2 MB no node may run 0.5.0."
+    )
+
+    package static let txnMaxReqLen = Setting(
+        "txnMaxReqLen",
+        topic: .clients,
+        kind: .number(524_288, in: 1...(16 << 20)),
+        for: .servers,
+        consul: .key("limits.txn_max_req_len", as: .limit),
+        help: "Maximum body of a transaction in bytes; --kv-max-value-size if that is larger."
+    )
+
+    package static let httpSocket = Setting(
+        "httpSocket",
+        topic: .clients,
+        kind: .text(""),
+        for: .both,
+        consul: .key("addresses.http", as: .combined),
+        help: "Unix socket for the Consul HTTP API, unix:///PATH; empty: none."
+    )
+
+    package static let httpSocketUser = Setting(
+        "httpSocketUser",
+        topic: .clients,
+        kind: .text(""),
+        for: .both,
+        consul: .key("unix_sockets.user"),
+        help: "Owner of the HTTP socket, name or number; empty: the server's."
+    )
+
+    package static let httpSocketGroup = Setting(
+        "httpSocketGroup",
+        topic: .clients,
+        kind: .text(""),
+        for: .both,
+        consul: .key("unix_sockets.group"),
+        help: "Group of the HTTP socket, name or number; empty: the server's."
+    )
+
+    package static let httpSocketMode = Setting(
+        "httpSocketMode",
+        topic: .clients,
+        kind: .text("600"),
+        for: .both,
+        consul: .key("unix_sockets.mode"),
+        help: "Permissions of the HTTP socket."
+    )
+
+    package static let httpResponseHeaders = Setting(
+        "httpResponseHeaders",
+        topic: .clients,
+        kind: .text(""),
+        for: .both,
+        consul: .key("http_config.response_headers", as: .headers),
+        help: "Headers of every HTTP response, NAME: VALUE, one a line."
+    )
+
+    package static let allowWriteHttpFrom = Setting(
+        "allowWriteHttpFrom",
+        topic: .clients,
+        kind: .text(""),
+        for: .both,
+        consul: .key("http_config.allow_write_http_from", as: .list),
+        help: "Networks that may write by HTTP, such as 10.0.0.0/8, comma-separated; empty: all."
+    )
+
+    package static let tickMilliseconds = Setting(
+        "tickMilliseconds",
+        topic: .sessions,
+        kind: .number(2000, in: 10...600_000),
+        for: .servers,
+        help: "ZooKeeper tickTime; sets the default session timeouts."
+    )
+
+    package static let minSessionTimeoutMilliseconds = Setting(
+        "minSessionTimeoutMilliseconds",
+        topic: .sessions,
+        kind: .number(0, in: 0...Int(Int32.max)),
+        for: .servers,
+        help: "Minimum ZooKeeper session timeout; 0: 2 ticks."
+    )
+
+    package static let maxSessionTimeoutMilliseconds = Setting(
+        "maxSessionTimeoutMilliseconds",
+        topic: .sessions,
+        kind: .number(0, in: 0...Int(Int32.max)),
+        for: .servers,
+        help: "Maximum ZooKeeper session timeout; 0: 20 ticks."
+    )
+}

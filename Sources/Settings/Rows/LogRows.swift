@@ -1,0 +1,111 @@
+extension Setting {
+    static let logRows: [Setting] = [
+        logLevel, logFormat, logFile, logRotateSeconds, logRotateBytes, logRotateMaxFiles,
+        enableSyslog, syslogFacility, pidFile, slowOperationMilliseconds, traceFile, traceOneIn,
+    ]
+
+    package static let logLevel = Setting(
+        "logLevel",
+        topic: .logs,
+        kind: .text("info"),
+        for: .both,
+        consul: .key("log_level"),
+        help: "trace, debug, info, notice, warning, error or critical."
+    )
+
+    package static let logFormat = Setting(
+        "logFormat",
+        topic: .logs,
+        kind: .choice(["text", "json"]),
+        for: .both,
+        consul: .key("log_json", as: .combined),
+        help: "text or json."
+    )
+
+    package static let logFile = Setting(
+        "logFile",
+        topic: .logs,
+        kind: .text(""),
+        for: .both,
+        consul: .key("log_file"),
+        help: "File, or directory with a slash at its end, that gets the log too; empty: none."
+    )
+
+    package static let logRotateSeconds = Setting(
+        "logRotateSeconds",
+        topic: .logs,
+        kind: .number(86_400, in: 0...Int(Int32.max)),
+        for: .both,
+        consul: .key("log_rotate_duration", as: .seconds),
+        help: "Time after which a new log file is begun; 0: a day."
+    )
+
+    package static let logRotateBytes = Setting(
+        "logRotateBytes",
+        topic: .logs,
+        kind: .number(0, in: 0...(1 << 50)),
+        for: .both,
+        consul: .key("log_rotate_bytes"),
+        help: "Size at which a new log file is begun; 0: no limit."
+    )
+
+    package static let logRotateMaxFiles = Setting(
+        "logRotateMaxFiles",
+        topic: .logs,
+        kind: .number(0, in: -1...1_000_000),
+        for: .both,
+        consul: .key("log_rotate_max_files"),
+        help: "Number of older log files to keep; 0: all, -1: none."
+    )
+
+    package static let enableSyslog = Setting(
+        "enableSyslog",
+        topic: .logs,
+        kind: .bool(false),
+        for: .both,
+        consul: .key("enable_syslog"),
+        help: "true: the log goes to syslog too."
+    )
+
+    package static let syslogFacility = Setting(
+        "syslogFacility",
+        topic: .logs,
+        kind: .text("LOCAL0"),
+        for: .both,
+        consul: .key("syslog_facility"),
+        help: "Facility of those messages."
+    )
+
+    package static let pidFile = Setting(
+        "pidFile",
+        topic: .logs,
+        kind: .text(""),
+        for: .both,
+        consul: .key("pid_file"),
+        help: "File that holds the process ID while it runs; empty: none."
+    )
+
+    package static let slowOperationMilliseconds = Setting(
+        "slowOperationMilliseconds",
+        topic: .logs,
+        kind: .number(1000, in: 0...86_400_000),
+        for: .servers,
+        help: "Log requests that take at least this long; 0: off."
+    )
+
+    package static let traceFile = Setting(
+        "traceFile",
+        topic: .logs,
+        kind: .text(""),
+        for: .servers,
+        help: "File for trace spans (OTLP JSON lines); empty: off."
+    )
+
+    package static let traceOneIn = Setting(
+        "traceOneIn",
+        topic: .logs,
+        kind: .number(0, in: 0...1_000_000_000),
+        for: .servers,
+        help: "Trace one in N requests that have no traceparent; 0: off."
+    )
+}

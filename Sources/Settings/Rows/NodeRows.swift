@@ -1,0 +1,132 @@
+extension Setting {
+    static let nodeRows: [Setting] = [
+        name, nodeId, nodeMeta, taggedAddresses, bind, peerPort, cluster, join, retryJoin,
+        bootstrapExpect, advertise, datacenter, holdLevel, firstIndex,
+    ]
+
+    package static let name = Setting(
+        "name",
+        topic: .node,
+        kind: .text(""),
+        for: .both,
+        consul: .key("node_name"),
+        help: "Node name, unique in the cluster; empty: the host name."
+    )
+
+    package static let nodeId = Setting(
+        "nodeId",
+        topic: .node,
+        kind: .text(""),
+        for: .both,
+        consul: .key("node_id"),
+        help: "UUID of this node in the catalog; empty: that of the data directory."
+    )
+
+    package static let nodeMeta = Setting(
+        "nodeMeta",
+        topic: .node,
+        kind: .pairs,
+        for: .both,
+        consul: .key("node_meta"),
+        help: "Metadata of this node in the catalog, KEY:VALUE; may be repeated."
+    )
+
+    package static let taggedAddresses = Setting(
+        "taggedAddresses",
+        topic: .node,
+        kind: .pairs,
+        for: .servers,
+        consul: .key("tagged_addresses"),
+        help: "More addresses of this node in the catalog, TAG:ADDRESS; may be repeated."
+    )
+
+    package static let bind = Setting(
+        "bind",
+        topic: .node,
+        kind: .text("127.0.0.1"),
+        for: .both,
+        trait: .address,
+        consul: .key("bind_addr", as: .combined),
+        help: "Address to listen on."
+    )
+
+    package static let peerPort = Setting(
+        "peerPort",
+        topic: .node,
+        kind: .number(8300, in: 0...65_535),
+        for: .servers,
+        consul: .key("ports.server"),
+        help: "Port for the other nodes; 0: any free port."
+    )
+
+    package static let cluster = Setting(
+        "cluster",
+        topic: .node,
+        kind: .text(""),
+        for: .servers,
+        help: "Initial voters, name=HOST:PORT,...; empty: single node."
+    )
+
+    package static let join = Setting(
+        "join",
+        topic: .node,
+        kind: .text(""),
+        for: .both,
+        help: "HOST:PORT of any member of the cluster to join."
+    )
+
+    package static let retryJoin = Setting(
+        "retryJoin",
+        topic: .node,
+        kind: .list,
+        for: .both,
+        trait: .address,
+        consul: .key("retry_join", as: .combined),
+        help:
+            "HOST:PORT of servers, comma-separated, to find the cluster or its other first voters."
+    )
+
+    package static let bootstrapExpect = Setting(
+        "bootstrapExpect",
+        topic: .node,
+        kind: .number(0, in: 0...9),
+        for: .servers,
+        consul: .key("bootstrap_expect", as: .combined),
+        help: "How many servers form a new cluster; 0: none, 1: this one alone."
+    )
+
+    package static let advertise = Setting(
+        "advertise",
+        topic: .node,
+        kind: .text(""),
+        for: .both,
+        trait: .address,
+        consul: .key("advertise_addr", as: .combined),
+        help: "Host name or address that other nodes use for this one; empty: from --bind."
+    )
+
+    package static let datacenter = Setting(
+        "datacenter",
+        topic: .node,
+        kind: .text("dc1"),
+        for: .both,
+        consul: .key("datacenter", as: .lowercase),
+        help: "Datacenter name."
+    )
+
+    package static let holdLevel = Setting(
+        "holdLevel",
+        topic: .node,
+        kind: .bool(false),
+        for: .servers,
+        help: "true: only roost raft level --raise raises the cluster's level; see Deploying.md."
+    )
+
+    package static let firstIndex = Setting(
+        "firstIndex",
+        topic: .node,
+        kind: .number(1, in: 1...(1 << 62)),
+        for: .servers,
+        help: "First index of a new cluster, above a ZooKeeper ensemble's zxids; see Migrating.md."
+    )
+}

@@ -1,0 +1,123 @@
+extension Setting {
+    static let securityRows: [Setting] = [
+        httpsBind, tlsCert, tlsKey, tlsCa, httpsPort, httpsClientAuth, zookeeperSecurePort,
+        zookeeperClientAuth, peerTls, peerKey, peerKeyFile, peerKeyVerifyIncoming,
+        peerKeyVerifyOutgoing,
+    ]
+
+    package static let httpsBind = Setting(
+        "httpsBind",
+        topic: .security,
+        kind: .text(""),
+        for: .servers,
+        trait: .address,
+        consul: .key("addresses.https", as: .combined),
+        help: "Addresses of the HTTPS port; empty: as --client-bind."
+    )
+
+    package static let tlsCert = Setting(
+        "tlsCert",
+        topic: .security,
+        kind: .text(""),
+        for: .both,
+        consul: .key("tls.defaults.cert_file", as: .combined),
+        help: "This node's certificate and intermediates (PEM)."
+    )
+
+    package static let tlsKey = Setting(
+        "tlsKey",
+        topic: .security,
+        kind: .text(""),
+        for: .both,
+        consul: .key("tls.defaults.key_file", as: .combined),
+        help: "Private key of the certificate (PEM)."
+    )
+
+    package static let tlsCa = Setting(
+        "tlsCa",
+        topic: .security,
+        kind: .text(""),
+        for: .both,
+        consul: .key("tls.defaults.ca_file", as: .combined),
+        help: "CA certificates for verifying peers and clients (PEM)."
+    )
+
+    package static let httpsPort = Setting(
+        "httpsPort",
+        topic: .security,
+        kind: .port(-1),
+        for: .servers,
+        consul: .key("ports.https", as: .port),
+        help: "Consul HTTP API port with TLS, usually 8501; 0: any free port, -1: off."
+    )
+
+    package static let httpsClientAuth = Setting(
+        "httpsClientAuth",
+        topic: .security,
+        kind: .choice(["none", "need"]),
+        for: .servers,
+        consul: .key("tls.https.verify_incoming", as: .combined),
+        help: "Client certificates on the HTTPS port: none or need."
+    )
+
+    package static let zookeeperSecurePort = Setting(
+        "zookeeperSecurePort",
+        topic: .security,
+        kind: .port(-1),
+        for: .servers,
+        help: "ZooKeeper client port with TLS, usually 2281; 0: any free port, -1: off."
+    )
+
+    package static let zookeeperClientAuth = Setting(
+        "zookeeperClientAuth",
+        topic: .security,
+        kind: .choice(["need", "none"]),
+        for: .servers,
+        help: "Client certificates on the secure ZooKeeper port: none or need."
+    )
+
+    package static let peerTls = Setting(
+        "peerTls",
+        topic: .security,
+        kind: .choice(["off", "accept", "dial", "require"]),
+        for: .servers,
+        consul: .key("tls.internal_rpc.verify_incoming", as: .combined),
+        help: "Mutual TLS between nodes: off, accept, dial or require."
+    )
+
+    package static let peerKey = Setting(
+        "peerKey",
+        topic: .security,
+        kind: .text(""),
+        for: .servers,
+        trait: .secret,
+        consul: .key("encrypt", as: .combined),
+        help: "Secret that nodes must prove to each other, in base64; several: comma-separated."
+    )
+
+    package static let peerKeyFile = Setting(
+        "peerKeyFile",
+        topic: .security,
+        kind: .text(""),
+        for: .servers,
+        help: "File with such keys, one a line; wins over --peer-key."
+    )
+
+    package static let peerKeyVerifyIncoming = Setting(
+        "peerKeyVerifyIncoming",
+        topic: .security,
+        kind: .bool(true),
+        for: .servers,
+        consul: .key("encrypt_verify_incoming"),
+        help: "false: also accept nodes that lack the key."
+    )
+
+    package static let peerKeyVerifyOutgoing = Setting(
+        "peerKeyVerifyOutgoing",
+        topic: .security,
+        kind: .bool(true),
+        for: .servers,
+        consul: .key("encrypt_verify_outgoing"),
+        help: "false: also connect to nodes that lack the key."
+    )
+}

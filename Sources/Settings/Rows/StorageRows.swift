@@ -1,0 +1,55 @@
+extension Setting {
+    static let storageRows: [Setting] = [
+        dataDir, snapshotLogMegabytes, residentMegabytes, backupDirectory, backupIntervalSeconds,
+        backupKeep,
+    ]
+
+    package static let dataDir = Setting(
+        "dataDir",
+        topic: .storage,
+        kind: .text("./roost-data"),
+        for: .both,
+        consul: .key("data_dir"),
+        help: "Directory for the log, state and snapshots; an agent's default is ./roost-agent."
+    )
+
+    package static let snapshotLogMegabytes = Setting(
+        "snapshotLogMegabytes",
+        topic: .storage,
+        kind: .number(64, in: 1...1_048_576),
+        for: .servers,
+        help: "Minimum log growth before a new snapshot."
+    )
+
+    package static let residentMegabytes = Setting(
+        "residentMegabytes",
+        topic: .storage,
+        kind: .number(0, in: 0...1_048_576),
+        for: .servers,
+        help: "Limit for resident mapped data in MiB; 0: no limit."
+    )
+
+    package static let backupDirectory = Setting(
+        "backupDirectory",
+        topic: .backup,
+        kind: .text(""),
+        for: .servers,
+        help: "Directory for scheduled backups; empty: off."
+    )
+
+    package static let backupIntervalSeconds = Setting(
+        "backupIntervalSeconds",
+        topic: .backup,
+        kind: .number(86_400, in: 1...31_536_000),
+        for: .servers,
+        help: "Time between scheduled backups."
+    )
+
+    package static let backupKeep = Setting(
+        "backupKeep",
+        topic: .backup,
+        kind: .number(7, in: 1...100_000),
+        for: .servers,
+        help: "Number of this node's backups to keep."
+    )
+}

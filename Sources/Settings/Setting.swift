@@ -1,0 +1,102 @@
+/// The row of a setting.
+package struct Setting: Hashable, Sendable {
+    /// Type, default and range.
+    package enum Kind: Sendable {
+        case text(String)
+        case number(Int, in: ClosedRange<Int>)
+        case bool(Bool)
+        /// One of some words; the first is the default.
+        case choice([String])
+        /// Texts between commas; the flag may be repeated.
+        case list
+        /// KEY:VALUE, one a line; the flag may be repeated, and a variable has commas between them.
+        case pairs
+
+        /// -1 turns it off, as in Consul.
+        static func port(_ number: Int) -> Kind { .number(number, in: -1...65_535) }
+    }
+
+    package enum Users: Sendable {
+        case servers
+        case agents
+        case both
+    }
+
+    package enum Trait: Sendable {
+        /// Never shown in messages or by `roost config check`.
+        case secret
+        /// May be an address template, `{{ GetPrivateIP }}`.
+        case address
+    }
+
+    /// In the JSON file.
+    package let key: String
+    package let topic: SettingTopic
+    package let kind: Kind
+    package let users: Users
+    package let consul: ConsulKey?
+    package let help: String
+    private let trait: Trait?
+
+    init(
+        _ key: String,
+        topic: SettingTopic,
+        kind: Kind,
+        for users: Users,
+        trait: Trait? = nil,
+        consul: ConsulKey? = nil,
+        help: String
+    ) {
+        self.key = key
+        self.topic = topic
+        self.kind = kind
+        self.users = users
+        self.trait = trait
+        self.consul = consul
+        self.help = help
+    }
+
+    package var isSecret: Bool { trait == .secret }
+    package var isAddress: Bool { trait == .address }
+
+    package func isUsed(by role: Role) -> Bool {
+        users == .both || users == (role == .server ? .servers : .agents)
+    }
+
+    package var defaultValue: SettingValue {
+        switch kind {
+        case .text(let text): .text(text)
+        case .number(let number, _): .number(number)
+        case .bool(let bool): .bool(bool)
+        case .choice(let words): .text(words[0])
+        case .list, .pairs: .text("")
+        }
+    }
+
+    /// Nil unless it is a number.
+    package var range: ClosedRange<Int>? {
+        guard case .number(_, let range) = kind else { return nil }
+        return range
+    }
+
+    /// `--data-dir` for `dataDir`.
+    package var flag: String { "--" + words.joined(separator: "-") }
+
+    /// `ROOST_DATA_DIR` for `dataDir`.
+    package var variable: String {
+        SettingVariables.prefix + words.joined(separator: "_").uppercased()
+    }
+
+    private var words: [String] {
+        var words: [String] = [""]
+        for character in key {
+            if character.isUppercase { words.append("") }
+            words[words.count - 1] += character.lowercased()
+        }
+        return words
+    }
+
+    package static func == (left: Setting, right: Setting) -> Bool { left.key == right.key }
+
+    package func hash(into hasher: inout Hasher) { hasher.combine(key) }
+}

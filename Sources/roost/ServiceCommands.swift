@@ -1,0 +1,124 @@
+import ArgumentParser
+import ConsulConfiguration
+import ConsulProtocol
+import Foundation
+import RoostServer
+
+// The commands that service units and test harnesses run beside `consul agent`, under its names.
+
+struct ValidateCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "validate",
+        abstract: "Check Consul's configuration files, as consul validate does.",
+        discussion: """
+            Judges them as roost config check does, and prints no settings.
+
+            EXAMPLES
+              roost validate /etc/consul.d
+              roost validate -quiet consul.hcl web.json
+            """
+    )
+
+    @Argument(help: "Files and directories.") var paths: [String]
+    @Option(help: "hcl or json, whatever the files' names say.") var configFormat: String?
+    @Flag(help: "Print errors only.") var quiet = false
+
+    func run() async throws {
+        let format = configFormat.map { ["-config-format=\($0)"] } ?? []
+        let flags: ConsulFlags
+        do throws(SourceError) {
+            flags = try ConsulFlags(format + paths.map { "-config-file=\($0)" })
+        } catch { throw ValidationError("\(error)") }
+        let sources = SettingSources(
+            command: nil,
+            environment: ProcessInfo.processInfo.environment,
+            consul: flags
+        )
+        let warnings = try await ConfigCheck.judge(sources.loadOrExit())
+        guard !quiet else { return }
+        warnings.forEach { Terminal.printError("warning: \($0)") }
+        Terminal.line("Configuration is valid!")
+    }
+}
+
+struct ReloadCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "reload",
+        abstract: "Have a server or agent read its files again, as SIGHUP does.",
+        discussion: """
+            EXAMPLE
+              roost reload --address 127.0.0.1:8500
+            """
+    )
+
+    @OptionGroup var options: ClientOptions
+
+    func run() async throws {
+        try await options.perform { client in
+            _ = try await client.send(.put, "/v1/agent/reload", what: "reloading")
+            if !options.json { Terminal.line("Configuration reload triggered") }
+        }
+    }
+}
+
+struct LeaveCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "leave",
+        abstract: "Have a server or agent leave the cluster and stop.",
+        discussion: """
+            EXAMPLE
+              roost leave --address 127.0.0.1:8500
+            """
+    )
+
+    @OptionGroup var options: ClientOptions
+
+    func run() async throws {
+        try await options.perform { client in
+            _ = try await client.send(.put, "/v1/agent/leave", what: "leaving")
+            if !options.json { Terminal.line("Graceful leave complete") }
+        }
+    }
+}
+
+struct VersionCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "version",
+        abstract: "Print Roost's version, and that of the Consul API that it serves.",
+        discussion: """
+            In JSON, Version is Consul's, since programs choose their requests by it.
+
+            EXAMPLES
+              roost version
+              roost version -format=json
+            """
+    )
+
+    enum Format: String, CaseIterable, ExpressibleByArgument {
+        case pretty
+        case json
+    }
+
+    @Option(help: "Form of the output.") var format = Format.pretty
+    @Flag(help: "The same as --format json.") var json = false
+
+    func run() throws {
+        let (own, consul) = (Roost.configuration.version, ConsulVersion.reported)
+        guard json || format == .json else {
+            return Terminal.line("Roost v\(own), with the API of Consul v\(consul)")
+        }
+        try Terminal.json(["Version": consul, "Prerelease": "", "RoostVersion": own])
+    }
+}
+
+/// Consul's flags have one dash, and its address is `-http-addr`.
+enum ConsulSpelling {
+    static func translated(_ words: [String]) -> [String] {
+        guard ["validate", "reload", "leave", "version"].contains(words.first) else { return words }
+        return words.map { word in
+            let name = word.drop { $0 == "-" }
+            guard word.hasPrefix("-"), name.count > 1 else { return word }
+            return "--" + name.replacing(/^http-addr(?==|$)/, with: "address")
+        }
+    }
+}
