@@ -17,6 +17,12 @@ import Testing
         for input in inputs { HTTPRequestEntry.run(input) }
     }
 
+    @Test func `HTTP bodies that were saved are survived`() throws {
+        let inputs = try FuzzInputs.load("HTTPBody")
+        #expect(!inputs.isEmpty)
+        for input in inputs { HTTPBodyEntry.run(input) }
+    }
+
     @Test func `DNS messages that were saved are survived`() throws {
         let inputs = try FuzzInputs.load("DNSMessage")
         #expect(!inputs.isEmpty)

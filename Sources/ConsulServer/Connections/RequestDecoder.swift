@@ -18,15 +18,6 @@ enum MalformedRequest {
     case body(ChunkError)
 }
 
-/// A body whose chunks are malformed.
-struct ChunkError: Error {
-    /// As Go's server words it.
-    let text: String
-
-    static let malformed = ChunkError(text: "malformed chunked encoding")
-    static let length = ChunkError(text: "invalid byte in chunk length")
-}
-
 /// Decodes requests.
 ///
 /// NIOHTTP1's decoder stops for good at a request that offers another protocol (`Upgrade`), as the
@@ -36,28 +27,22 @@ final class RequestDecoder: ByteToMessageDecoder {
 
     private enum State {
         case head
-        /// Bytes of the body that are to come.
-        case body(Int)
-        case chunkLength
-        case chunk(Int)
-        case chunkEnd
-        case trailers
+        case body
         /// After a malformed request; all that follows is dropped.
         case failed
     }
 
     private let headBytesMax: Int
-    private let chunkLineBytesMax: Int
     private var state = State.head
     /// Bytes of the buffer that contain no end of a head.
     private var scanned = 0
     /// Length of the head's first line; 0: incomplete.
     private var requestLineBytes = 0
-    private var trailerBytes = 0
+    private var bodyReader: BodyReader
 
     init(_ limits: ConsulLimits) {
         headBytesMax = limits.headBytesMax
-        chunkLineBytesMax = limits.chunkLineBytesMax
+        bodyReader = BodyReader(.length(0), limits: limits)
     }
 
     func decode(
@@ -80,41 +65,11 @@ final class RequestDecoder: ByteToMessageDecoder {
     ) throws -> DecodingState {
         switch state {
         case .head: return try head(context, &buffer)
-        case .body(let left):
-            guard let piece = buffer.readSlice(length: min(left, buffer.readableBytes)) else {
-                return .needMoreData
-            }
-            emit(.body(piece), context)
-            state = .body(left - piece.readableBytes)
-            if piece.readableBytes == left { end(context) }
-        case .chunkLength:
-            guard let line = try line(&buffer, bytesMax: chunkLineBytesMax) else {
-                return .needMoreData
-            }
-            let length = try Self.chunkLength(line.readableBytesSpan)
-            state = length == 0 ? .trailers : .chunk(length)
-            trailerBytes = 0
-        case .chunk(let left):
-            guard let piece = buffer.readSlice(length: min(left, buffer.readableBytes)) else {
-                return .needMoreData
-            }
-            emit(.body(piece), context)
-            state = piece.readableBytes == left ? .chunkEnd : .chunk(left - piece.readableBytes)
-        case .chunkEnd:
-            guard let end = buffer.readInteger(as: UInt16.self) else { return .needMoreData }
-            guard end == 0x0d0a else { throw ChunkError.malformed }
-            state = .chunkLength
-        case .trailers:
-            guard let line = try line(&buffer, bytesMax: headBytesMax - trailerBytes) else {
-                return .needMoreData
-            }
-            trailerBytes += line.readableBytes
-            if line.readableBytes == 2 { end(context) }
+        case .body: return try body(context, &buffer)
         case .failed:
             buffer.moveReaderIndex(to: buffer.writerIndex)
             return .needMoreData
         }
-        return .continue
     }
 
     func decodeLast(
@@ -173,12 +128,10 @@ final class RequestDecoder: ByteToMessageDecoder {
         let head = try RequestHead(buffer.readableBytesSpan.extracting(0..<length))
         buffer.moveReaderIndex(forwardBy: length)
         // `emit` may respond and close the connection, so the state changes first.
-        switch head.body {
-        case .length(let length): state = .body(length)
-        case .chunked: state = .chunkLength
-        }
+        state = .body
+        bodyReader.begin(head.bodyFraming)
         emit(.head(head), context)
-        if head.body == .length(0) { end(context) }
+        if bodyReader.isEnded { end(context) }
         return .continue
     }
 
@@ -208,48 +161,17 @@ final class RequestDecoder: ByteToMessageDecoder {
         return nil
     }
 
-    // MARK: Chunks
+    // MARK: Bodies
 
-    private func line(_ buffer: inout ByteBuffer, bytesMax: Int) throws -> ByteBuffer? {
-        guard let length = try Self.lineLength(buffer.readableBytesSpan, bytesMax) else {
-            return nil
-        }
-        return buffer.readSlice(length: length)
-    }
-
-    /// Length of a line with its end; nil: incomplete. Chunk lines must end in CRLF: a proxy that
-    /// read a lone LF otherwise would see other requests (request smuggling).
-    private static func lineLength(_ bytes: RawSpan, _ most: Int) throws(ChunkError) -> Int? {
-        guard let end = bytes.firstOffset(of: UInt8(ascii: "\n")) else {
-            if bytes.byteCount > most { throw .malformed }
-            return nil
-        }
-        guard end < most, end > 0, bytes[byte: end - 1] == UInt8(ascii: "\r") else {
-            throw .malformed
-        }
-        return end + 1
-    }
-
-    /// Hexadecimal digits, then blanks alone, or a semicolon and an extension that is ignored.
-    private static func chunkLength(_ line: RawSpan) throws(ChunkError) -> Int {
-        var length = 0
-        var digits = 0
-        while digits < line.byteCount,
-            let digit = Character(Unicode.Scalar(line[byte: digits])).hexDigitValue
-        {
-            digits += 1
-            guard digits <= 15 else { throw .length }
-            length = length << 4 | digit
-        }
-        let rest = line.extracting(droppingFirst: digits)
-        guard digits > 0, rest[byte: 0] == UInt8(ascii: ";") || isBlank(rest) else {
-            throw .length
-        }
-        return length
-    }
-
-    private static func isBlank(_ bytes: RawSpan) -> Bool {
-        let blanks = Array(" \t\r\n".utf8)
-        return (0..<bytes.byteCount).allSatisfy { blanks.contains(bytes[byte: $0]) }
+    private func body(
+        _ context: ChannelHandlerContext,
+        _ buffer: inout ByteBuffer
+    ) throws -> DecodingState {
+        guard let piece = try bodyReader.next(buffer.readableBytesSpan),
+            let bytes = buffer.readSlice(length: piece.byteCount)
+        else { return .needMoreData }
+        if piece.isContent { emit(.body(bytes), context) }
+        if bodyReader.isEnded { end(context) }
+        return .continue
     }
 }

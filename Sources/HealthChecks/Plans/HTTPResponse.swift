@@ -20,14 +20,13 @@ package struct HTTPResponse {
     private var expected = Line.status
     /// Bytes of lines since the beginning of the head, or of the body.
     private var lineBytes = 0
-    /// Bytes left of the body, or of its chunk; nil while a line is read.
-    private var bodyBytesLeft: Int?
+    private var bodyReader = BodyReader(.length(0))
     private var contentLength: Int?
     private var isChunked = false
     private var informationalResponses = 0
 
     private enum Line {
-        case status, field, chunkLength, chunkEnd, trailer
+        case status, field
     }
 
     /// - Parameters:
@@ -51,10 +50,8 @@ package struct HTTPResponse {
     package mutating func read(_ bytes: RawSpan) throws(CheckError) {
         var offset = 0
         while offset < bytes.byteCount, !isComplete {
-            if let left = bodyBytesLeft {
-                let end = offset + min(left, bytes.byteCount - offset)
-                readBody(bytes.extracting(offset..<end), left: left)
-                offset = end
+            if hasHead {
+                offset += readBody(bytes.extracting(offset..<bytes.byteCount))
             } else {
                 offset = try readLine(bytes, from: offset)
             }
@@ -84,23 +81,24 @@ package struct HTTPResponse {
 
     // MARK: Body
 
-    private mutating func readBody(_ bytes: RawSpan, left: Int) {
-        body.append(bytes)
-        bodyBytesLeft = left - bytes.byteCount
-        if body.total >= limits.bodyBytesMax { isComplete = true }
-        guard left == bytes.byteCount else { return }
-        bodyBytesLeft = nil
-        if isChunked { expected = .chunkEnd } else { isComplete = true }
+    /// Returns how many bytes were read.
+    private mutating func readBody(_ bytes: RawSpan) -> Int {
+        guard let piece = try? bodyReader.next(bytes) else {
+            isComplete = true
+            return 0
+        }
+        if piece.isContent {
+            body.append(bytes.extracting(0..<piece.byteCount))
+        } else {
+            lineBytes += piece.byteCount
+        }
+        isComplete =
+            bodyReader.isEnded || body.total >= limits.bodyBytesMax
+            || lineBytes > limits.headBytesMax
+        return piece.byteCount
     }
 
-    private mutating func beginChunk(_ line: String) {
-        let digits = line.prefix { $0 != ";" && $0 != " " }
-        guard let length = Int(digits, radix: 16), length >= 0 else { return isComplete = true }
-        expected = .trailer
-        if length > 0 { bodyBytesLeft = length }
-    }
-
-    // MARK: Lines
+    // MARK: Head
 
     /// Returns the offset after what was read.
     private mutating func readLine(
@@ -111,10 +109,6 @@ package struct HTTPResponse {
         let piece = bytes.extracting(offset..<(end ?? bytes.byteCount))
         lineBytes += piece.byteCount + (end == nil ? 0 : 1)
         guard lineBytes <= limits.headBytesMax else {
-            if hasHead {
-                isComplete = true
-                return bytes.byteCount
-            }
             let limit = limits.headBytesMax
             throw CheckError("net/http: server response headers exceeded \(limit) bytes; aborted")
         }
@@ -136,9 +130,6 @@ package struct HTTPResponse {
         switch expected {
         case .status: try readStatus(line)
         case .field: if line.isEmpty { try endHead() } else { try readField(line) }
-        case .chunkLength: beginChunk(line)
-        case .chunkEnd: expected = .chunkLength
-        case .trailer: if line.isEmpty { isComplete = true }
         }
     }
 
@@ -185,14 +176,12 @@ package struct HTTPResponse {
         hasHead = true
         lineBytes = 0
         let isBodyless = !hasBody || code < 200 || code == 204 || code == 304
-        if isBodyless || endsAtRedirect && isRedirect {
-            isComplete = true
-        } else if isChunked {
-            expected = .chunkLength
-        } else {
-            // Without a length the body ends with the connection.
-            bodyBytesLeft = contentLength ?? .max
-            isComplete = contentLength == 0
-        }
+        if !isBodyless, !(endsAtRedirect && isRedirect) { bodyReader.begin(framing) }
+        isComplete = bodyReader.isEnded
+    }
+
+    private var framing: BodyReader.Framing {
+        if isChunked { return .chunked }
+        return contentLength.map { .length($0) } ?? .untilClose
     }
 }

@@ -32,10 +32,11 @@ struct RequestReader {
     private let limits: AgentLimits
     private var search = HeadSearch()
     private var request: ClientRequest?
-    private var body = BodyReader(.length(0))
+    private var body: BodyReader
 
     init(_ limits: AgentLimits) {
         self.limits = limits
+        body = BodyReader(.length(0), limits: limits.http)
     }
 
     /// Whether a request has begun and is not complete.
@@ -55,7 +56,7 @@ struct RequestReader {
         }
         // Taken out, since a second reference would copy the gathered body with each piece.
         guard var gathered = request.take() else { return .none }
-        while let piece = try body.next(&buffer) {
+        while let piece = try body.readPiece(from: &buffer) {
             Self.append(piece.bytes, to: &gathered.body)
             if piece.isContent { Self.append(piece.bytes, to: &gathered.content) }
             if gathered.body.readableBytes > limits.heldRequestBytesMax { break }
@@ -79,7 +80,7 @@ struct RequestReader {
 
     /// The next piece of a long body; nil: more must arrive, or `hasEnded`.
     mutating func nextPiece(_ buffer: inout ByteBuffer) throws(AgentError) -> ByteBuffer? {
-        try body.next(&buffer)?.bytes
+        try body.readPiece(from: &buffer)?.bytes
     }
 
     var hasEnded: Bool { body.isEnded }
@@ -101,10 +102,7 @@ struct RequestReader {
         if length > limits.http.headBytesMax { throw Self.tooLong }
         let head = try RequestHead(buffer.readableBytesSpan.extracting(0..<length))
         guard let bytes = buffer.readSlice(length: length) else { return nil }
-        switch head.body {
-        case .length(let length): body = BodyReader(.length(length))
-        case .chunked: body = BodyReader(.chunked)
-        }
+        body.begin(head.bodyFraming)
         return ClientRequest(head: head, headBytes: bytes)
     }
 

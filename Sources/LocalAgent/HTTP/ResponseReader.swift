@@ -1,4 +1,5 @@
 import Bytes
+import ConsulProtocol
 import NIOCore
 
 /// What a response's head says about the rest of it.
@@ -39,7 +40,7 @@ struct ResponseFraming: Equatable {
 struct ResponseReader {
     enum Part {
         case head(HeadFields, ResponseFraming, ByteBuffer)
-        case body(BodyReader.Piece)
+        case body(BodyPiece)
         /// The response is complete.
         case end(isKeptAlive: Bool)
     }
@@ -61,7 +62,7 @@ struct ResponseReader {
     /// Nil: more must arrive.
     mutating func next(_ buffer: inout ByteBuffer) throws(AgentError) -> Part? {
         if let framing {
-            if let piece = try body.next(&buffer) { return .body(piece) }
+            if let piece = try body.readPiece(from: &buffer) { return .body(piece) }
             return body.isEnded ? .end(isKeptAlive: framing.isKeptAlive) : nil
         }
         guard let length = search.length(in: buffer) else {
@@ -74,7 +75,7 @@ struct ResponseReader {
         // An interim response: the real one follows.
         if framing.status < 200 { return try next(&buffer) }
         self.framing = framing
-        body = BodyReader(framing.body)
+        body.begin(framing.body)
         return .head(fields, framing, head)
     }
 }

@@ -38,7 +38,7 @@ struct RepeatRule {
 final class ServerExchange {
     enum Event {
         case head(HeadFields, ResponseFraming, ByteBuffer)
-        case body(BodyReader.Piece)
+        case body(BodyPiece)
         /// Nothing more has arrived for now.
         case pause
         case end(isKeptAlive: Bool)
