@@ -10,6 +10,8 @@ package enum AgentError: Error, Equatable, Sendable, CustomStringConvertible {
     /// The connection ended without a response; the request may have been executed.
     case lost(server: String)
     case timedOut(server: String)
+    /// A server refused the cluster's tag, and the request is too long to be sent again.
+    case misdirected(server: String)
     /// A message breaks the rules of HTTP.
     case malformed(String)
 
@@ -25,6 +27,8 @@ package enum AgentError: Error, Equatable, Sendable, CustomStringConvertible {
             "rpc error making call: \(server) closed the connection; the request may have been "
                 + "executed"
         case .timedOut(let server): "rpc error making call: \(server) did not respond in time"
+        case .misdirected(let server):
+            "rpc error making call: \(server) did not execute the request; send it again"
         case .malformed(let reason): reason
         }
     }

@@ -37,6 +37,8 @@ package struct AgentLimits: Sendable {
     package var connectMilliseconds: Int64 = 1_000
     /// A server that failed is asked last for so long.
     package var failureMilliseconds: Int64 = 5_000
+    /// How often the cluster of a server that gets DNS queries is checked.
+    package var clusterCheckMilliseconds: Int64 = 5_000
     /// Timeout of the agent's own requests.
     package var requestMilliseconds: Int64 = 3_000
     /// Time without an acknowledgment by a server's machine before a connection is given up.

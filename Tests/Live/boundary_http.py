@@ -85,7 +85,7 @@ FILTERS = [
 FIELDS = {
     "Host": "{}", "Expect": "{}", "Connection": "{}", "Cache-Control": "max-age={}", "Authorization": "Bearer {}",
     "X-Consul-Token": "{}", "Accept-Encoding": "gzip;q={}", "Content-Length": "{}", "Transfer-Encoding": "{}",
-    "Traceparent": "00-{}-00f067aa0ba902b7-01", "Accept": "text/plain;{}",
+    "Traceparent": "00-{}-00f067aa0ba902b7-01", "Accept": "text/plain;{}", "X-Roost-Cluster": "{}",
 }
 
 PLACE = {"Region": "r", "Zone": "z"}

@@ -137,7 +137,8 @@ import Testing
             case .none: return "nothing"
             case .expectsContinue: continue
             case .request(let request):
-                return text(ForwardedRequest(node: "m 1", token: token).bytes(of: request))
+                let message = ForwardedRequest(node: "m 1", token: token).message(of: request)
+                return text(message.head) + text(message.body)
             }
         }
     }
@@ -146,6 +147,11 @@ import Testing
         let bytes =
             "PUT /v1/kv/near=_agent HTTP/1.1\r\nHost: x\r\nA: b \r\nContent-Length: 1\r\n\r\n1"
         #expect(try forwarded("PUT /v1/kv/near=_agent", "A: b \r\n", "1") == bytes)
+    }
+
+    @Test func `a client cannot name the cluster`() throws {
+        let fields = "x-roost-CLUSTER: a\r\n b: c\r\nA: b\r\n c\r\nX-Roost-Cluster:\r\n"
+        #expect(try forwarded("GET /", fields) == "GET / HTTP/1.1\r\nHost: x\r\nA: b\r\n c\r\n\r\n")
     }
 
     @Test func `only clients without a token get the default one`() throws {
@@ -171,7 +177,7 @@ import Testing
         let field = "X-Consul-Token: \(value)\r\n"
         let passed = try forwarded("GET /", token: token)
         #expect(passed == "GET / HTTP/1.1\r\n\(field)Host: x\r\n\r\n")
-        let own = text(OwnRequest(target: "/", token: token).bytes())
+        let own = text(OwnRequest(target: "/", token: token).head())
         #expect(own == "GET / HTTP/1.1\r\nHost: roost\r\n\(field)\r\n")
     }
 

@@ -63,7 +63,7 @@ private final class MockServer: Sendable {
     }
 
     /// The response as a client gets it, or the error.
-    private func ask(_ servers: [HostPort], isRead: Bool) async throws -> String {
+    private func ask(_ servers: [HostPort], isRead: Bool, isWhole: Bool = true) async throws -> String {
         var configuration = AgentConfiguration(name: "m1", dataDirectory: "", servers: servers)
         configuration.limits.connectMilliseconds = 5_000
         let (loop, settings) = (self.loop, configuration)
@@ -77,8 +77,9 @@ private final class MockServer: Sendable {
                 logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
             )
             let bytes = ByteBuffer(string: "GET / HTTP/1.1\r\nHost: x\r\n\r\n")
+            let request = ServerRequest(head: bytes, isRepeatable: isRead, isWhole: isWhole)
             var received = ""
-            ServerExchange(ServerRequest(bytes: bytes, isRepeatable: isRead), pool) { event in
+            ServerExchange(request, pool) { event in
                 switch event {
                 case .head(_, _, let bytes): received += text(bytes)
                 case .body(let piece): received += text(piece.bytes)
@@ -104,6 +105,39 @@ private final class MockServer: Sendable {
         #expect(try await ask(servers, isRead: false) == response("200 OK", "{}"))
         try await healthy.stop()
         #expect(try await ask(servers, isRead: true) == "No known Consul servers")
+    }
+
+    private func refusal(tag: String) -> String {
+        "HTTP/1.1 421 Misdirected Request\r\nX-Roost-Cluster: \(tag)\r\n"
+            + "X-Roost-Datacenter: dc1\r\nContent-Length: 0\r\n\r\n"
+    }
+
+    @Test func `a write that was refused for its cluster goes to another server`() async throws {
+        let refusing = try await MockServer.start(refusal(tag: "none"), on: loop)
+        let healthy = try await MockServer.start(response("200 OK", "true"), on: loop)
+        let servers = [refusing.address, healthy.address]
+        #expect(try await ask(servers, isRead: false) == response("200 OK", "true"))
+        #expect(try await ask([refusing.address], isRead: false) == "No known Consul servers")
+        // The rest of its body is gone.
+        #expect(try await ask(servers, isRead: false, isWhole: false).hasSuffix("send it again"))
+        #expect(healthy.requests.load(ordering: .relaxed) == 1)
+        try await refusing.stop()
+        try await healthy.stop()
+    }
+
+    @Test func `a server that refuses its own tag is given up`() async throws {
+        let tag = String(repeating: "a", count: 32)
+        let server = try await MockServer.start(refusal(tag: tag), on: loop)
+        #expect(try await ask([server.address], isRead: false) == "No known Consul servers")
+        #expect(server.requests.load(ordering: .relaxed) == 3)
+        try await server.stop()
+    }
+
+    @Test func `a proxy's status 421 is passed on`() async throws {
+        let misdirected = response("421 Misdirected Request", "wrong host")
+        let proxy = try await MockServer.start(misdirected, on: loop)
+        #expect(try await ask([proxy.address], isRead: false) == misdirected)
+        try await proxy.stop()
     }
 
     /// All but 16 were closed after each response, so a busy agent connected for most requests.

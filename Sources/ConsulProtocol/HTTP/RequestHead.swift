@@ -15,6 +15,8 @@ public struct RequestHead: Equatable, Sendable {
     public private(set) var expect = ""
     public private(set) var cacheControl = ""
     public private(set) var traceParent: String?
+    /// The `ClusterTag` that an agent sends, unchecked.
+    public private(set) var clusterTag: [UInt8]?
     public private(set) var acceptsGzip = false
     public private(set) var body = Body.length(0)
     private var hostCount = 0
@@ -128,6 +130,8 @@ public struct RequestHead: Equatable, Sendable {
         case 14 where Self.same(name, "content-length"): try readLength(value)
         case 14 where Self.same(name, "x-consul-token"): shownToken = shownToken ?? Self.text(value)
         case 15 where Self.same(name, "accept-encoding"): acceptsGzip = Self.gzip(Self.text(value))
+        case 15 where Self.same(name, "x-roost-cluster"):
+            if clusterTag == nil { clusterTag = value.copiedBytes() }
         case 17 where Self.same(name, "transfer-encoding"): try readEncoding(value)
         default: return
         }

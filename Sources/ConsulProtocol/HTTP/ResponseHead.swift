@@ -72,6 +72,8 @@ public struct ResponseHead: Equatable, Sendable {
         case location(String)
         case contentHash(String)
         case reason(String)
+        /// This server's `ClusterTag` and datacenter.
+        case cluster(tag: String, datacenter: String)
     }
 
     public var status = 200
@@ -166,6 +168,10 @@ public struct ResponseHead: Equatable, Sendable {
         if case .reason(let reason) = extra { Self.line(&out, "X-Consul-Reason: ", reason) }
         if isFiltered { out.append("X-Consul-Results-Filtered-By-Acls: true\r\n") }
         if content == .raw { out.append("X-Content-Type-Options: nosniff\r\n") }
+        if case .cluster(let tag, let datacenter) = extra {
+            Self.line(&out, "\(ClusterTag.header): ", tag)
+            Self.line(&out, "\(ClusterTag.datacenterHeader): ", datacenter)
+        }
     }
 
     private static func write(_ metadata: ResponseMetadata, _ out: inout ByteWriter) {
@@ -212,6 +218,7 @@ public struct ResponseHead: Equatable, Sendable {
         case 409: "Conflict"
         case 413: "Request Entity Too Large"
         case 417: "Expectation Failed"
+        case 421: "Misdirected Request"
         case 429: "Too Many Requests"
         case 431: "Request Header Fields Too Large"
         case 500: "Internal Server Error"

@@ -171,6 +171,11 @@ final class ConsulConnection: ChannelDuplexHandler, LoopClient {
     }
 
     private func begin(_ head: RequestHead) {
+        if let refusal = policy.cluster?.refusal(of: head) {
+            // Not counted as an error: each agent's first request is refused.
+            writer.encode(refusal, on: loop, headers: policy.responseHeaders)
+            return close(whileSending: true)
+        }
         loop.counts.requests += 1
         timing = RequestTiming(began: loop.replica.clock.microseconds())
         if loop.watch.isTracing { trace.begin(head, &timing, on: loop) }

@@ -5,10 +5,12 @@ package import NIOCore
 import ServerMetrics
 import Synchronization
 
-/// What the connections of the HTTP ports share: the headers of every response, who may write, and
-/// the limits of log lines about closed connections.
+/// What the connections of the HTTP ports share: the headers of every response, who may write,
+/// which agents are served, and the limits of log lines about closed connections.
 package final class HTTPPortPolicy: Sendable {
     let responseHeaders: ResponseHeaders
+    /// Nil while the node is in no cluster.
+    let cluster: ClusterGate?
     private let writers: [AddressRange]
     private let closings = Mutex<[CloseReason: LogLineLimiter]>([:])
 
@@ -28,9 +30,19 @@ package final class HTTPPortPolicy: Sendable {
     }
 
     /// - Parameter writers: networks from which requests may write; empty: all.
-    package init(responseHeaders: ResponseHeaders = .none, writers: [AddressRange] = []) {
+    package init(
+        responseHeaders: ResponseHeaders = .none,
+        writers: [AddressRange] = [],
+        cluster: ClusterGate? = nil
+    ) {
+        self.cluster = cluster
         self.responseHeaders = responseHeaders
         self.writers = writers
+    }
+
+    /// The same policy, for a node that is in this cluster.
+    package func serving(_ cluster: ClusterGate) -> HTTPPortPolicy {
+        HTTPPortPolicy(responseHeaders: responseHeaders, writers: writers, cluster: cluster)
     }
 
     /// Refuses a write from an address that may not write. As in Consul, a malformed query and a

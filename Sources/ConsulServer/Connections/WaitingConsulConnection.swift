@@ -73,6 +73,10 @@ private final class WaitingHandler: ChannelInboundHandler {
 
     private func respond(to head: RequestHead, on channel: any Channel) {
         hasResponded = true
+        let datacenter = settings.datacenter
+        if let refusal = ClusterGate.refusalWithoutCluster(of: head, datacenter: datacenter) {
+            return sender(channel)(refusal)
+        }
         let send = responder(channel, isHead: head.method == "HEAD")
         guard case .path(let bytes, let query) = RequestTarget.parse(head.target.rawSpan) else {
             return send(.failure(400, "Bad Request"), .text)
@@ -128,15 +132,23 @@ private final class WaitingHandler: ChannelInboundHandler {
         _ channel: any Channel,
         isHead: Bool
     ) -> @Sendable (AdminResponse, ResponseHead.Content) -> Void {
+        let send = sender(channel)
+        return { response, content in
+            let head = ResponseHead(status: response.status, content: content)
+            send(Response(head: head, body: response.body, omitsBody: isHead))
+        }
+    }
+
+    private func sender(_ channel: any Channel) -> @Sendable (Response) -> Void {
         let headers = policy.responseHeaders
         let seconds = wallSeconds
-        return { response, content in
-            var head = ResponseHead(status: response.status, content: content)
+        return { response in
+            var head = response.head
             head.connection = .close
             var out = ByteWriter()
             let date = Array(HTTPDate.text(seconds: seconds).utf8)
             head.write(to: &out, bodyBytes: response.body.count, date: date, headers: headers)
-            if !isHead { out.append(response.body) }
+            if !response.omitsBody { out.append(response.body) }
             channel.writeAndFlush(ByteBuffer(bytes: out.bytes)).whenComplete { _ in
                 channel.close(promise: nil)
             }

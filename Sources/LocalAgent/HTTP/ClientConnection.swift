@@ -285,8 +285,10 @@ final class ClientConnection: ChannelInboundHandler {
             node: agent.state.node,
             token: agent.configuration.tokens.standard
         )
+        let message = forwarded.message(of: request)
         let sent = ServerRequest(
-            bytes: forwarded.bytes(of: request),
+            head: message.head,
+            body: message.body,
             isRepeatable: request.isRead,
             isWhole: request.isWhole,
             isOfHead: request.head.method == "HEAD"

@@ -8,45 +8,37 @@ import NIOCore
 /// - A client without a token gets the agent's default.
 /// - A session without a node belongs to this one, and `?near=_agent` means it.
 /// - `Expect` is dropped, since the agent has answered it.
+/// - A client's `X-Roost-Cluster` is dropped: the agent names the cluster.
 struct ForwardedRequest {
     let node: ByteString
     /// The token for clients that send none; "": none.
     let token: ByteString
 
-    func bytes(of request: ClientRequest) -> ByteBuffer {
+    func message(of request: ClientRequest) -> (head: ByteBuffer, body: ByteBuffer) {
         let addsToken =
             !token.bytes.isEmpty && request.head.token.isEmpty && !Self.namesToken(request.head)
         let namesAgent = request.head.target.rawSpan.contains(Self.agentWord.rawSpan)
         let session = sessionBody(request)
-        guard addsToken || namesAgent || session != nil || !request.head.expect.isEmpty else {
-            guard request.body.readableBytes > 0 else { return request.headBytes }
-            var bytes = request.headBytes
-            bytes.writeImmutableBuffer(request.body)
-            return bytes
+        let dropsFields = !request.head.expect.isEmpty || request.head.clusterTag != nil
+        guard addsToken || namesAgent || session != nil || dropsFields else {
+            return (request.headBytes, request.body)
         }
         let head = HeadFields(Array(request.headBytes.readableBytesView))
-        var writer = ByteWriter(reserving: head.bytes.count + request.body.readableBytes + 128)
+        var writer = ByteWriter(reserving: head.bytes.count + 128)
         writer.append(namesAgent ? requestLine(head) : Array(head.bytes[head.firstLine]))
         if addsToken { TokenField.append(token, to: &writer) }
-        for field in head.fields {
-            if head.has(field, named: "expect") { continue }
-            let frames =
-                head.has(field, named: "content-length")
-                || head.has(field, named: "transfer-encoding")
-            if session != nil, frames { continue }
+        let dropped = session == nil ? Self.agentFields : Self.agentFields + Self.framingFields
+        for field in head.fields where !dropped.contains(where: { head.has(field, named: $0) }) {
             writer.append(Array(head.bytes[field.line]))
         }
         if let session { writer.append("Content-Length: \(session.count)\r\n") }
         writer.append("\r\n")
-        var bytes = ByteBuffer(bytes: writer.bytes)
-        if let session {
-            bytes.writeBytes(session)
-        } else {
-            bytes.writeImmutableBuffer(request.body)
-        }
-        return bytes
+        let body = session.map { ByteBuffer(bytes: $0) } ?? request.body
+        return (ByteBuffer(bytes: writer.bytes), body)
     }
 
+    private static let agentFields = ["expect", ClusterTag.header.lowercased()]
+    private static let framingFields = ["content-length", "transfer-encoding"]
     private static let agentWord = Array("near=_agent".utf8)
     private static let tokenWord = Array("token=".utf8)
     private static let sessionPath = Array("/v1/session/create".utf8)

@@ -5,7 +5,7 @@ import NIOCore
 /// The lines of a message's head, by their places in its bytes: what is passed on stays as it is.
 struct HeadFields {
     struct Field {
-        /// With its end.
+        /// With its end, and with the lines that continue it.
         var line: Range<Int>
         var name: Range<Int>
         /// Without the blanks around it.
@@ -26,6 +26,11 @@ struct HeadFields {
             start = end + 1
             if line.lowerBound == 0 {
                 firstLine = line
+            } else if bytes[line.lowerBound] == 0x20 || bytes[line.lowerBound] == 0x09,
+                var last = fields.popLast()
+            {
+                last.line = last.line.lowerBound..<line.upperBound
+                fields.append(last)
             } else if let field = field(line) {
                 fields.append(field)
             }

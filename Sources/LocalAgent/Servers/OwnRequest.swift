@@ -12,14 +12,15 @@ struct OwnRequest {
     var token: ByteString = ""
     /// How long each server has; nil: for ever.
     var timeoutMilliseconds: Int64?
+    /// The only server to ask; nil: any.
+    var server: HostPort?
 
-    func bytes() -> ByteBuffer {
-        var writer = ByteWriter(reserving: 192 + body.count)
+    func head() -> ByteBuffer {
+        var writer = ByteWriter(reserving: 192)
         writer.append("\(method) \(target) HTTP/1.1\r\nHost: roost\r\n")
         TokenField.append(token, to: &writer)
         if method != "GET" { writer.append("Content-Length: \(body.count)\r\n") }
         writer.append("\r\n")
-        writer.append(body)
         return ByteBuffer(bytes: writer.bytes)
     }
 }
@@ -53,10 +54,12 @@ extension ServerPool {
         var response = OwnResponse(status: 0)
         var isTooLong = false
         let sent = ServerRequest(
-            bytes: request.bytes(),
+            head: request.head(),
+            body: ByteBuffer(bytes: request.body),
             isRepeatable: true,
             isOwn: true,
-            timeoutMilliseconds: request.timeoutMilliseconds
+            timeoutMilliseconds: request.timeoutMilliseconds,
+            server: request.server
         )
         let exchange = ServerExchange(sent, self) { event in
             switch event {

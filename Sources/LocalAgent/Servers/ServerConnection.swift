@@ -60,10 +60,10 @@ final class ServerConnection: ChannelInboundHandler {
 
     // MARK: Requests
 
-    func begin(_ request: ServerRequest, for exchange: ServerExchange) {
+    func begin(_ request: ByteBuffer, isOfHead: Bool, for exchange: ServerExchange) {
         self.exchange = exchange
-        reader = ResponseReader(isOfHead: request.isOfHead, headBytesMax: headBytesMax)
-        send(request.bytes)
+        reader = ResponseReader(isOfHead: isOfHead, headBytesMax: headBytesMax)
+        send(request)
     }
 
     func send(_ bytes: ByteBuffer) {

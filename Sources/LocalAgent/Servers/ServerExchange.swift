@@ -3,11 +3,13 @@ import NIOCore
 
 /// A request as it is sent to a server.
 struct ServerRequest {
-    /// Head and body, or their beginning.
-    var bytes: ByteBuffer
+    /// With its empty last line, and without the cluster's tag.
+    var head: ByteBuffer
+    /// The body, or its beginning.
+    var body = ByteBuffer()
     /// Whether executing it twice does no harm.
     var isRepeatable: Bool
-    /// Whether `bytes` is all of it.
+    /// Whether `body` is all of it.
     var isWhole = true
     /// HEAD, whose response has no body.
     var isOfHead = false
@@ -15,6 +17,21 @@ struct ServerRequest {
     var isOwn = false
     /// How long each server has to begin its response; nil: for ever, as blocking queries need.
     var timeoutMilliseconds: Int64?
+    /// The only server to ask; nil: any.
+    var server: HostPort?
+
+    /// The request in one buffer, with one more header before the others.
+    func bytes(adding headerLine: [UInt8]) -> ByteBuffer {
+        let capacity = head.readableBytes + headerLine.count + body.readableBytes
+        var bytes = ByteBufferAllocator().buffer(capacity: capacity)
+        let lines = head.readableBytesSpan
+        let fieldsStart = (lines.firstOffset(of: UInt8(ascii: "\n")) ?? -1) + 1
+        bytes.writeBytes(lines.extracting(0..<fieldsStart))
+        bytes.writeBytes(headerLine)
+        bytes.writeBytes(lines.extracting(fieldsStart..<lines.byteCount))
+        bytes.writeImmutableBuffer(body)
+        return bytes
+    }
 }
 
 /// Decides when a request goes to another server. A request that may have been executed is repeated
@@ -64,7 +81,9 @@ final class ServerExchange {
     /// The server whose response was set aside. It is asked again if no other one can be reached.
     private var refusing: HostPort?
     /// Whether the next response counts, whatever it says.
-    private var isFinal = false
+    private var isFinal: Bool
+    /// A cluster's tag changes twice at most: when it is learned, and when the cluster gets its ID.
+    private var resendsLeft = 2
     /// Servers that said nothing in time. They are at fault if another one answers.
     private var silent: [HostPort] = []
     private var timeout: Scheduled<Void>?
@@ -75,6 +94,7 @@ final class ServerExchange {
         self.request = request
         self.pool = pool
         self.receive = receive
+        isFinal = request.server != nil
         rule = RepeatRule(isRepeatable: request.isRepeatable, isWhole: request.isWhole)
     }
 
@@ -84,11 +104,15 @@ final class ServerExchange {
 
     private func tryNext(after error: AgentError) {
         guard receive != nil else { return }
-        progress = .unsent
         guard let server = nextServer() else {
             return finish(.failed(error, isBegun: false))
         }
         tried.append(server)
+        open(server)
+    }
+
+    private func open(_ server: HostPort) {
+        progress = .unsent
         pool.open(server) { [self] result in
             switch result {
             case .success(let connection): begin(on: connection)
@@ -99,6 +123,7 @@ final class ServerExchange {
     }
 
     private func nextServer() -> HostPort? {
+        if let server = request.server { return tried.isEmpty ? server : nil }
         if let server = pool.server(after: tried, isOwn: request.isOwn) { return server }
         isFinal = true
         return refusing.take()
@@ -111,7 +136,8 @@ final class ServerExchange {
         if let milliseconds = request.timeoutMilliseconds {
             timeout = pool.after(milliseconds) { [weak self] in self?.timedOut() }
         }
-        connection.begin(request, for: self)
+        let bytes = request.bytes(adding: pool.binding.headerLine)
+        connection.begin(bytes, isOfHead: request.isOfHead, for: self)
         if waiting.readableBytes > 0 {
             connection.send(waiting)
             waiting = ByteBuffer()
@@ -146,6 +172,9 @@ final class ServerExchange {
         switch part {
         case .head(let fields, let framing, let bytes):
             timeout?.cancel()
+            if let refusal = ClusterBinding.Refusal(status: framing.status, fields: fields) {
+                return handle(refusal)
+            }
             if isSetAside(framing) { return }
             progress = .responding
             if let connection { pool.responded(connection.server, unlike: silent) }
@@ -155,6 +184,20 @@ final class ServerExchange {
             connection = nil
             finish(.end(isKeptAlive: isKeptAlive))
         }
+    }
+
+    /// The server has executed nothing, so that a write may be sent again too.
+    private func handle(_ refusal: ClusterBinding.Refusal) {
+        guard let connection = connection.take() else { return }
+        connection.close()
+        let server = connection.server
+        let isOfOwnCluster = pool.refused(by: server, refusal)
+        guard request.isWhole else {
+            return finish(.failed(.misdirected(server: server.text), isBegun: false))
+        }
+        guard isOfOwnCluster, resendsLeft > 0 else { return tryNext(after: .noServer) }
+        resendsLeft -= 1
+        open(server)
     }
 
     private func isSetAside(_ framing: ResponseFraming) -> Bool {

@@ -27,6 +27,10 @@ final class ServerPool {
     private var links: [HostPort: Links] = [:]
     private var isStopped = false
     var list: ServerList
+    private(set) var binding: ClusterBinding
+    private let datacenter: String
+    /// When the servers on a host were last asked for their cluster; monotonic milliseconds.
+    private var checkedAt: [String: Int64] = [:]
     /// This machine's address, as the servers see it; nil before the first connection.
     private(set) var localAddress: String?
 
@@ -42,6 +46,8 @@ final class ServerPool {
         security = configuration.security
         self.clock = clock
         self.logger = logger
+        datacenter = configuration.datacenter
+        binding = ClusterBinding(datacenter: datacenter)
         list = ServerList(
             configuration.servers,
             pause: configuration.limits.failureMilliseconds,
@@ -82,6 +88,7 @@ final class ServerPool {
     /// - Parameter silent: those that did not answer the same request.
     func responded(_ server: HostPort, unlike silent: [HostPort]) {
         list.responded(server)
+        binding.accepted(by: server)
         for other in silent where other != server { drop(other) }
     }
 
@@ -93,6 +100,49 @@ final class ServerPool {
         for connection in Array((links[server]?.all ?? [:]).values) where connection.isExpendable {
             connection.fail(.timedOut(server: server.text))
         }
+    }
+
+    // MARK: The cluster
+
+    /// A server has refused the tag of a request.
+    /// - Returns: whether it is of the agent's cluster all the same, and takes the present tag.
+    func refused(by server: HostPort, _ refusal: ClusterBinding.Refusal) -> Bool {
+        let action = binding.refused(by: server, refusal)
+        var metadata: Logger.Metadata = ["server": "\(server.text)", "datacenter": "\(datacenter)"]
+        if let cluster = binding.cluster { metadata["cluster"] = "\(cluster.id)" }
+        switch action {
+        case .resend(let isNews):
+            guard isNews else { return true }
+            logger.info("learned the cluster's ID", metadata: metadata)
+            if refusal.datacenter != datacenter {
+                let advice = "set --datacenter to \(Strconv.quoted(refusal.datacenter))"
+                logger.warning("servers will not list this node: \(advice)", metadata: metadata)
+            }
+            return true
+        case .avoid(let mismatch, let isNews):
+            list.failed(server, now: clock().monotonic)
+            if isNews { logger.warning("not using server: \(mismatch.text)", metadata: metadata) }
+            return false
+        }
+    }
+
+    /// Whether DNS queries may go to a host. They cannot carry the cluster's tag, so the servers
+    /// there are asked over HTTP meanwhile.
+    func allowsDNS(to host: String) -> Bool {
+        let now = clock().monotonic
+        if checkedAt[host].map({ now - $0 >= limits.clusterCheckMilliseconds }) ?? true {
+            checkedAt[host] = now
+            for server in list.addresses where server.host == host { checkCluster(of: server) }
+        }
+        return binding.allowsDNS(to: host, servers: list.addresses)
+    }
+
+    /// Any request will do: its exchange reports a refusal.
+    private func checkCluster(of server: HostPort) {
+        var request = OwnRequest(target: "/v1/status/leader")
+        request.timeoutMilliseconds = limits.requestMilliseconds
+        request.server = server
+        ask(request, bytesMax: limits.responseBytesMax) { _ in }
     }
 
     // MARK: Connections
@@ -194,9 +244,11 @@ final class ServerPool {
         links[connection.server]?.idle.removeAll { $0 === connection }
     }
 
-    /// Closes connections that were not used for long.
+    /// Closes connections that were not used for long, and forgets servers that have left.
     func sweep() {
         let now = clock().monotonic
+        binding.keep(only: list.addresses)
+        checkedAt = checkedAt.filter { now - $0.value < limits.clusterCheckMilliseconds }
         for (server, entry) in links {
             for (newer, connection) in entry.idle.reversed().enumerated() {
                 let isSurplus = newer >= limits.idleConnectionsMax

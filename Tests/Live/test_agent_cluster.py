@@ -1,0 +1,61 @@
+"""An agent uses only servers of its own cluster and datacenter."""
+
+import pytest
+from servers import Roost, eventually, http_get
+from test_agent import Agent, listed, names, put
+
+pytestmark = pytest.mark.roost_only
+
+NO_SERVERS = (500, b"No known Consul servers")
+
+
+@pytest.fixture
+def keep():
+    """Ends these processes after the test."""
+    kept = []
+    yield lambda process: kept.append(process) or process
+    for process in kept:
+        print(process.log()[-5000:])
+        process.discard()
+
+
+def test_another_cluster_at_the_address_gets_nothing_until_the_agent_restarts(launch, keep, tmp_path):
+    """The agent sent its clients' writes there, and they were acknowledged."""
+    own = launch()
+    agent = keep(Agent(tmp_path / "agent", [own])).start()
+    assert put(f"{agent.http}/v1/kv/a", b"1") == b"true"
+    assert names(agent.dns, "consul.service.consul") == ["127.0.0.1"]
+    own.kill()
+    other = keep(Roost(tmp_path / "other"))
+    other.ports, other.http, other.zookeeper = own.ports, own.http, own.zookeeper
+    other.start()
+
+    with pytest.raises(OSError, match="500"):
+        put(f"{agent.http}/v1/kv/b", b"2")
+    assert http_get(f"{other.http}/v1/kv/b")[0] == 404
+    assert http_get(f"{agent.http}/readyz") == NO_SERVERS
+    assert names(agent.dns, "consul.service.consul") == names(agent.dns, "+tcp", "consul.service.consul") == []
+    eventually(lambda: "it is in another cluster" in agent.log())
+    assert agent.log().count("not using server: it is in another cluster") == 1
+
+    assert agent.stop() == 0
+    agent.start()
+    assert put(f"{agent.http}/v1/kv/b", b"2") == b"true"
+    assert names(agent.dns, "consul.service.consul") == ["127.0.0.1"]
+
+
+def test_only_a_datacenter_that_was_given_must_be_that_of_the_servers(launch, keep, tmp_path):
+    server = launch(arguments=["--datacenter=east"])
+    wrong = keep(Agent(tmp_path / "wrong", [server], name="wrong", arguments=["--datacenter=dc1"]))
+    unnamed = keep(Agent(tmp_path / "unnamed", [server], name="unnamed"))
+    right = keep(Agent(tmp_path / "right", [server], name="right", arguments=["--datacenter=east"]))
+    wrong.spawn()
+    unnamed.spawn()
+    put(f"{right.start().http}/v1/agent/service/register", b'{"Name": "web"}')
+    eventually(lambda: listed(server, "web") == ["right"])
+    put(f"{server.http}/v1/kv/a", b"1")
+
+    eventually(lambda: http_get(f"{unnamed.http}/v1/kv/a?raw") == (200, b"1"))
+    eventually(lambda: "set --datacenter to" in unnamed.log())
+    eventually(lambda: http_get(f"{wrong.http}/v1/kv/a?raw") == NO_SERVERS)
+    eventually(lambda: "not using server: it is in datacenter" in wrong.log())

@@ -1,0 +1,102 @@
+import Bytes
+import ConsulProtocol
+import NIOCore
+import Testing
+
+@testable import LocalAgent
+
+/// An agent sent its clients' writes to whatever listened at a server's address.
+@Suite struct ClusterBindingTests {
+    private let first = HostPort(host: "a", port: 8_500)
+    private let second = HostPort(host: "b", port: 8_500)
+    private var binding = ClusterBinding(datacenter: "dc1")
+
+    private func tag(founding: UInt8, id: UInt8? = nil) -> ClusterTag {
+        ClusterTag(
+            foundingID: Array(repeating: founding, count: 16),
+            clusterID: id.map { Array(repeating: $0, count: 16) }
+        )
+    }
+
+    @discardableResult
+    private mutating func refuse(
+        by server: HostPort,
+        as cluster: ClusterTag?,
+        in datacenter: String = "dc1"
+    ) -> ClusterBinding.Action {
+        binding.refused(by: server, .init(cluster: cluster, datacenter: datacenter))
+    }
+
+    @Test mutating func `the first server's cluster is named in every request`() {
+        let request = ServerRequest(
+            head: ByteBuffer(string: "PUT / HTTP/1.1\r\nHost: x\r\n\r\n"),
+            body: ByteBuffer(string: "1"),
+            isRepeatable: false
+        )
+        func expected(_ tag: String) -> String {
+            "PUT / HTTP/1.1\r\nX-Roost-Cluster: \(tag)\r\nHost: x\r\n\r\n1"
+        }
+        #expect(text(request.bytes(adding: binding.headerLine)) == expected("none"))
+        let own = tag(founding: 1, id: 1)
+        #expect(refuse(by: first, as: own, in: "DC1") == .resend(isNews: true))
+        #expect(text(request.bytes(adding: binding.headerLine)) == expected(own.text))
+        // A request that was sent before the tag was known.
+        #expect(refuse(by: second, as: own) == .resend(isNews: false))
+    }
+
+    @Test mutating func `another cluster is avoided, and reported once`() {
+        let (own, other) = (tag(founding: 1, id: 1), tag(founding: 2, id: 2))
+        refuse(by: first, as: own)
+        #expect(refuse(by: first, as: other) == .avoid(.otherCluster(other), isNews: true))
+        #expect(refuse(by: first, as: other) == .avoid(.otherCluster(other), isNews: false))
+        #expect(refuse(by: first, as: nil) == .avoid(.noCluster, isNews: true))
+        #expect(binding.cluster == own)
+    }
+
+    @Test mutating func `another datacenter is avoided only if one was given`() {
+        let other = tag(founding: 2)
+        let action = refuse(by: first, as: other, in: "dc2")
+        #expect(action == .avoid(.otherDatacenter("dc2"), isNews: true))
+        #expect(binding.cluster == nil)
+        binding = ClusterBinding(datacenter: nil)
+        #expect(refuse(by: first, as: other, in: "dc2") == .resend(isNews: true))
+    }
+
+    @Test mutating func `a cluster is followed when it gets its ID, and never back`() {
+        let (before, after) = (tag(founding: 1), tag(founding: 1, id: 3))
+        refuse(by: first, as: before)
+        let other = tag(founding: 2, id: 3)
+        #expect(refuse(by: second, as: other) == .avoid(.otherCluster(other), isNews: true))
+        #expect(refuse(by: first, as: after) == .resend(isNews: true))
+        #expect(refuse(by: second, as: before) == .avoid(.lacksID, isNews: true))
+        // It began with the same --cluster.
+        let twin = tag(founding: 1, id: 4)
+        #expect(refuse(by: second, as: twin) == .avoid(.otherCluster(twin), isNews: true))
+        #expect(binding.cluster == after)
+    }
+
+    @Test mutating func `DNS queries avoid a host until its server accepts a request`() {
+        func hosts(_ binding: ClusterBinding, _ servers: [HostPort]) -> [String] {
+            ["a", "b", "unlisted"].filter { binding.allowsDNS(to: $0, servers: servers) }
+        }
+        let servers = [first, second]
+        refuse(by: first, as: nil)
+        #expect(hosts(binding, servers) == ["b", "unlisted"])
+        refuse(by: second, as: nil)
+        #expect(hosts(binding, servers) == [])
+        binding.accepted(by: first)
+        #expect(hosts(binding, servers) == ["a", "unlisted"])
+        binding.keep(only: [first])
+        #expect(hosts(binding, [first]) == ["a", "b", "unlisted"])
+    }
+
+    @Test func `only hexadecimal IDs are a tag`() {
+        for valid in [tag(founding: 0xab), tag(founding: 1, id: 2)] {
+            #expect(ClusterTag(text: valid.text) == valid)
+        }
+        let id = tag(founding: 1).text
+        for text in ["", "none", "\(id)-", "\(id)0", "\(id)-\(id)-\(id)", "\r\(id.dropFirst())"] {
+            #expect(ClusterTag(text: text) == nil)
+        }
+    }
+}
