@@ -110,7 +110,7 @@ final class AgentLoop {
         sweepLater()
     }
 
-    /// Lets clients have the responses that are due, and no more.
+    /// Drains the clients: each is closed after its pending response.
     func retire() { for client in Array(clients.values) { client.retire() } }
 
     func stop() {
@@ -154,7 +154,8 @@ final class AgentLoop {
             if case .success(let response) = result, response.status == 200 {
                 logger.notice("left the catalog")
             } else {
-                logger.warning("failed to leave the catalog", metadata: ["result": "\(result)"])
+                let reason = result.failureText
+                logger.warning("failed to leave the catalog", metadata: ["result": "\(reason)"])
             }
             done()
         }
@@ -180,10 +181,8 @@ final class AgentLoop {
         var checks: [LocalCheck] = []
         let limits = configuration.limits
         for given in configuration.services {
-            let objection =
-                given.body.objection ?? refusal(of: given.body.checks)
-            if let objection {
-                ignored("service", given.body.name, objection)
+            if let reason = given.body.objection ?? refusal(of: given.body.checks) {
+                logIgnored(kind: "service", name: given.body.name, reason: reason)
                 continue
             }
             let found = DefinitionRules.definitions(
@@ -196,10 +195,8 @@ final class AgentLoop {
             checks += found.checks
         }
         for given in configuration.checks {
-            let objection =
-                given.body.objection ?? refusal(of: [given.body])
-            if let objection {
-                ignored("check", given.body.name, objection)
+            if let reason = given.body.objection ?? refusal(of: [given.body]) {
+                logIgnored(kind: "check", name: given.body.name, reason: reason)
                 continue
             }
             checks.append(
@@ -218,7 +215,7 @@ final class AgentLoop {
         return nil
     }
 
-    private func ignored(_ kind: String, _ name: ByteString, _ reason: String) {
+    private func logIgnored(kind: String, name: ByteString, reason: String) {
         logger.error(
             "ignored invalid definition of the configuration",
             metadata: [kind: "\(name)", "reason": "\(reason)"]
@@ -329,7 +326,7 @@ final class AgentLoop {
 
     /// Calls `resume` once, when the service's content differs from `hash`.
     /// - Returns: for `stopWaiting`.
-    func wait(for service: ByteString, _ hash: String, resume: @escaping () -> Void) -> Int {
+    func wait(for service: ByteString, hash: String, resume: @escaping () -> Void) -> Int {
         waitingCount += 1
         waiting[waitingCount] = WaitingRead(service: service, hash: hash, resume: resume)
         return waitingCount

@@ -17,7 +17,7 @@ import Testing
         _ target: String
     ) throws {
         let url = try CheckURL(text)
-        #expect(url.objection == nil)
+        #expect(url.validationError == nil)
         #expect(url.address == HostPort(host: host, port: port))
         #expect(url.target == target)
     }
@@ -41,7 +41,7 @@ import Testing
         ("/a", "unsupported protocol scheme \"\""), ("http:///a", "http: no Host in request URL"),
     ])
     func `no request can be sent to some URLs`(_ text: String, _ reason: String) throws {
-        #expect(try CheckURL(text).objection == reason)
+        #expect(try CheckURL(text).validationError == reason)
     }
 
     @Test func `a password is sent and not shown`() throws {

@@ -24,7 +24,7 @@ import Testing
         as cluster: ClusterTag?,
         in datacenter: String = "dc1"
     ) -> ClusterBinding.Action {
-        binding.refused(by: server, .init(cluster: cluster, datacenter: datacenter))
+        binding.handle(.init(cluster: cluster, datacenter: datacenter), from: server)
     }
 
     @Test mutating func `the first server's cluster is named in every request`() {

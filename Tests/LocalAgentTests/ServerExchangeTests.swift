@@ -63,7 +63,9 @@ private final class MockServer: Sendable {
     }
 
     /// The response as a client gets it, or the error.
-    private func ask(_ servers: [HostPort], isRead: Bool, isWhole: Bool = true) async throws -> String {
+    private func ask(_ servers: [HostPort], isRead: Bool, isWhole: Bool = true) async throws
+        -> String
+    {
         var configuration = AgentConfiguration(name: "m1", dataDirectory: "", servers: servers)
         configuration.limits.connectMilliseconds = 5_000
         let (loop, settings) = (self.loop, configuration)
@@ -79,7 +81,7 @@ private final class MockServer: Sendable {
             let bytes = ByteBuffer(string: "GET / HTTP/1.1\r\nHost: x\r\n\r\n")
             let request = ServerRequest(head: bytes, isRepeatable: isRead, isWhole: isWhole)
             var received = ""
-            ServerExchange(request, pool) { event in
+            ServerExchange(request, pool: pool) { event in
                 switch event {
                 case .head(_, _, let bytes): received += text(bytes)
                 case .body(let piece): received += text(piece.bytes)
@@ -175,8 +177,7 @@ private final class MockServer: Sendable {
         try await server.stop()
     }
 
-    @Test func `a server without a leader is not believed while another one answers`() async throws
-    {
+    @Test func `a read that fails for lack of a leader goes to another server`() async throws {
         let error = response("500 Internal Server Error", "No cluster leader")
         let lost = try await MockServer.start(error, on: loop)
         let healthy = try await MockServer.start(response("200 OK", "{}"), on: loop)

@@ -24,7 +24,7 @@ public struct RequestHead: Equatable, Sendable {
     private var hasEncoding = false
     private var saysClose = false
     private var saysKeepAlive = false
-    private var shownToken: String?
+    private var consulToken: String?
     private var bearerToken: String?
     private var acceptedFormats: AcceptedFormats?
 
@@ -70,7 +70,7 @@ public struct RequestHead: Equatable, Sendable {
     /// X-Consul-Token, or the bearer token of Authorization; of repeated headers the first, as in
     /// Go.
     public var token: String {
-        if let shown = shownToken, !shown.isEmpty { return shown }
+        if let consulToken, !consulToken.isEmpty { return consulToken }
         return bearerToken ?? ""
     }
 
@@ -128,7 +128,8 @@ public struct RequestHead: Equatable, Sendable {
         case 13 where Self.same(name, "authorization"):
             bearerToken = bearerToken ?? Self.bearer(Self.text(value))
         case 14 where Self.same(name, "content-length"): try readLength(value)
-        case 14 where Self.same(name, "x-consul-token"): shownToken = shownToken ?? Self.text(value)
+        case 14 where Self.same(name, "x-consul-token"):
+            consulToken = consulToken ?? Self.text(value)
         case 15 where Self.same(name, "accept-encoding"): acceptsGzip = Self.gzip(Self.text(value))
         case 15 where Self.same(name, "x-roost-cluster"):
             if clusterTag == nil { clusterTag = value.copiedBytes() }

@@ -50,22 +50,22 @@ final class RequestDecoder: ByteToMessageDecoder {
         buffer: inout ByteBuffer
     ) throws -> DecodingState {
         do {
-            return try decodePart(context, &buffer)
+            return try decodePart(in: &buffer, context: context)
         } catch let error as RequestHeadError {
-            fail(.head(error), context, &buffer)
+            fail(.head(error), in: &buffer, context: context)
         } catch let error as ChunkError {
-            fail(.body(error), context, &buffer)
+            fail(.body(error), in: &buffer, context: context)
         }
         return .needMoreData
     }
 
     private func decodePart(
-        _ context: ChannelHandlerContext,
-        _ buffer: inout ByteBuffer
+        in buffer: inout ByteBuffer,
+        context: ChannelHandlerContext
     ) throws -> DecodingState {
         switch state {
-        case .head: return try head(context, &buffer)
-        case .body: return try body(context, &buffer)
+        case .head: return try decodeHead(in: &buffer, context: context)
+        case .body: return try decodeBody(in: &buffer, context: context)
         case .failed:
             buffer.moveReaderIndex(to: buffer.writerIndex)
             return .needMoreData
@@ -81,35 +81,35 @@ final class RequestDecoder: ByteToMessageDecoder {
             guard case .continue = try decode(context: context, buffer: &buffer) else { break }
         }
         if seenEOF, case .head = state, buffer.readableBytes > 0 {
-            fail(.head(.badRequest()), context, &buffer)
+            fail(.head(.badRequest()), in: &buffer, context: context)
         }
         return .needMoreData
     }
 
     private func fail(
         _ reason: MalformedRequest,
-        _ context: ChannelHandlerContext,
-        _ buffer: inout ByteBuffer
+        in buffer: inout ByteBuffer,
+        context: ChannelHandlerContext
     ) {
         state = .failed
         buffer.moveReaderIndex(to: buffer.writerIndex)
-        emit(.malformed(reason), context)
+        emit(.malformed(reason), context: context)
     }
 
-    private func emit(_ part: RequestPart, _ context: ChannelHandlerContext) {
+    private func emit(_ part: RequestPart, context: ChannelHandlerContext) {
         context.fireChannelRead(wrapInboundOut(part))
     }
 
     private func end(_ context: ChannelHandlerContext) {
         state = .head
-        emit(.end, context)
+        emit(.end, context: context)
     }
 
     // MARK: Heads
 
-    private func head(
-        _ context: ChannelHandlerContext,
-        _ buffer: inout ByteBuffer
+    private func decodeHead(
+        in buffer: inout ByteBuffer,
+        context: ChannelHandlerContext
     ) throws -> DecodingState {
         if scanned == 0 { Self.skipEmptyLines(&buffer) }
         let hadRequestLine = requestLineBytes > 0
@@ -130,7 +130,7 @@ final class RequestDecoder: ByteToMessageDecoder {
         // `emit` may respond and close the connection, so the state changes first.
         state = .body
         bodyReader.begin(head.bodyFraming)
-        emit(.head(head), context)
+        emit(.head(head), context: context)
         if bodyReader.isEnded { end(context) }
         return .continue
     }
@@ -163,14 +163,14 @@ final class RequestDecoder: ByteToMessageDecoder {
 
     // MARK: Bodies
 
-    private func body(
-        _ context: ChannelHandlerContext,
-        _ buffer: inout ByteBuffer
+    private func decodeBody(
+        in buffer: inout ByteBuffer,
+        context: ChannelHandlerContext
     ) throws -> DecodingState {
         guard let piece = try bodyReader.next(buffer.readableBytesSpan),
             let bytes = buffer.readSlice(length: piece.byteCount)
         else { return .needMoreData }
-        if piece.isContent { emit(.body(bytes), context) }
+        if piece.isContent { emit(.body(bytes), context: context) }
         if bodyReader.isEnded { end(context) }
         return .continue
     }

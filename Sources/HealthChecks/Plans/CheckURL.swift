@@ -41,7 +41,7 @@ struct CheckURL: Equatable {
     var isSecure: Bool { scheme == "https" }
 
     /// Why Go's client sends no request there; nil: it does.
-    var objection: String? {
+    var validationError: String? {
         guard scheme == "http" || scheme == "https" else {
             return "unsupported protocol scheme \(Strconv.quoted(scheme))"
         }

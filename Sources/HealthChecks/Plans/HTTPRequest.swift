@@ -23,7 +23,7 @@ struct HTTPRequest {
             throw CheckError("net/http: invalid method \(Strconv.quoted(method))")
         }
         url = try CheckURL(probe.http.text)
-        if let objection = url.objection { throw failure(objection) }
+        if let reason = url.validationError { throw failure(reason) }
         for (name, values) in probe.header {
             for value in values { try add(name.text, value.text) }
         }
@@ -105,7 +105,7 @@ struct HTTPRequest {
             let quoted = Strconv.quoted(location)
             throw failure("failed to parse Location header \(quoted): \(error.text)")
         }
-        if let objection = next.url.objection { throw next.failure(objection) }
+        if let reason = next.url.validationError { throw next.failure(reason) }
         if code != 307, code != 308 {
             if method != "HEAD" { next.method = "GET" }
             next.body = []

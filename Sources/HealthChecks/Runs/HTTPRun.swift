@@ -63,7 +63,7 @@ final class HTTPRun: ProbeRun {
             try channel.syncOptions?.setOption(.recvAllocator, value: Self.buffers)
             try channel.pipeline.syncOperations.addHandler(exchange)
         } catch {
-            fail("\(error)")
+            fail(NetworkErrorText.reason(error))
         }
     }
 
@@ -163,7 +163,7 @@ private final class HTTPExchange: ChannelInboundHandler {
         if response.hasHead {
             onEnd.take()?(.success(response))
         } else {
-            onEnd.take()?(.failure(CheckError(NetworkErrorText.text(error, "read"))))
+            onEnd.take()?(.failure(CheckError(NetworkErrorText.text(error, call: "read"))))
         }
     }
 }

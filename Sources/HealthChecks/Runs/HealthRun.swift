@@ -62,7 +62,7 @@ final class HealthRun: ProbeRun {
             try handlers.addHandler(NIOHTTP2Handler(mode: .client))
             try handlers.addHandler(exchange)
         } catch {
-            end(undialled(CheckError("\(error)")))
+            end(undialled(CheckError(NetworkErrorText.reason(error))))
         }
     }
 
@@ -156,7 +156,7 @@ private final class HealthExchange: ChannelInboundHandler {
             let status = try HealthMessage.status(in: response.readableBytesSpan)
             onEnd.take()?(.success(status))
         } catch {
-            fail(CallStatus.error(13, "invalid response: \(error)"))
+            fail(CallStatus.error(13, "invalid response: not a health check response"))
         }
     }
 
@@ -168,7 +168,7 @@ private final class HealthExchange: ChannelInboundHandler {
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        let reason = NetworkErrorText.text(error, "read")
+        let reason = NetworkErrorText.text(error, call: "read")
         fail(CallStatus.error(14, "error reading from server: \(reason)"))
     }
 }

@@ -1,16 +1,41 @@
 import Console
 import NIOCore
+import NIOPosix
 import TransportSecurity
 
-/// Errors of connections in the words of Go's net package.
-enum NetworkErrorText {
-    /// - Parameter call: the system call that failed: "connect" or "read".
-    static func text(_ error: any Error, _ call: String) -> String {
-        if let error = error as? IOError {
-            return "\(call): \(SystemError(code: error.errnoCode).text.lowercased())"
+/// Errors of connections in the words of Go's net package, without Swift's names of types.
+package enum NetworkErrorText {
+    private static let otherErrorCharactersMax = 200
+
+    /// Why a connection failed, such as "connection refused".
+    package static func reason(_ error: any Error) -> String {
+        switch error {
+        case let error as IOError: SystemError(code: error.errnoCode).text.lowercased()
+        case let error as NIOConnectionError:
+            // A host that has only one kind of address fails one of the two lookups.
+            (error.connectionErrors.first?.error ?? error.dnsAError ?? error.dnsAAAAError)
+                .map(reason) ?? "lookup \(error.host): no such host"
+        case let error as SocketAddressError.UnknownHost:
+            "lookup \(error.host): \(error.errorDescription.lowercased())"
+        case is SocketAddressError: "invalid address"
+        case let error as ChannelError: reason(ofChannel: error)
+        case _ where TLSErrorText.isOne(error): "tls: \(TLSErrorText.text(error, of: .server))"
+        default: String("\(error)".prefix(otherErrorCharactersMax))
         }
-        if case .connectTimeout? = error as? ChannelError { return "i/o timeout" }
-        if TLSErrorText.isOne(error) { return "tls: \(TLSErrorText.text(error, of: .server))" }
-        return String("\(error)".prefix(200))
+    }
+
+    private static func reason(ofChannel error: ChannelError) -> String {
+        switch error {
+        case .connectTimeout: "i/o timeout"
+        case .eof: "EOF"
+        case .alreadyClosed, .ioOnClosedChannel, .inputClosed, .outputClosed: "connection closed"
+        default: error.description
+        }
+    }
+
+    /// The reason, after the name of the system call if the system gave it.
+    /// - Parameter call: "connect", "read" or "write".
+    static func text(_ error: any Error, call: String) -> String {
+        error is IOError ? "\(call): \(reason(error))" : reason(error)
     }
 }

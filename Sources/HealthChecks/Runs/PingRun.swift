@@ -45,7 +45,7 @@ final class PingRun: ProbeRun {
             try handlers.addHandler(NIOHTTP2Handler(mode: .client))
             try handlers.addHandler(exchange)
         } catch {
-            end(.critical("Failed to create client connection \(error)"))
+            end(.critical("Failed to create client connection \(NetworkErrorText.reason(error))"))
         }
     }
 }
@@ -76,6 +76,6 @@ private final class PingExchange: ChannelInboundHandler {
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        onEnd.take()?(CheckError(NetworkErrorText.text(error, "read")))
+        onEnd.take()?(CheckError(NetworkErrorText.text(error, call: "read")))
     }
 }

@@ -97,7 +97,7 @@ final class ServiceConnection {
 
     private func failed(_ address: SocketAddress, _ error: any Error) {
         guard onOpen != nil else { return }
-        let reason = NetworkErrorText.text(error, "connect")
+        let reason = NetworkErrorText.text(error, call: "connect")
         failure = failure ?? dialError(address, reason)
         connectToNext()
     }
@@ -116,7 +116,7 @@ final class ServiceConnection {
                 }
             )
         } catch {
-            finish(.failure(CheckError(NetworkErrorText.text(error, "connect"))))
+            finish(.failure(CheckError(NetworkErrorText.text(error, call: "connect"))))
         }
     }
 }
@@ -141,7 +141,7 @@ private final class HandshakeWaiter: ChannelInboundHandler, RemovableChannelHand
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        onEnd.take()?(CheckError(NetworkErrorText.text(error, "read")))
+        onEnd.take()?(CheckError(NetworkErrorText.text(error, call: "read")))
     }
 
     func channelInactive(context: ChannelHandlerContext) {

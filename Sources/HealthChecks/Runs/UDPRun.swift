@@ -58,7 +58,7 @@ final class UDPRun: ProbeRun {
     }
 
     private func fail(_ operation: String, _ error: any Error, _ call: String) {
-        let reason = NetworkErrorText.text(error, call)
+        let reason = NetworkErrorText.text(error, call: call)
         end(.critical("\(operation) udp \(address.text): \(reason)"))
     }
 }

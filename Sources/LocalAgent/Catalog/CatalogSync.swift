@@ -105,11 +105,11 @@ final class CatalogSync {
         agent.ask(agent.request("GET", "/v1/catalog/node-services/\(name)?stale")) {
             [weak self] result in
             guard let self, let services = self.json(result) else { return }
-            readChecks(name, services)
+            readChecks(node: name, services: services)
         }
     }
 
-    private func readChecks(_ name: String, _ services: JSONValue) {
+    private func readChecks(node name: String, services: JSONValue) {
         agent.ask(agent.request("GET", "/v1/health/node/\(name)?stale")) { [weak self] result in
             guard let self, let checks = self.json(result) else { return }
             guard let rows = CatalogRows(services: services, checks: checks) else {
@@ -126,14 +126,12 @@ final class CatalogSync {
 
     /// Nil: the comparison has failed, and is tried again.
     private func json(_ result: Result<OwnResponse, AgentError>) -> JSONValue? {
-        switch result {
-        case .failure(let error): failed("\(error)")
-        case .success(let response) where response.status != 200:
-            failed("HTTP \(response.status): \(response.text)")
-        case .success(let response):
-            if let json = response.json(agent.configuration.limits.http) { return json }
-            failed("unexpected response")
+        guard case .success(let response) = result, response.status == 200 else {
+            failed(result.failureText)
+            return nil
         }
+        if let json = response.json(agent.configuration.limits.http) { return json }
+        failed("unexpected response")
         return nil
     }
 
@@ -166,12 +164,12 @@ final class CatalogSync {
             guard let self else { return }
             switch result {
             case .failure(let error): failed("\(error)")
-            case .success(let response): written(write, response)
+            case .success(let response): written(write, response: response)
             }
         }
     }
 
-    private func written(_ write: CatalogWrite, _ response: OwnResponse) {
+    private func written(_ write: CatalogWrite, response: OwnResponse) {
         if response.status == 200 {
             counts.writes += 1
             agent.logger.info("catalog updated", metadata: ["what": "\(write.text)"])
@@ -182,7 +180,7 @@ final class CatalogSync {
         if write.subject == .node {
             return failed("\(write.text): HTTP \(response.status): \(response.text)")
         }
-        // A missing right does not come by itself.
+        // Trying again soon does not help against a missing right.
         wasRefused = wasRefused || response.status != 403
         counts.failures += 1
         agent.state.settle(write)

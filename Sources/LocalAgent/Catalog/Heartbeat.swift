@@ -45,7 +45,7 @@ final class Heartbeat {
         case .warn:
             agent.logger.warning(
                 "servers do not take heartbeats; this node will be critical",
-                metadata: ["response": "\(result)"]
+                metadata: ["response": "\(result.failureText)"]
             )
         case .register:
             agent.logger.notice("servers do not know this node; registering it")

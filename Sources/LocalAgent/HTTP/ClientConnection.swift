@@ -23,7 +23,7 @@ final class ClientConnection: ChannelInboundHandler {
     private var phase = Phase.receiving
     private var reader: RequestReader
     private var intake = ByteBuffer()
-    /// The head of the request in work.
+    /// The head of the current request.
     private var head: RequestHead?
     private var isReading = true
     /// Whether no further request follows: the client has closed its side, or the agent stops.
@@ -205,9 +205,9 @@ final class ClientConnection: ChannelInboundHandler {
         let facts = agent.facts(for: request.route)
         switch AgentRoutes.perform(request, &agent.state, facts) {
         case .respond(let response): respond(response)
-        case .store(let changes, let response): store(changes, response)
+        case .store(let changes, let response): store(changes, response: response)
         case .wait(let service, let hash, let milliseconds):
-            wait(for: service, hash, milliseconds)
+            wait(for: service, hash: hash, milliseconds: milliseconds)
         case .join(let address): join(address)
         case .leave:
             respond(.empty(200))
@@ -219,7 +219,7 @@ final class ClientConnection: ChannelInboundHandler {
         }
     }
 
-    private func store(_ changes: [FileChange], _ response: AgentResponse) {
+    private func store(_ changes: [FileChange], response: AgentResponse) {
         guard changes.contains(where: \.isDurable) else {
             agent.apply(changes)
             return respond(response)
@@ -235,14 +235,14 @@ final class ClientConnection: ChannelInboundHandler {
         }
     }
 
-    private func wait(for service: ByteString, _ hash: String, _ milliseconds: Int64) {
+    private func wait(for service: ByteString, hash: String, milliseconds: Int64) {
         let resume = { [weak self] in
             guard let self else { return }
             stopWaiting()
             respond(AgentRoutes.describe(service, agent.state, agent.facts(for: .service)))
             process()
         }
-        let number = agent.wait(for: service, hash, resume: resume)
+        let number = agent.wait(for: service, hash: hash, resume: resume)
         waitingRead = (number, agent.pool.after(milliseconds, resume))
     }
 
@@ -293,7 +293,7 @@ final class ClientConnection: ChannelInboundHandler {
             isWhole: request.isWhole,
             isOfHead: request.head.method == "HEAD"
         )
-        let exchange = ServerExchange(sent, agent.pool) { [weak self] event in
+        let exchange = ServerExchange(sent, pool: agent.pool) { [weak self] event in
             self?.received(event)
         }
         phase = .passing(exchange)

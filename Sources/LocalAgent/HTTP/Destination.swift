@@ -35,7 +35,7 @@ enum Destination {
             self = .agent(own)
         case .needsSlash:
             let location = RequestTarget.location(path + [UInt8(ascii: "/")], query.rawSpan)
-            self = .router(Self.moved(to: location, head.method))
+            self = .router(Self.moved(to: location, method: head.method))
         case .none:
             var response = AgentResponse.text(404, ErrorTexts.unknownPath(isOfAPI: true))
             response.head.varies = false
@@ -43,7 +43,7 @@ enum Destination {
         }
     }
 
-    private static func moved(to location: String, _ method: String) -> AgentResponse {
+    private static func moved(to location: String, method: String) -> AgentResponse {
         var response = AgentResponse.unrouted(301)
         response.head.extra = .location(location)
         if method == "GET" || method == "HEAD" { response.head.content = .html }

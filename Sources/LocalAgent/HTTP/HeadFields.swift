@@ -2,7 +2,7 @@ import Bytes
 import ConsulProtocol
 import NIOCore
 
-/// The lines of a message's head, by their places in its bytes: what is passed on stays as it is.
+/// The lines of a message's head, as ranges of its bytes: what is passed on stays as it is.
 struct HeadFields {
     struct Field {
         /// With its end, and with the lines that continue it.

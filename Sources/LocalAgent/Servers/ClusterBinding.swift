@@ -48,7 +48,7 @@ struct ClusterBinding {
     }
 
     /// A server has refused a request without executing it.
-    mutating func refused(by server: HostPort, _ refusal: Refusal) -> Action {
+    mutating func handle(_ refusal: Refusal, from server: HostPort) -> Action {
         if let mismatch = mismatch(of: refusal) {
             let before = mismatches.updateValue(mismatch, forKey: server)
             return .avoid(mismatch, isNews: before != mismatch)

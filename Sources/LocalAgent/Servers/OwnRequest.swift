@@ -40,6 +40,16 @@ struct OwnResponse: Equatable {
     var text: String { String(decoding: body.prefix(500), as: UTF8.self) }
 }
 
+extension Result<OwnResponse, AgentError> {
+    /// For messages about a request that did not succeed.
+    var failureText: String {
+        switch self {
+        case .success(let response): "HTTP \(response.status): \(response.text)"
+        case .failure(let error): error.description
+        }
+    }
+}
+
 extension ServerPool {
     /// - Parameters:
     ///   - consume: receives the content as it arrives; nil: it is gathered in the response.
@@ -61,7 +71,7 @@ extension ServerPool {
             timeoutMilliseconds: request.timeoutMilliseconds,
             server: request.server
         )
-        let exchange = ServerExchange(sent, self) { event in
+        let exchange = ServerExchange(sent, pool: self) { event in
             switch event {
             case .head(let fields, let framing, _):
                 response.status = framing.status

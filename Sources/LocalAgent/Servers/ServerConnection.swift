@@ -1,4 +1,5 @@
 import Bytes
+import HealthChecks
 import Logging
 import NIOCore
 import NIOTLS
@@ -24,8 +25,8 @@ final class ServerConnection: ChannelInboundHandler {
 
     init(
         to server: HostPort,
-        _ channel: any Channel,
-        _ pool: ServerPool,
+        channel: any Channel,
+        pool: ServerPool,
         headBytesMax: Int,
         opened: @escaping (Result<ServerConnection, AgentError>) -> Void
     ) {
@@ -103,7 +104,7 @@ final class ServerConnection: ChannelInboundHandler {
             }
         }
         guard intake.readableBytes > 0 else { return intake = ByteBuffer() }
-        // A server speaks only when asked.
+        // Bytes without a request are an error of the server.
         if exchange == nil { channel.close(promise: nil) }
     }
 
@@ -141,15 +142,16 @@ final class ServerConnection: ChannelInboundHandler {
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        if opened != nil { return fail(.system("TLS handshake failed: \(error)")) }
+        let reason = NetworkErrorText.reason(error)
+        if opened != nil { return fail(.system("TLS handshake failed: \(reason)")) }
         pool?.logger.debug(
             "connection to server failed",
-            metadata: ["server": "\(server.text)", "error": "\(error)"]
+            metadata: ["server": "\(server.text)", "error": "\(reason)"]
         )
         fail(.lost(server: server.text))
     }
 
-    /// Ends the request in work, and the connection.
+    /// Ends the current request, and the connection.
     func fail(_ error: AgentError) {
         opened.take()?(.failure(error))
         let exchange = self.exchange.take()

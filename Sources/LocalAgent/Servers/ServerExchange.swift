@@ -90,7 +90,7 @@ final class ServerExchange {
     /// Pieces of the body that came before the connection was there.
     private var waiting = ByteBuffer()
 
-    init(_ request: ServerRequest, _ pool: ServerPool, receive: @escaping (Event) -> Void) {
+    init(_ request: ServerRequest, pool: ServerPool, receive: @escaping (Event) -> Void) {
         self.request = request
         self.pool = pool
         self.receive = receive
@@ -191,7 +191,7 @@ final class ServerExchange {
         guard let connection = connection.take() else { return }
         connection.close()
         let server = connection.server
-        let isOfOwnCluster = pool.refused(by: server, refusal)
+        let isOfOwnCluster = pool.handle(refusal, from: server)
         guard request.isWhole else {
             return finish(.failed(.misdirected(server: server.text), isBegun: false))
         }

@@ -72,13 +72,6 @@ struct ServerList {
         preferred = servers.firstIndex { $0.address == address } ?? preferred
     }
 
-    /// Takes another server at random, so that those that return get their share again.
-    mutating func rebalance(random: UInt64, now: Int64) {
-        let healthy = servers.filter { $0.isHealthy(now: now, pause: pause) }
-        guard !healthy.isEmpty else { return }
-        prefer(healthy[Int(random % UInt64(healthy.count))].address)
-    }
-
     /// Adds a server that answered, until the agent's next start.
     mutating func add(_ address: HostPort) {
         if servers.contains(where: { $0.address == address }) { return }

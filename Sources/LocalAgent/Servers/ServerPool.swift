@@ -1,5 +1,6 @@
 import Bytes
 import ConsulProtocol
+import HealthChecks
 import Logging
 import NIOCore
 import NIOPosix
@@ -106,8 +107,8 @@ final class ServerPool {
 
     /// A server has refused the tag of a request.
     /// - Returns: whether it is of the agent's cluster all the same, and takes the present tag.
-    func refused(by server: HostPort, _ refusal: ClusterBinding.Refusal) -> Bool {
-        let action = binding.refused(by: server, refusal)
+    func handle(_ refusal: ClusterBinding.Refusal, from server: HostPort) -> Bool {
+        let action = binding.handle(refusal, from: server)
         var metadata: Logger.Metadata = ["server": "\(server.text)", "datacenter": "\(datacenter)"]
         if let cluster = binding.cluster { metadata["cluster"] = "\(cluster.id)" }
         switch action {
@@ -158,9 +159,9 @@ final class ServerPool {
         connect(server).assumeIsolated().whenComplete { [self] result in
             links[server]?.pending -= 1
             switch result {
-            case .success(let channel): adopt(channel, server, done)
+            case .success(let channel): adopt(channel, to: server, done: done)
             case .failure(let error):
-                failed(server, error)
+                failed(server, error: error)
                 done(.failure(.noServer))
             }
         }
@@ -197,22 +198,22 @@ final class ServerPool {
 
     private func adopt(
         _ channel: any Channel,
-        _ server: HostPort,
-        _ done: @escaping (Result<ServerConnection, AgentError>) -> Void
+        to server: HostPort,
+        done: @escaping (Result<ServerConnection, AgentError>) -> Void
     ) {
         let connection = ServerConnection(
             to: server,
-            channel,
-            self,
+            channel: channel,
+            pool: self,
             headBytesMax: limits.http.headBytesMax
         ) { [weak self] result in
-            if case .failure(let error) = result { self?.failed(server, error) }
+            if case .failure(let error) = result { self?.failed(server, error: error) }
             done(result)
         }
         do {
             try channel.pipeline.syncOperations.addHandler(connection)
         } catch {
-            failed(server, error)
+            failed(server, error: error)
             return done(.failure(.noServer))
         }
         links[server, default: Links()].all[ObjectIdentifier(connection)] = connection
@@ -221,14 +222,14 @@ final class ServerPool {
         after(limits.connectMilliseconds) { [weak connection] in connection?.expireOpening() }
     }
 
-    private func failed(_ server: HostPort, _ error: any Error) {
+    private func failed(_ server: HostPort, error: any Error) {
         let now = clock().monotonic
         let isNews = list.isHealthy(server, now: now)
         list.failed(server, now: now)
         guard isNews else { return }
         logger.warning(
             "failed to connect to server",
-            metadata: ["server": "\(server.text)", "error": "\(error)"]
+            metadata: ["server": "\(server.text)", "error": "\(NetworkErrorText.reason(error))"]
         )
     }
 

@@ -8,7 +8,7 @@ import Bytes
 struct TokenRights {
     enum Decision: Equatable {
         case allowed
-        /// With the servers' words.
+        /// With the server's error text.
         case refused(String)
         /// A server must be asked.
         case unknown

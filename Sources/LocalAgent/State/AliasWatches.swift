@@ -42,12 +42,12 @@ final class AliasWatches {
         for (id, probe) in probes where watches[id] == nil {
             let watch = Watch(probe)
             watches[id] = watch
-            ask(id, watch)
+            ask(id, watch: watch)
         }
     }
 
     /// Waits for the next change, a minute at most.
-    private func ask(_ id: ByteString, _ watch: Watch) {
+    private func ask(_ id: ByteString, watch: Watch) {
         let node = URLEscape.escapedPath(watch.probe.aliasNode.bytes)
         var target = "/v1/health/node/\(node)?stale"
         if watch.index > 0 { target += "&index=\(watch.index)&wait=60s" }
@@ -69,9 +69,9 @@ final class AliasWatches {
             let json = response.json(agent.configuration.limits.http)
         else {
             watch.failures += 1
-            let output = "Failure checking aliased node or service: \(Self.reason(result))"
-            if watch.failures > 1 { report(id, .critical, ByteString(output)) }
-            return askLater(id, watch)
+            let output = "Failure checking aliased node or service: \(result.failureText)"
+            if watch.failures > 1 { report(id, status: .critical, output: ByteString(output)) }
+            return askLater(id, watch: watch)
         }
         watch.failures = 0
         // An index that went back begins anew, and one of 0 would not wait.
@@ -83,26 +83,19 @@ final class AliasWatches {
             exists: !checks.isEmpty,
             checks
         )
-        report(id, health.status, health.output)
-        ask(id, watch)
+        report(id, status: health.status, output: health.output)
+        ask(id, watch: watch)
     }
 
-    private static func reason(_ result: Result<OwnResponse, AgentError>) -> String {
-        switch result {
-        case .success(let response): "HTTP \(response.status): \(response.text)"
-        case .failure(let error): "\(error)"
-        }
-    }
-
-    private func report(_ id: ByteString, _ status: CheckStatus, _ output: ByteString) {
+    private func report(_ id: ByteString, status: CheckStatus, output: ByteString) {
         agent.apply(agent.state.update(id, status, output, now: agent.now()))
     }
 
-    private func askLater(_ id: ByteString, _ watch: Watch) {
+    private func askLater(_ id: ByteString, watch: Watch) {
         let seconds = min(60, 1 << min(watch.failures, 6))
         watch.pause = agent.pool.after(Int64(seconds) * 1_000) { [weak self] in
             guard let self, watches[id] === watch else { return }
-            ask(id, watch)
+            ask(id, watch: watch)
         }
     }
 }
