@@ -32,6 +32,7 @@ let crypto = Target.Dependency.product(name: "Crypto", package: "swift-crypto")
 let deque = Target.Dependency.product(name: "DequeModule", package: "swift-collections")
 let heap = Target.Dependency.product(name: "HeapModule", package: "swift-collections")
 let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
+let inMemoryLogging = Target.Dependency.product(name: "InMemoryLogging", package: "swift-log")
 let coreMetrics = Target.Dependency.product(name: "CoreMetrics", package: "swift-metrics")
 let nioCore = Target.Dependency.product(name: "NIOCore", package: "swift-nio")
 let nioHTTP1 = Target.Dependency.product(name: "NIOHTTP1", package: "swift-nio")
@@ -45,7 +46,6 @@ let nioSSL = Target.Dependency.product(name: "NIOSSL", package: "swift-nio-ssl")
 let nioTLS = Target.Dependency.product(name: "NIOTLS", package: "swift-nio")
 let nioHPACK = Target.Dependency.product(name: "NIOHPACK", package: "swift-nio-http2")
 let nioHTTP2 = Target.Dependency.product(name: "NIOHTTP2", package: "swift-nio-http2")
-let nioExtras = Target.Dependency.product(name: "NIOExtras", package: "swift-nio-extras")
 let serviceLifecycle = Target.Dependency.product(
     name: "ServiceLifecycle",
     package: "swift-service-lifecycle"
@@ -158,8 +158,6 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-nio-http2.git", exact: "1.46.0"),
         // TLS of every port: BoringSSL as a channel handler.
         .package(url: "https://github.com/apple/swift-nio-ssl.git", exact: "2.37.6"),
-        // gzip of HTTP answers, which Consul's clients may ask for.
-        .package(url: "https://github.com/apple/swift-nio-extras", exact: "1.35.2"),
         // The HTTP client of `roost`'s own commands.
         .package(url: "https://github.com/swift-server/async-http-client", exact: "1.37.0"),
         // Services that stop in the opposite order of their start, when one of them is told to.
@@ -180,6 +178,7 @@ let package = Package(
 
         // Pure: values in, values out; no NIO, Foundation or Dispatch.
         module("Bytes"),
+        module("SafeText"),
         module("ServerMetrics"),
         module("Disk", ["CFileSystem"]),
         module("LMDB", ["CLMDB", "Bytes"]),
@@ -218,14 +217,14 @@ let package = Package(
             "ZooKeeperServer",
             [
                 "ZooKeeperProtocol", "Replica", "StateMachine", "Watches", "Commands", "Bytes",
-                "ServerMetrics", crypto, deque, logging, nioCore, nioPosix,
+                "ServerMetrics", "LMDB", crypto, deque, logging, nioCore,
             ]
         ),
         module(
             "ConsulServer",
             [
                 "ConsulProtocol", "Replica", "StateMachine", "Watches", "Commands", "Bytes",
-                "ServerMetrics", crypto, deque, logging, nioCore, nioPosix, nioExtras,
+                "ServerMetrics", crypto, deque, logging, nioCore,
             ]
         ),
         module(
@@ -254,12 +253,36 @@ let package = Package(
             [
                 "TransportSecurity", "PeerProtocol", "Replica", "RaftStore", "Raft", "Commands",
                 "Membership", "AcceptControl", "Console", "Disk", "Bytes", logging, nioCore,
-                nioPosix, nioSSL, nioTLS,
+                nioPosix, nioSSL, nioTLS, nioConcurrency,
+            ]
+        ),
+        module(
+            "ClusterMembers",
+            [
+                "Membership", "PeerTransport", "PeerProtocol", "ConsulProtocol", "Replica",
+                "RaftStore", "StateMachine", "Watches", "Raft", "Commands", "Disk", "Bytes",
+                logging, nioCore,
+            ]
+        ),
+        module(
+            "RequestTracing",
+            [
+                "ConsulProtocol", "Replica", "ServerMetrics", "SafeText", "Disk", "Bytes", logging,
+                tracing,
+            ]
+        ),
+        module(
+            "NodeMetrics",
+            [
+                "ConsulServer", "ConsulProtocol", "ZooKeeperServer", "ZooKeeperProtocol",
+                "DNSServer", "RequestTracing", "Replica", "RaftStore", "StateMachine", "Raft",
+                "Commands", "ServerMetrics", "Disk", coreMetrics, logging, serviceLifecycle,
             ]
         ),
         module(
             "RoostServer",
             [
+                "ClusterMembers", "NodeMetrics", "RequestTracing", "SafeText",
                 "ZooKeeperServer", "ZooKeeperProtocol", "ConsulServer", "ConsulProtocol",
                 "DNSServer", "DNSProtocol", "ConsulConfiguration", "PeerTransport",
                 "TransportSecurity", "Settings",
@@ -288,11 +311,11 @@ let package = Package(
         command(
             "roost",
             [
+                "NodeMetrics", "RequestTracing", "SafeText", "Settings",
                 "RoostServer", "ConsulConfiguration", "LocalAgent", "TransportSecurity", "Backup",
-                "Commands", "ConsulProtocol", "DNSServer", "UnixSockets", "Settings",
-                "RaftStore", "Raft", "Console", "Disk", "Bytes", argumentParser, asyncHTTPClient,
-                coreMetrics, crypto, logging,
-                nioCore, nioHTTP1, nioPosix, nioSSL, swiftASN1, x509,
+                "Commands", "ConsulProtocol", "RaftStore", "Raft", "Console", "Disk", "Bytes",
+                argumentParser, asyncHTTPClient, coreMetrics, crypto, logging, nioCore, nioHTTP1,
+                nioPosix, nioSSL, swiftASN1, x509,
             ],
             isServer: true
         ),
@@ -332,7 +355,10 @@ let package = Package(
             "RaftStoreTests",
             ["RaftStore", "Raft", "LMDB", "Disk", "Bytes", "DiskRecorder", "SeededRandom", crypto]
         ),
-        tests("ConsulProtocolTests", ["ConsulProtocol", "Commands", "Bytes", "ServerMetrics"]),
+        tests(
+            "ConsulProtocolTests",
+            ["ConsulProtocol", "Commands", "Bytes", "ServerMetrics", "SeededRandom"]
+        ),
         // What the tests of both front ends stand on.
         module(
             "VirtualReplica",
@@ -346,8 +372,7 @@ let package = Package(
             "ConsulServerTests",
             [
                 "ConsulServer", "ConsulProtocol", "VirtualReplica", "Replica", "Raft", "Commands",
-                "Bytes",
-                logging, nioCore, nioEmbedded,
+                "Bytes", "ServerMetrics", logging, nioCore, nioEmbedded,
             ]
         ),
         tests(
@@ -370,8 +395,7 @@ let package = Package(
             "ZooKeeperServerTests",
             [
                 "ZooKeeperServer", "ZooKeeperProtocol", "VirtualReplica", "Replica", "Raft",
-                "Commands",
-                "Bytes", logging, nioCore, nioEmbedded,
+                "Commands", "Bytes", "Watches", logging, nioCore, nioEmbedded,
             ]
         ),
         tests("CommandsTests", ["Commands", "Bytes"]),
@@ -388,14 +412,14 @@ let package = Package(
         // Tools that a person runs.
         command(
             "roost-bench",
-            ["Disk", "Bytes", argumentParser, nioCore, nioPosix],
+            ["ConsulProtocol", "Disk", "Bytes", argumentParser, nioCore, nioPosix],
             path: "Tools/roost-bench"
         ),
         command(
             "roost-log",
             [
                 "RaftStore", "Raft", "StateMachine", "ConsulProtocol", "Commands", "LMDB", "Disk",
-                "Backup", "Bytes", "SeededRandom", argumentParser,
+                "Backup", "Bytes", "SafeText", argumentParser,
             ],
             path: "Tools/roost-log"
         ),
@@ -415,8 +439,8 @@ let package = Package(
         command(
             "roost-fill",
             [
-                "RaftStore", "Raft", "StateMachine", "Commands", "LMDB", "Disk", "Bytes",
-                "SeededRandom", argumentParser,
+                "RaftStore", "Raft", "StateMachine", "Commands", "Disk", "Bytes", "SeededRandom",
+                argumentParser,
             ],
             path: "Tools/roost-fill"
         ),
@@ -453,14 +477,24 @@ let package = Package(
         ),
         tests("FuzzReplayTests", ["FuzzEntry"]),
         tests(
+            "ClusterMembersTests",
+            [
+                "ClusterMembers", "VirtualReplica", "Replica", "RaftStore", "Raft", logging,
+                nioCore, nioPosix,
+            ]
+        ),
+        tests("NodeMetricsTests", ["NodeMetrics", "ServerMetrics", "Disk", coreMetrics]),
+        tests(
+            "RequestTracingTests",
+            ["RequestTracing", "ServerMetrics", logging, inMemoryLogging, tracing, inMemoryTracing]
+        ),
+        tests(
             "RoostServerTests",
             [
                 "RoostServer", "ConsulServer", "ConsulProtocol", "HealthChecks", "StateMachine",
-                "ConsulConfiguration", "SeededRandom", "Membership", "PeerProtocol", "Settings",
-                "DNSProtocol",
-                "Commands", "Bytes", "Replica", "RaftStore", "Raft", "ServerMetrics",
-                "Disk", "UnixSockets",
-                "VirtualReplica", coreMetrics, logging, nioCore, tracing, inMemoryTracing,
+                "ConsulConfiguration", "Commands", "Bytes", "Replica", "RaftStore", "Raft", "Disk",
+                "UnixSockets", "VirtualReplica", "ZooKeeperProtocol", "Settings", "DNSProtocol",
+                "PeerProtocol", logging,
             ]
         ),
         tests(
@@ -470,7 +504,10 @@ let package = Package(
         tests("AcceptControlTests", ["AcceptControl", logging, nioCore, nioEmbedded]),
         tests(
             "CommandLineTests",
-            ["roost", "Settings", "ConsulConfiguration", argumentParser, x509]
+            [
+                "roost", "SafeText", "Settings", "ConsulConfiguration",
+                argumentParser, asyncHTTPClient, nioCore, nioHTTP1, x509,
+            ]
         ),
         tests(
             "LocalAgentTests",

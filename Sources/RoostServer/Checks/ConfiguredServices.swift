@@ -1,3 +1,4 @@
+import ClusterMembers
 import Commands
 import ConsulConfiguration
 import ConsulServer

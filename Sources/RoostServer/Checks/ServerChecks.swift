@@ -21,9 +21,9 @@ final class ServerChecks: Sendable {
     private let follower: NIOLoopBoundBox<CheckFollower?>
 
     init(
-        _ loops: ClientLoops,
+        loops: ClientLoops,
         nodeName: String,
-        _ configuration: ServerConfiguration,
+        configuration: ServerConfiguration,
         logger: Logger
     ) {
         self.loops = loops

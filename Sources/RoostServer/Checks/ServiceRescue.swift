@@ -1,3 +1,4 @@
+import ClusterMembers
 import Commands
 import ConsulServer
 import Logging
@@ -17,10 +18,10 @@ struct ServiceRescue: Sendable {
     private static let groupCount = 64
 
     init(
-        _ replica: ReplicaClient,
-        _ loops: ClientLoops,
-        _ sharedStatus: SharedStatus,
-        _ checks: ServerChecks,
+        replica: ReplicaClient,
+        loops: ClientLoops,
+        sharedStatus: SharedStatus,
+        checks: ServerChecks,
         logger: Logger
     ) {
         self.replica = replica
@@ -36,10 +37,10 @@ struct ServiceRescue: Sendable {
         guard status.level >= .two, let server = status.servers.first(where: { $0.node == dead })
         else { return }
         do {
-            var moves = try await moves(from: server, status)[...]
+            var moves = try await moves(from: server, status: status)[...]
             if moves.contains(where: { ServiceMove.haveProbes($0) }) { checks.run() }
             while !moves.isEmpty {
-                try await apply(moves.prefix(Self.groupCount), status.level)
+                try await apply(moves.prefix(Self.groupCount), level: status.level)
                 moves = moves.dropFirst(Self.groupCount)
             }
         } catch {
@@ -53,7 +54,7 @@ struct ServiceRescue: Sendable {
     /// A transaction for each service. This server comes first among the new places.
     private func moves(
         from dead: ReplicaStatus.Server,
-        _ status: ReplicaStatus
+        status: ReplicaStatus
     ) async throws -> [[TransactionOperation]] {
         let others = status.servers.filter { $0.node != dead.node && !$0.name.isEmpty }
         let places =
@@ -73,13 +74,13 @@ struct ServiceRescue: Sendable {
     /// In one entry. If a service changed meanwhile, each of them alone.
     private func apply(
         _ moves: ArraySlice<[TransactionOperation]>,
-        _ level: ClusterLevel
+        level: ClusterLevel
     ) async throws {
         let command = Transaction(moves.flatMap { $0 })
         let outcome = try await replica.apply(command.encode(CommandHeader(level: level)))
         guard case .consul(.transaction(let result)) = outcome, !result.failures.isEmpty,
             moves.count > 1
         else { return }
-        for position in moves.indices { try await apply(moves[position...position], level) }
+        for position in moves.indices { try await apply(moves[position...position], level: level) }
     }
 }

@@ -1,11 +1,14 @@
+import ClusterMembers
 import Disk
 import LMDB
 import Logging
 import NIOCore
+import NodeMetrics
 import PeerTransport
 import Raft
 import RaftStore
 import Replica
+import RequestTracing
 import ServiceLifecycle
 import StateMachine
 import Synchronization
@@ -26,7 +29,7 @@ final class Engine: Sendable {
     private let maintenance: MaintenanceThread
     private let memory: MemoryThread
     let replicaClient: ReplicaClient
-    /// Whether the node has joined, and is not known to have had its vote.
+    /// Whether the node has joined, and is not known to have been a voter.
     let awaitsVote: Atomic<Bool>
     let upkeep: ClusterUpkeep
     let admin: ClusterAdmin
@@ -65,21 +68,25 @@ final class Engine: Sendable {
             }
         }
         if storage == nil {
-            try await ClusterBootstrap(in: directory, configuration, security, logger: logger)
-                .complete()
+            try await ClusterEntry.run(
+                in: directory,
+                configuration: configuration,
+                security: security,
+                logger: logger
+            )
         }
         let parts = try EngineParts(
-            try storage ?? Storage.open(directory, logger: logger),
+            storage: try storage ?? Storage.open(directory, logger: logger),
             isNew: storage == nil,
-            configuration,
-            security.peers,
-            registry,
-            logger
+            configuration: configuration,
+            security: security.peers,
+            registry: registry,
+            logger: logger
         )
-        return try Engine(parts, configuration)
+        return try Engine(parts: parts, configuration: configuration)
     }
 
-    private init(_ parts: EngineParts, _ configuration: ServerConfiguration) throws(StartupError) {
+    private init(parts: EngineParts, configuration: ServerConfiguration) throws(StartupError) {
         let storage = parts.storage
         node = storage.log.identity.node
         nodeName = storage.log.identity.name
@@ -98,18 +105,22 @@ final class Engine: Sendable {
         awaitsVote = Atomic(parts.hasJoined)
         admin = parts.clusterAdmin()
         admission = parts.nodeAdmission()
-        upkeep = ClusterUpkeep(cluster, MembershipFile(in: directory), admission)
+        upkeep = parts.clusterUpkeep(admission: admission)
         exporter = parts.exporter()
         checks = ServerChecks(
-            parts.loops,
+            loops: parts.loops,
             nodeName: storage.log.identity.name,
-            configuration,
+            configuration: configuration,
             logger: parts.logger
         )
         memory = parts.memoryThread(configuration)
         maintenance = parts.maintenanceThread(configuration)
         applier = try parts.applyThread()
-        replica = try parts.replicaThread(applier, maintenance, configuration)
+        replica = try parts.replicaThread(
+            applier: applier,
+            maintenance: maintenance,
+            configuration: configuration
+        )
     }
 
     var members: MemberRegistry { cluster.members }
@@ -124,7 +135,8 @@ final class Engine: Sendable {
             slowMilliseconds: configuration.slowOperationMilliseconds,
             tracer: tracer,
             traceOneIn: configuration.traceOneIn,
-            slow: SlowLog(logger) { [rare = counters.rare] in rare.slowOperation() }
+            logger: logger,
+            onSlowRequest: { [rare = counters.rare] in rare.slowOperation() }
         )
     }
 
@@ -148,7 +160,8 @@ final class Engine: Sendable {
                 metadata: ["refill": "roost raft refill \(nodeName)"]
             )
         }
-        let address = try await cluster.open()
+        let address: String
+        do { address = try await cluster.open() } catch { throw StartupError(error) }
         try await loops.open(
             environment: currentState.environment,
             tables: tables,
@@ -160,36 +173,43 @@ final class Engine: Sendable {
         try maintenance.start()
         try applier.start()
         try replica.start()
-        cluster.connect(as: address, admin, admission)
+        cluster.connect(as: address, admin: admin, admission: admission)
         if sharedStatus.current.isAlone { try await waitUntilReady() }
     }
 
-    /// Has a joined node promoted to voter; returns at once on others.
+    /// Asks the leader to make this node a voter; returns at once unless the node has joined.
     func becomeVoter() async {
         guard awaitsVote.load(ordering: .relaxed) else { return }
         defer { awaitsVote.store(false, ordering: .relaxed) }
-        let (replicaClient, admin, name) = (self.replicaClient, self.admin, nodeName)
         let promotion = VoterPromotion(
             in: directory.path,
-            status: { try await replicaClient.statusIfAvailable() },
-            promote: { await admin.perform(AdminRequest(.promote, member: name)) },
+            name: nodeName,
+            replica: replicaClient,
+            admin: admin,
             logger: logger
         )
-        do { try await promotion.pursue() } catch {
+        do { try await promotion.run() } catch {
             logger.info("stopped asking to become a voter", metadata: ["reason": "\(error)"])
         }
     }
 
     /// Runs until cancelled.
     func reportMembersHealth() async {
-        let reporter = SerfHealthReporter(
-            replicaClient,
-            sharedStatus,
-            cluster.members,
-            ServiceRescue(replicaClient, loops, sharedStatus, checks, logger: logger),
+        let rescue = ServiceRescue(
+            replica: replicaClient,
+            loops: loops,
+            sharedStatus: sharedStatus,
+            checks: checks,
             logger: logger
         )
-        do { try await reporter.call() } catch {
+        let reporter = SerfHealthReporter(
+            replica: replicaClient,
+            cluster: cluster,
+            sharedStatus: sharedStatus,
+            logger: logger,
+            beforeCritical: { await rescue.moveServices(from: $0) }
+        )
+        do { try await reporter.run() } catch {
             logger.debug("stopped updating members' health", metadata: ["reason": "\(error)"])
         }
     }

@@ -1,7 +1,9 @@
+import ClusterMembers
 import Disk
 import LMDB
 import Logging
 import Membership
+import NodeMetrics
 import PeerProtocol
 import PeerTransport
 import Raft
@@ -31,12 +33,12 @@ struct EngineParts {
 
     /// - Parameter isNew: whether this process created the log.
     init(
-        _ storage: Storage,
+        storage: Storage,
         isNew: Bool,
-        _ configuration: ServerConfiguration,
-        _ security: PeerSecurity,
-        _ registry: MetricsRegistry,
-        _ logger: Logger
+        configuration: ServerConfiguration,
+        security: PeerSecurity,
+        registry: MetricsRegistry,
+        logger: Logger
     ) throws(StartupError) {
         try storage.check(configuration)
         let stored: StoredMembership
@@ -56,20 +58,25 @@ struct EngineParts {
         replicaInbox = Mailbox { [replicaWakeup] in replicaWakeup.signal() }
         applyTasks = Mailbox { [applyWakeup] in applyWakeup.signal() }
         logMetadata = RaftLogMetadata(storage.log)
-        counters = NodeCounters(storage.log, registry)
+        counters = NodeCounters(log: storage.log, registry: registry)
         currentState = CurrentState(storage)
         cluster = Cluster(
-            storage,
-            stored,
+            settings: configuration.clusterSettings(name: storage.log.identity.name),
+            log: storage.log,
+            snapshots: storage.snapshots,
+            level: storage.machine.summary.level,
+            stored: stored,
             isFounder: isNew,
-            configuration,
-            replicaInbox,
-            security,
+            inbox: replicaInbox,
+            security: security,
             logger: logger
         )
         cluster.update(try storage.members())
         sharedStatus = SharedStatus(try storage.status(cluster.members))
-        replicaClient = ReplicaClient(loops, replicaInbox)
+        let loop = loops.contexts[0].loop
+        replicaClient = ReplicaClient(loop: loop, inbox: replicaInbox) { [loops] in
+            loops.replica(on: loop)
+        }
         if !isNew { warnOfIgnored(configuration) }
     }
 
@@ -87,7 +94,19 @@ struct EngineParts {
     private var loopInboxes: [LoopInbox] { loops.contexts.map(\.inbox) }
 
     func clusterAdmin() -> ClusterAdmin {
-        ClusterAdmin(replicaClient, cluster, sharedStatus, logger)
+        ClusterAdmin(
+            replica: replicaClient,
+            cluster: cluster,
+            sharedStatus: sharedStatus,
+            logger: logger
+        )
+    }
+
+    func clusterUpkeep(admission: NodeAdmission) -> ClusterUpkeep {
+        let file = MembershipFile(in: storage.directory)
+        return ClusterUpkeep(cluster: cluster, admission: admission) { stored in
+            try await onOwnThread(named: "roost-members") { try file.update(to: stored) }
+        }
     }
 
     func nodeAdmission() -> NodeAdmission {
@@ -114,7 +133,11 @@ struct EngineParts {
     }
 
     func memoryThread(_ configuration: ServerConfiguration) -> MemoryThread {
-        MemoryThread(currentState, configuration.residentBytesMax, logger)
+        MemoryThread(
+            currentState: currentState,
+            residentBytesMax: configuration.residentBytesMax,
+            logger: logger
+        )
     }
 
     func maintenanceThread(_ configuration: ServerConfiguration) -> MaintenanceThread {
@@ -163,9 +186,9 @@ struct EngineParts {
     }
 
     func replicaThread(
-        _ applier: ApplyThread,
-        _ maintenance: MaintenanceThread,
-        _ configuration: ServerConfiguration
+        applier: ApplyThread,
+        maintenance: MaintenanceThread,
+        configuration: ServerConfiguration
     ) throws(StartupError) -> ReplicaThread {
         ReplicaThread(
             driver: ReplicaDriver(
@@ -175,7 +198,7 @@ struct EngineParts {
                 sharedStatus: sharedStatus,
                 tickMilliseconds: ServerLimits.tickMilliseconds
             ),
-            surroundings: surroundings(applier, maintenance),
+            surroundings: surroundings(applier: applier, maintenance: maintenance),
             inbox: replicaInbox,
             wakeup: replicaWakeup,
             polling: PollingPolicy(microsecondsMax: configuration.pollMicroseconds),
@@ -184,8 +207,8 @@ struct EngineParts {
     }
 
     private func surroundings(
-        _ applier: ApplyThread,
-        _ maintenance: MaintenanceThread
+        applier: ApplyThread,
+        maintenance: MaintenanceThread
     ) -> ServerSurroundings {
         ServerSurroundings(
             ServerSurroundings.Dependencies(

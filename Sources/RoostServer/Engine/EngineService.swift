@@ -1,3 +1,4 @@
+import ClusterMembers
 import ServiceLifecycle
 
 /// The engine under service lifecycle. It stops last, after all listeners.
@@ -5,13 +6,13 @@ struct EngineService: Service {
     let engine: Engine
 
     func run() async throws {
-        let requests = [
+        let tasks = [
             Task { await engine.upkeep.run() }, Task { await engine.becomeVoter() },
             Task { await engine.reportMembersHealth() },
         ]
         try await gracefulShutdown()
         // Not awaited: they may wait for a leader that does not respond.
-        for request in requests { request.cancel() }
+        for task in tasks { task.cancel() }
         try await engine.stop()
     }
 }

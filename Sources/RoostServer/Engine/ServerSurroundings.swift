@@ -1,6 +1,8 @@
 import Bytes
+import ClusterMembers
 import Commands
 import Logging
+import NodeMetrics
 import PeerProtocol
 import PeerTransport
 import Raft
@@ -36,7 +38,10 @@ final class ServerSurroundings: ReplicaSurroundings {
 
     init(_ dependencies: Dependencies) {
         self.dependencies = dependencies
-        gauge = ReplicaGauge(dependencies.counters)
+        gauge = ReplicaGauge(
+            counters: dependencies.counters,
+            tickMilliseconds: ServerLimits.tickMilliseconds
+        )
     }
 
     var peers: PeerLinks { dependencies.cluster.links }
@@ -93,7 +98,7 @@ final class ServerSurroundings: ReplicaSurroundings {
     // MARK: Log lines
 
     func leadershipChanged(_ change: Leadership, of consensus: borrowing Consensus) {
-        gauge.led(change)
+        gauge.leadershipChanged(change)
         logger.notice(
             "leadership changed",
             metadata: [

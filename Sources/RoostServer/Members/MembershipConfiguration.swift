@@ -1,4 +1,5 @@
 import Bytes
+import ClusterMembers
 import Commands
 import Crypto
 import Membership
@@ -6,6 +7,16 @@ import Settings
 
 extension ServerConfiguration {
     /// - Parameter name: the data directory's, if it has one.
+    func clusterSettings(name: String) -> ClusterSettings {
+        ClusterSettings(
+            membership: membership(name: name),
+            bindHost: bind,
+            peerPort: ownPeerPort,
+            isLevelHeld: isLevelHeld,
+            tickMilliseconds: ServerLimits.tickMilliseconds
+        )
+    }
+
     func membership(name: String) -> MembershipSettings {
         let address = cluster.first { $0.name == name }?.address ?? ownAddress
         var settings = MembershipSettings(name: name, address: address.text)

@@ -1,4 +1,5 @@
 import Bytes
+import ClusterMembers
 import ConsulServer
 import Disk
 import Logging

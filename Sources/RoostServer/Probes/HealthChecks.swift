@@ -48,10 +48,10 @@ enum HealthCheck: String, CaseIterable {
             guard let turned = inputs.replicaTurnedAt else {
                 return kind == .live ? nil : "node is starting"
             }
-            let text = "Raft thread"
-            return Self.silence(text, since: turned, inputs.now, timeout)
+            return Self.stall(of: "Raft thread", for: inputs.now - turned, timeout: timeout)
         case .eventLoops:
-            return Self.silence("event loop", since: inputs.loopsTurnedAt, inputs.now, timeout)
+            let silence = inputs.now - inputs.loopsTurnedAt
+            return Self.stall(of: "event loop", for: silence, timeout: timeout)
         case .shutdown: return inputs.isLeaving ? "node is shutting down" : nil
         case .member:
             if inputs.status.isRemoved { return "removed from the cluster" }
@@ -59,18 +59,14 @@ enum HealthCheck: String, CaseIterable {
         case .state: return inputs.status.divergence?.text
         case .leader: return inputs.status.knowsLeader ? nil : "no leader"
         case .caughtUp: return Self.lag(inputs.status)
-        case .disk: return Self.shortage(inputs)
+        case .disk: return Self.diskError(inputs)
         }
     }
 
-    private static func silence(
-        _ what: String,
-        since: Int64,
-        _ now: Int64,
-        _ timeout: Int64
-    ) -> String? {
-        let silence = now - since
-        return silence < timeout ? nil : "\(what) stalled for \(silence / 1_000) s; check the disk"
+    private static func stall(of thread: String, for milliseconds: Int64, timeout: Int64) -> String?
+    {
+        guard milliseconds >= timeout else { return nil }
+        return "\(thread) stalled for \(milliseconds / 1_000) s; check the disk"
     }
 
     private static func lag(_ status: ReplicaStatus) -> String? {
@@ -79,7 +75,7 @@ enum HealthCheck: String, CaseIterable {
         return "\(count) committed entries not applied yet"
     }
 
-    private static func shortage(_ inputs: HealthInputs) -> String? {
+    private static func diskError(_ inputs: HealthInputs) -> String? {
         if inputs.isLogFull { return "no disk space for the log" }
         return inputs.isStateFull ? "no disk space for the state" : nil
     }
@@ -90,7 +86,7 @@ enum HealthCheck: String, CaseIterable {
 enum HealthReport {
     static func respond(_ query: HealthQuery, _ inputs: HealthInputs) -> AdminResponse {
         let all = query.kind == .live ? HealthCheck.live : HealthCheck.ready
-        guard query.check.isEmpty else { return one(query, all, inputs) }
+        guard query.check.isEmpty else { return respond(query, among: all, inputs: inputs) }
         let names = Set(all.map(\.rawValue))
         var lines: [String] = []
         var hasFailed = false
@@ -114,10 +110,11 @@ enum HealthReport {
         return query.isVerbose ? text(200, lines + ["\(kind) check passed"]) : .ok
     }
 
-    private static func one(
+    /// For a query that names one check.
+    private static func respond(
         _ query: HealthQuery,
-        _ all: [HealthCheck],
-        _ inputs: HealthInputs
+        among all: [HealthCheck],
+        inputs: HealthInputs
     ) -> AdminResponse {
         guard let check = all.first(where: { $0.rawValue == query.check }) else {
             let names = all.map(\.rawValue).joined(separator: ", ")

@@ -2,6 +2,7 @@ import ConsulProtocol
 import ConsulServer
 import Logging
 import NIOCore
+import NodeMetrics
 import RaftStore
 import Replica
 import Synchronization
@@ -35,7 +36,7 @@ final class NodeStatusService: Sendable {
         switch query {
         case .health(let query): HealthReport.respond(query, inputs)
         case .logLevel: level
-        case .setLogLevel(let name, let milliseconds): set(name, milliseconds)
+        case .setLogLevel(let name, let milliseconds): setLevel(name, for: milliseconds)
         }
     }
 
@@ -43,7 +44,7 @@ final class NodeStatusService: Sendable {
         let counters = engine.counters
         var inputs = HealthInputs(
             now: HostClock.monotonic(),
-            replicaTurnedAt: counters.raft?.asOf,
+            replicaTurnedAt: counters.raftTickedAt,
             loopsTurnedAt: engine.loops.ranAt,
             status: engine.sharedStatus.current
         )
@@ -69,7 +70,7 @@ final class NodeStatusService: Sendable {
         return AdminResponse(status: 200, body: json.bytes)
     }
 
-    private func set(_ name: String, _ milliseconds: Int64?) -> AdminResponse {
+    private func setLevel(_ name: String, for milliseconds: Int64?) -> AdminResponse {
         guard let level = Logger.Level(rawValue: name) else {
             let names = Logger.Level.allCases.map(\.rawValue).joined(separator: ", ")
             return .failure(400, "unknown log level \"\(name)\"; use \(names)")

@@ -2,6 +2,7 @@ import Bytes
 import Commands
 import Disk
 import Logging
+import NodeMetrics
 import Raft
 import Replica
 import Synchronization

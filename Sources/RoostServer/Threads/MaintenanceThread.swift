@@ -1,6 +1,7 @@
 import Disk
 import LMDB
 import Logging
+import NodeMetrics
 import Raft
 import RaftStore
 import Replica

@@ -23,11 +23,7 @@ final class MemoryThread: @unchecked Sendable {
     private var programBytes = 0
     private var isFailing = false
 
-    init(
-        _ currentState: CurrentState,
-        _ residentBytesMax: Int?,
-        _ logger: Logger
-    ) {
+    init(currentState: CurrentState, residentBytesMax: Int?, logger: Logger) {
         self.currentState = currentState
         self.residentBytesMax = residentBytesMax
         self.logger = logger

@@ -1,0 +1,184 @@
+import Bytes
+package import Commands
+import Disk
+package import Logging
+package import Membership
+import PeerProtocol
+package import PeerTransport
+import Raft
+package import RaftStore
+package import Replica
+package import StateMachine
+import Synchronization
+
+/// This node's place in its cluster: the `Roster`, and the links to peers that follow it.
+///
+/// This module performs what the module `Membership` decides, with sockets, files and clocks, and
+/// runs operators' requests to change the cluster.
+///
+/// It must never decide who is a member, or change the state other than by an entry of the log.
+///
+/// Map: `ClusterBootstrap` runs while a node has no log, and `NewNode` creates one;
+/// `MembershipFile` keeps their decisions. Then `Cluster` connects to the peers, and
+/// `ClusterUpkeep` keeps their addresses current in the `MemberRegistry`. The leader runs
+/// `NodeAdmission`, `SerfHealthReporter` and the requests of `ClusterAdmin`, whose list of members
+/// is a `MemberReport`. A joined node runs `VoterPromotion`. All reach the local replica through
+/// `ReplicaClient` and `OneShotRequest`.
+package final class Cluster: Sendable {
+    package let members: MemberRegistry
+    package let links: PeerLinks
+    let security: PeerSecurity
+    /// The roster's actions that take time, for `ClusterUpkeep`.
+    let work: AsyncStream<Roster.Action>
+    let settings: ClusterSettings
+    private let requests = AdminDispatcher()
+
+    /// - Parameters:
+    ///   - level: the state's.
+    ///   - isFounder: whether this process founded the cluster.
+    ///   - inbox: the Raft thread's.
+    package init(
+        settings: ClusterSettings,
+        log: WriteAheadLog,
+        snapshots: SnapshotStore,
+        level: ClusterLevel,
+        stored: StoredMembership,
+        isFounder: Bool,
+        inbox: Mailbox<ReplicaInput>,
+        security: PeerSecurity,
+        logger: Logger
+    ) {
+        var roster = Roster(
+            settings.membership,
+            node: log.identity.node,
+            foundingID: log.identity.clusterID,
+            stored: stored,
+            members: log.standing.members.map(\.entry),
+            level: level,
+            run: .random(in: .min ... .max)
+        )
+        if isFounder { roster.foundedAt = bootMilliseconds() }
+        members = MemberRegistry(roster: SharedRoster(roster))
+        self.security = security
+        self.settings = settings
+        let work = AsyncStream.makeStream(of: Roster.Action.self)
+        self.work = work.stream
+        let requests = self.requests
+        links = PeerLinks(
+            roster: members.roster,
+            security: security,
+            snapshots: snapshots,
+            logger: logger
+        ) { delivery in
+            if let input = ReplicaInput(delivery) { inbox.post(input) }
+            switch delivery {
+            case .join(let request, let respond):
+                let isAccepted = requests.dispatch { respond(await $0.admission.admit(request)) }
+                if !isAccepted { respond(.failure(PeerRefusal(.notReady, "node is starting"))) }
+            case .operate(let request, let respond):
+                let isAccepted = requests.dispatch {
+                    respond(await $0.admin.performAsLeader(request))
+                }
+                if !isAccepted { respond(.failure(500, "node is starting; retry")) }
+            case .membership(let action):
+                Self.perform(action, work: work.continuation, logger: logger)
+            default: break
+            }
+        }
+    }
+
+    private static func perform(
+        _ action: Roster.Action,
+        work: AsyncStream<Roster.Action>.Continuation,
+        logger: Logger
+    ) {
+        switch action {
+        case .inquire, .announce, .propose: work.yield(action)
+        case .warn(let text): logger.warning("\(text)")
+        case .membersChanged, .dial, .probe, .removed, .exclude: break
+        }
+    }
+
+    /// Listens on the peer port.
+    /// - Returns: HOST:PORT by which peers reach this node.
+    package func open() async throws(ClusterError) -> String {
+        let (level, isAlone) = members.roster.read { ($0.level, $0.peerNodes.isEmpty) }
+        // A single node raises its level before anyone can join.
+        security.setOlderMembersPossible(level < .three && (!isAlone || settings.isLevelHeld))
+        let port = try await links.listen(settings)
+        let own = members.roster.read { $0.own.address }
+        var address = HostPort(own, ports: 0...65_535)
+        if address?.port == 0 { address?.port = port }
+        return address?.text ?? own
+    }
+
+    /// Accepts peers, and their admin and join requests, from now on.
+    package func connect(as address: String, admin: ClusterAdmin, admission: NodeAdmission) {
+        requests.attach(AdminDispatcher.Handlers(admin: admin, admission: admission))
+        links.connect(as: address)
+    }
+
+    /// Takes over the state's records of the members.
+    package func update(_ records: [MemberRecord]) { links.update { $0.update(records) } }
+
+    /// Peers that cannot apply the level are rejected from now on.
+    package func raise(to level: ClusterLevel) {
+        links.update { $0.raise(to: level) }
+        if level >= .three { security.setOlderMembersPossible(false) }
+    }
+
+    /// Introduces the cluster to the server at this address, which joins it if it has none.
+    func invite(_ address: String) async -> AdminResponse {
+        let introduction = members.roster.read { $0.introduction }
+        let responses = await PeerLinks.inquire(address, introduction, security)
+        links.update { $0.record(responses, from: address) }
+        let errors = members.roster.read { responses.map($0.objection(toInviting:)) }
+        return .invitation(of: address, errors: errors)
+    }
+
+    package func stop() async throws { try await links.stop() }
+}
+
+/// Forwards peers' requests to their handlers, which exist once the node has started.
+private final class AdminDispatcher: Sendable {
+    struct Handlers: Sendable {
+        let admin: ClusterAdmin
+        let admission: NodeAdmission
+    }
+
+    private let handlers = Mutex<Handlers?>(nil)
+
+    func attach(_ handlers: Handlers) { self.handlers.withLock { $0 = handlers } }
+
+    /// False before the node has started.
+    func dispatch(_ job: @escaping @Sendable (Handlers) async -> Void) -> Bool {
+        guard let handlers = handlers.withLock({ $0 }) else { return false }
+        Task { await job(handlers) }
+        return true
+    }
+}
+
+extension ReplicaInput {
+    /// Nil for deliveries that other components handle.
+    fileprivate init?(_ delivery: PeerDelivery) {
+        switch delivery {
+        case .messages(let messages): self = .messages(messages)
+        case .requests(let requests, let peer): self = .forwarded(requests, from: peer)
+        case .responses(let responses): self = .forwardResponses(responses)
+        case .digestReport(let report, let peer): self = .digestReport(report, from: peer)
+        case .digestReply(let reply, let peer): self = .digestReply(reply, from: peer)
+        case .lost(let peer): self = .lost(peer)
+        case .snapshotReceived(let manifest, let leader, let term):
+            self = .snapshotReceived(manifest, from: leader, term: term)
+        case .snapshotSent(let peer, let succeeded):
+            self = .snapshotSent(to: peer, succeeded: succeeded)
+        case .reached(let peer, let levels): self = .reached(peer, levels)
+        case .died(let peer): self = .died(peer)
+        case .unreached(let peer): self = .unreached(peer)
+        case .membership(.removed(let peer)): self = .removed(by: peer)
+        case .membership(.exclude(let reason)): self = .excluded(reason)
+        case .membership(.membersChanged): self = .addressesChanged
+        case .membership, .join, .operate, .introduction, .greeting: return nil
+        }
+    }
+}

@@ -1,0 +1,27 @@
+package import Membership
+
+/// What this module needs of a server's configuration.
+package struct ClusterSettings: Sendable {
+    let membership: MembershipSettings
+    /// Where the peer port listens; with port 0 the system chooses one.
+    let bindHost: String
+    let peerPort: Int
+    /// Whether the cluster's level rises only when an operator asks.
+    let isLevelHeld: Bool
+    /// The length of Raft's tick.
+    let tickMilliseconds: Int64
+
+    package init(
+        membership: MembershipSettings,
+        bindHost: String,
+        peerPort: Int,
+        isLevelHeld: Bool,
+        tickMilliseconds: Int64
+    ) {
+        self.membership = membership
+        self.bindHost = bindHost
+        self.peerPort = peerPort
+        self.isLevelHeld = isLevelHeld
+        self.tickMilliseconds = tickMilliseconds
+    }
+}

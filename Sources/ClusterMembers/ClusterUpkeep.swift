@@ -1,0 +1,131 @@
+import Commands
+import Disk
+import Logging
+package import Membership
+import PeerProtocol
+import PeerTransport
+import Raft
+import Replica
+import Synchronization
+
+/// Gives the `Roster` its ticks, performs its requests, and keeps the file `members` current.
+package final class ClusterUpkeep: Sendable {
+    private let cluster: Cluster
+    private let write: @Sendable (StoredMembership) async throws -> Void
+    private let replica: ReplicaClient
+    private let admission: NodeAdmission
+    private let sharedStatus: SharedStatus
+    private let logger: Logger
+    /// Whether a change of the state's records waits for its result; the roster repeats them.
+    private let isRecording = Atomic<Bool>(false)
+
+    /// - Parameter write: stores the file `members`, without blocking the caller's thread.
+    package init(
+        cluster: Cluster,
+        admission: NodeAdmission,
+        write: @escaping @Sendable (StoredMembership) async throws -> Void
+    ) {
+        self.cluster = cluster
+        self.write = write
+        self.admission = admission
+        replica = admission.replica
+        sharedStatus = admission.sharedStatus
+        logger = admission.logger
+    }
+
+    /// Runs until it is cancelled.
+    package func run() async {
+        await withDiscardingTaskGroup { group in
+            group.addTask { await self.tick() }
+            for await action in cluster.work { group.addTask { await self.perform(action) } }
+        }
+    }
+
+    private func tick() async {
+        var written: StoredMembership?
+        var isFailing = false
+        var isExclusionLogged = false
+        repeat {
+            guard let (stored, exclusion) = tickRoster() else { return }
+            if stored != written {
+                let error = await store(stored)
+                if let error, !isFailing, !Task.isCancelled {
+                    logger.warning(
+                        "failed to store the members' addresses, retrying",
+                        metadata: ["reason": "\(error)"]
+                    )
+                }
+                isFailing = error != nil
+                if !isFailing { written = stored }
+            }
+            // After the file, so that what the log says holds after a restart too.
+            if let exclusion, !isExclusionLogged {
+                logger.error("\(exclusion)")
+                isExclusionLogged = true
+            }
+        } while await Self.pause()
+    }
+
+    private func tickRoster() -> (stored: StoredMembership, exclusion: String?)? {
+        let status = sharedStatus.current
+        return cluster.links.update { roster in
+            var random = SystemRandomNumberGenerator()
+            roster.tick(
+                now: bootMilliseconds(),
+                leader: status.leader,
+                configuration: status.servers.map(\.node),
+                random: &random
+            )
+            return (roster.stored, roster.exclusion)
+        }
+    }
+
+    /// - Returns: the error, if there was one.
+    private func store(_ stored: StoredMembership) async -> (any Error)? {
+        do {
+            try await write(stored)
+            return nil
+        } catch { return error }
+    }
+
+    /// False when the task is cancelled.
+    private static func pause() async -> Bool {
+        (try? await Task.sleep(for: .milliseconds(MemberLimits.rosterTickMilliseconds))) != nil
+    }
+
+    private func perform(_ action: Roster.Action) async {
+        if case .inquire(let address, let introduction) = action {
+            let responses = await PeerLinks.inquire(address, introduction, cluster.security)
+            guard !Task.isCancelled else { return }
+            cluster.links.update { $0.record(responses, from: address) }
+            return
+        }
+        guard !isRecording.exchange(true, ordering: .acquiring) else { return }
+        defer { isRecording.store(false, ordering: .releasing) }
+        if case .announce(let leader, let request) = action { await announce(request, to: leader) }
+        guard case .propose(let command) = action else { return }
+        do { _ = try await replica.apply(command.encode(CommandHeader())) } catch {
+            logger.debug("failed to record the cluster's ID", metadata: ["reason": "\(error)"])
+        }
+    }
+
+    private func announce(_ request: JoinRequest, to leader: NodeID) async {
+        let result: Bootstrap.JoinResult
+        if leader == sharedStatus.current.node {
+            switch await admission.admit(request) {
+            case .success(let grant): result = .granted(grant)
+            case .failure(let refusal): result = .refused(refusal)
+            }
+        } else {
+            guard let address = cluster.members[leader].flatMap(PeerAddress.init) else { return }
+            result = await PeerLinks.join(address, request, cluster.security)
+        }
+        guard case .granted = result else {
+            return logger.debug(
+                "leader did not accept the new address",
+                metadata: ["reason": "\(result)"]
+            )
+        }
+        logger.notice("announced the new address", metadata: ["address": "\(request.address)"])
+    }
+}

@@ -1,0 +1,41 @@
+import Membership
+package import PeerProtocol
+package import PeerTransport
+package import Raft
+package import Replica
+
+/// Names, addresses and directory IDs of the members, as far as this node knows them.
+package struct MemberRegistry: Sendable {
+    package let roster: SharedRoster
+
+    package subscript(node: NodeID) -> MemberEntry? { roster.read { $0[node] } }
+
+    /// Nil until the cluster has one.
+    package var clusterID: [UInt8]? { roster.read { $0.clusterID } }
+
+    /// Ordered by number.
+    package var all: [MemberEntry] { roster.read { $0.members } }
+
+    package func address(of node: NodeID?) -> String { node.flatMap { self[$0]?.address } ?? "" }
+
+    /// A membership as `ReplicaStatus` reports it.
+    package func servers(_ membership: Raft.Membership?) -> [ReplicaStatus.Server] {
+        guard let membership else { return [] }
+        return membership.members.map { node in
+            let member = self[node]
+            return ReplicaStatus.Server(
+                node: node,
+                name: member?.name ?? "",
+                address: member?.address ?? "",
+                isVoter: membership.isVoter(node)
+            )
+        }
+    }
+}
+
+extension PeerAddress {
+    /// Nil if the address is invalid.
+    init?(_ member: MemberEntry) {
+        self.init(node: member.node, name: member.name, text: member.address)
+    }
+}

@@ -1,0 +1,40 @@
+import Disk
+package import Membership
+package import RaftStore
+
+/// The data directory's file `members`, which holds a `StoredMembership`.
+package struct MembershipFile: Sendable {
+    private let directory: String
+
+    package init(in directory: DataDirectory) {
+        self.directory = directory.path
+    }
+
+    var path: String { "\(directory)/members" }
+
+    /// Nil if there is none.
+    func read() throws(StoreError) -> StoredMembership? {
+        let bytes: [UInt8]?
+        do { bytes = try FileSystem.contents(path) } catch { throw .system("\(error)") }
+        guard let bytes else { return nil }
+        guard let stored = StoredMembership(decoding: bytes) else {
+            throw .system(
+                "\(path) is damaged; delete it and start again, the log and the state have what "
+                    + "a member needs"
+            )
+        }
+        return stored
+    }
+
+    /// Writes only if the file has other contents.
+    package func update(to stored: StoredMembership) throws(StoreError) {
+        if try read() != stored { try write(stored) }
+    }
+
+    /// Durable when it returns.
+    func write(_ stored: StoredMembership) throws(StoreError) {
+        do { try FileSystem.replace(path, with: stored.encoded, in: directory) } catch {
+            throw .system("\(error)")
+        }
+    }
+}

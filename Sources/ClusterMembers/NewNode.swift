@@ -1,0 +1,169 @@
+import Bytes
+import Commands
+import Disk
+package import Logging
+package import Membership
+import PeerProtocol
+import Raft
+package import RaftStore
+
+/// Turns an empty data directory into that of a member, in steps that a restart repeats: the
+/// decision in the file `members`, the log, its first entry, and a mark in the file.
+package struct NewNode {
+    private let directory: DataDirectory
+    private let file: MembershipFile
+    private let logger: Logger
+
+    package init(in directory: DataDirectory, logger: Logger) {
+        self.directory = directory
+        file = MembershipFile(in: directory)
+        self.logger = logger
+    }
+
+    /// Refuses a directory that has other files but no log: the remains of an interrupted restore,
+    /// or of a log that was lost or is not mounted. The node would start with an empty state, or
+    /// vote again without its earlier votes.
+    package static func checkIsNew(_ directory: DataDirectory) throws(StoreError) {
+        guard !WriteAheadLog.exists(directory.logPath) else { return }
+        let path = directory.path
+        var left = ["restoring", "begun", "promoted", "state/data.mdb"].filter {
+            FileSystem.exists("\(path)/\($0)")
+        }
+        do throws(DiskError) {
+            left += try FileSystem.list(directory.snapshotsPath).filter { $0 != "lost+found" }
+        } catch {
+            guard error.isMissing else { throw .system("\(error)") }
+        }
+        if try MembershipFile(in: directory).read()?.hasLog == true { left.append("members") }
+        guard let first = left.first else { return }
+        throw .system(
+            "\(path) has \(first) but no log: a restore was interrupted, or the log was lost; "
+                + "restore or join again with an empty directory"
+        )
+    }
+
+    /// What an earlier start without a log has left, or a new directory ID.
+    func storedMembership() throws(StoreError) -> StoredMembership {
+        if let stored = try file.read() { return stored }
+        let joining: [UInt8]?
+        // Where versions before level 3 keep the ID while they ask to join.
+        do { joining = try FileSystem.contents("\(directory.path)/joining") } catch {
+            throw .system("\(error)")
+        }
+        if let joining, joining.count == 16 { return StoredMembership(directoryID: joining) }
+        var generator = SystemRandomNumberGenerator()
+        return StoredMembership(directoryID: RandomID.make(using: &generator))
+    }
+
+    // MARK: The log
+
+    func createLog(of founding: Founding, directoryID: [UInt8], name: String) throws(StoreError) {
+        let candidates = founding.voters.filter { $0.directoryID == directoryID }
+        guard let own = candidates.first(where: { $0.name == name }) ?? candidates.first else {
+            throw .system("\(file.path) names other voters; start with an empty data directory")
+        }
+        let isAlone = founding.voters.count == 1
+        let voters = Raft.Membership(voters: founding.voters.map(\.node))
+        try WriteAheadLog.create(
+            directory.logPath,
+            identity: NodeIdentity(clusterID: founding.id, node: own.node, name: own.name),
+            standing: BootstrapRecord(
+                directoryID: directoryID,
+                hasBegun: true,
+                members: isAlone ? [] : founding.voters.map(BootstrapRecord.Member.init)
+            ),
+            memberships: [MembershipRecord(index: .zero, membership: voters)],
+            firstIndex: LogIndex(founding.firstIndex)
+        )
+        if isAlone {
+            logger.notice(
+                "created a new single-node cluster",
+                metadata: ["node": "\(own.name)", "directory": "\(directory.path)"]
+            )
+        } else {
+            let names = founding.voters.map(\.name).joined(separator: ",")
+            logger.notice("cluster bootstrapped", metadata: ["members": "\(names)"])
+        }
+    }
+
+    func createLog(of grant: JoinGrant, directoryID: [UInt8], name: String) throws(StoreError) {
+        try WriteAheadLog.create(
+            directory.logPath,
+            identity: NodeIdentity(clusterID: grant.clusterID, node: grant.node, name: name),
+            standing: BootstrapRecord(
+                directoryID: directoryID,
+                hasBegun: true,
+                members: grant.members.map(BootstrapRecord.Member.init)
+            ),
+            memberships: [MembershipRecord(index: .zero, membership: Raft.Membership())]
+        )
+        logger.notice(
+            "joined the cluster",
+            metadata: [
+                "node": "\(grant.node.rawValue)",
+                "members": "\(grant.members.map(\.name).joined(separator: ","))",
+            ]
+        )
+    }
+
+    /// Deletes the log that a version before level 3 created while it waited for the other first
+    /// voters. It has no vote and no entry; its directory ID may be known to them.
+    package func discardUnbegun(_ log: WriteAheadLog) throws(StoreError) {
+        precondition(!log.standing.hasBegun, "a log that has begun")
+        try file.write(StoredMembership(directoryID: log.standing.directoryID))
+        try log.close()
+        do {
+            try FileSystem.removeDirectory(directory.statePath)
+            try FileSystem.syncDirectory(directory.path)
+        } catch { throw .system("\(error)") }
+        try WriteAheadLog.remove(directory.logPath)
+    }
+
+    /// Finishes a new log, before the node sends or accepts a message.
+    /// - Parameter isToldToJoin: whether the settings name a cluster to join.
+    package func complete(_ log: WriteAheadLog, isToldToJoin: Bool) throws(StoreError)
+        -> StoredMembership
+    {
+        guard var stored = try file.read(), stored.directoryID == log.standing.directoryID else {
+            // A restore's directory, or an older version's, where a node that joined knows no IDs.
+            var stored = StoredMembership(directoryID: log.standing.directoryID)
+            stored.hasLog = true
+            stored.hasJoined =
+                isToldToJoin && log.standing.members.contains { $0.directoryID == RandomID.unknown }
+            return stored
+        }
+        guard !stored.hasLog else { return stored }
+        if let founding = stored.founding, let command = founding.firstCommand,
+            log.hardState.term == .zero
+        {
+            // Equal in every voter's log, as if a leader of term 1 had committed it.
+            let index = LogIndex(founding.firstIndex)
+            let entry = Entry(index: index, term: Term(1), payload: command.encode(CommandHeader()))
+            let hardState = HardState(term: entry.term, commit: index)
+            try log.write(LogWrite(id: .zero, hardState: hardState, entries: [entry]))
+        }
+        stored.hasLog = true
+        try file.write(stored)
+        for name in ["joining", "voters"] {
+            do { try FileSystem.remove("\(directory.path)/\(name)") } catch {
+                throw .system("\(error)")
+            }
+        }
+        return stored
+    }
+}
+
+extension BootstrapRecord.Member {
+    init(_ entry: MemberEntry) {
+        self.init(
+            node: entry.node,
+            name: entry.name,
+            address: entry.address,
+            directoryID: entry.directoryID
+        )
+    }
+
+    var entry: MemberEntry {
+        MemberEntry(node: node, name: name, address: address, directoryID: directoryID)
+    }
+}

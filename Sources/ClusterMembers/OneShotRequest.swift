@@ -1,0 +1,67 @@
+import NIOCore
+import Replica
+import Watches
+
+/// One proposal or barrier, as a client of its own that detaches after the response or the timeout.
+/// Without the timeout, a barrier whose leader is lost could wait until the next leader's first
+/// entry.
+final class OneShotRequest: LoopClient {
+    private let replica: ReplicaHandle
+    private let loop: any EventLoop
+    private let promise: EventLoopPromise<Completion>
+    private var slot: ClientSlot?
+    private var deadline: Scheduled<Void>?
+
+    init(replica: ReplicaHandle, loop: any EventLoop) {
+        self.replica = replica
+        self.loop = loop
+        promise = loop.makePromise(of: Completion.self)
+    }
+
+    func propose(_ payload: [UInt8]) -> EventLoopFuture<Completion> {
+        replica.propose(payload, from: attached(), tag: 0)
+        return promise.futureResult
+    }
+
+    /// Completes when all entries committed so far are applied here.
+    func barrier() -> EventLoopFuture<Completion> {
+        replica.barrier(from: attached(), tag: 0)
+        return promise.futureResult
+    }
+
+    private func attached() -> ClientSlot {
+        let slot = replica.attach(self)
+        self.slot = slot
+        let timeout = TimeAmount.milliseconds(MemberLimits.oneShotMilliseconds)
+        let deadline = loop.scheduleTask(in: timeout) {}
+        self.deadline = deadline
+        // Completes also when the event loop ends first.
+        deadline.futureResult.assumeIsolated().whenComplete { _ in self.timeOut() }
+        return slot
+    }
+
+    /// A later completion finds the slot detached.
+    private func timeOut() {
+        guard deadline != nil, let slot else { return }
+        deadline = nil
+        replica.detach(slot)
+        self.slot = nil
+        promise.succeed(.refused(.timedOut))
+    }
+
+    func completed(tag: UInt32, _ completion: Completion) {
+        let deadline = self.deadline
+        self.deadline = nil
+        deadline?.cancel()
+        if let slot { replica.wantsFlush(slot) }
+        promise.succeed(completion)
+    }
+
+    func flush() {
+        if let slot { replica.detach(slot) }
+        slot = nil
+    }
+
+    func watchFired(_ event: ZnodeWatchEvent) {}
+    func sessionEnded(_ reason: SessionEnd) {}
+}

@@ -1,0 +1,152 @@
+package import Commands
+import Disk
+package import NIOCore
+import Raft
+package import Replica
+
+/// Async calls to this node's replica, for the node's own tasks.
+///
+/// Every call first checks for cancellation: shutdown cancels the tasks without waiting for them,
+/// so they may outlive the event loops.
+package final class ReplicaClient: Sendable {
+    private let loop: any EventLoop
+    private let handle: @Sendable () -> ReplicaHandle
+    private let inbox: Mailbox<ReplicaInput>
+    private let timeout: TimeAmount
+
+    /// - Parameters:
+    ///   - inbox: the Raft thread's.
+    ///   - timeoutMilliseconds: for responses of the Raft thread.
+    ///   - handle: returns the replica handle of `loop`; called on it.
+    package init(
+        loop: any EventLoop,
+        inbox: Mailbox<ReplicaInput>,
+        timeoutMilliseconds: Int64 = MemberLimits.operationMilliseconds,
+        handle: @escaping @Sendable () -> ReplicaHandle
+    ) {
+        self.loop = loop
+        self.handle = handle
+        self.inbox = inbox
+        timeout = .milliseconds(timeoutMilliseconds)
+    }
+
+    /// Proposes a command; returns its outcome when it is applied here, or the reason why that is
+    /// not known.
+    func propose(_ payload: [UInt8]) async throws -> Completion {
+        try Task.checkCancellation()
+        return try await loop.flatSubmit { [loop, handle] in
+            OneShotRequest(replica: handle(), loop: loop).propose(payload)
+        }.get()
+    }
+
+    /// Proposes a command; returns its outcome when it is applied here.
+    /// - Throws: `AdminError` (500) if it was refused or timed out.
+    package func apply(_ payload: [UInt8]) async throws -> Outcome {
+        switch try await propose(payload) {
+        case .applied(_, let outcome): return outcome
+        case .refused(.timedOut):
+            throw AdminError(500, "timed out; the change may still take effect")
+        default: throw AdminError(500, "cluster did not accept the change; retry")
+        }
+    }
+
+    /// Returns when all entries committed so far are applied here.
+    package func barrier() async throws {
+        try Task.checkCancellation()
+        let completion = try await loop.flatSubmit { [loop, handle] in
+            OneShotRequest(replica: handle(), loop: loop).barrier()
+        }.get()
+        switch completion {
+        case .barrier: return
+        case .refused(.noLeader): throw AdminError(500, "No cluster leader")
+        default: throw AdminError(500, "leader did not respond")
+        }
+    }
+
+    func status() async throws -> Status { try await report().status }
+
+    /// Nil if the Raft thread does not respond in time, for callers that poll.
+    func statusIfAvailable() async throws -> Status? {
+        do { return try await status() } catch is AdminError { return nil }
+    }
+
+    func report() async throws -> ReplicaReport {
+        guard case .report(let report) = try await perform(.describe) else {
+            throw AdminError(500, "Raft thread gave no status")
+        }
+        return report
+    }
+
+    /// Changes the membership; returns when the change is committed.
+    /// - Throws: `AdminError`: 409 if Raft refuses the change, 500 if it was not committed in time.
+    func changeMembership(
+        _ change: MembershipChange,
+        isDone: @escaping @Sendable (Membership) -> Bool
+    ) async throws {
+        try await changeMembership(by: .change([change]), isDone: isDone)
+    }
+
+    /// - Parameter operation: one that changes the membership.
+    func changeMembership(
+        by operation: ReplicaOperation.Kind,
+        isDone: @escaping @Sendable (Membership) -> Bool
+    ) async throws {
+        try await begin(operation)
+        try await Self.wait("change is in the log but was not committed within") {
+            let status = try await self.status()
+            return status.membershipIndex <= status.commit && !status.membership.isJoint
+                && isDone(status.membership)
+        }
+    }
+
+    /// Starts an operation; returns before it has taken effect.
+    /// - Throws: `AdminError` (409) if Raft refuses it.
+    func begin(_ kind: ReplicaOperation.Kind) async throws {
+        guard case .failed(let error) = try await perform(kind) else { return }
+        throw AdminError(refusal: error)
+    }
+
+    /// Polls until the condition holds.
+    /// - Throws: `AdminError` (500) after `MemberLimits.operationMilliseconds`; its text is
+    ///   `failure` and the seconds.
+    static func wait(
+        _ failure: String,
+        until isDone: @Sendable () async throws -> Bool
+    ) async throws {
+        let deadline = bootMilliseconds() + MemberLimits.operationMilliseconds
+        while try await !isDone() {
+            guard bootMilliseconds() < deadline else {
+                let seconds = MemberLimits.operationMilliseconds / 1_000
+                throw AdminError(500, "\(failure) \(seconds) s")
+            }
+            try await Task.sleep(for: .milliseconds(MemberLimits.operationPollMilliseconds))
+        }
+    }
+
+    /// - Throws: `AdminError` (500) on timeout, or when the event loops end first; the operation
+    ///   may still take effect.
+    func perform(_ kind: ReplicaOperation.Kind) async throws -> ReplicaOperation.Result {
+        try Task.checkCancellation()
+        let loop = self.loop
+        let response = loop.makePromise(of: ReplicaOperation.Result.self)
+        // Response and timeout both run on the event loop; the first one completes the promise.
+        let isOpen = NIOLoopBoundBox.makeBoxSendingValue(true, eventLoop: loop)
+        let deadline = loop.scheduleTask(in: timeout) {}
+        deadline.futureResult.whenComplete { _ in
+            guard isOpen.value else { return }
+            isOpen.value = false
+            let text = "Raft thread timed out; the request may still take effect"
+            response.fail(AdminError(500, text))
+        }
+        let operation = ReplicaOperation(kind) { result in
+            loop.execute {
+                guard isOpen.value else { return }
+                isOpen.value = false
+                deadline.cancel()
+                response.succeed(result)
+            }
+        }
+        inbox.post(.operation(operation))
+        return try await response.futureResult.get()
+    }
+}

@@ -1,0 +1,101 @@
+import Bytes
+import Commands
+package import Logging
+import PeerProtocol
+package import Raft
+package import Replica
+
+/// Keeps the members' serfHealth checks in Consul's catalog up to date, on the leader. A member
+/// that was silent for `MemberLimits.memberSilenceMilliseconds` becomes critical, which also ends
+/// the sessions that depend on the check, as in Consul.
+package struct SerfHealthReporter: Sendable {
+    private let replica: ReplicaClient
+    private let sharedStatus: SharedStatus
+    private let members: MemberRegistry
+    private let tickMilliseconds: Int64
+    private let beforeCritical: @Sendable (NodeID) async -> Void
+    private let logger: Logger
+
+    /// - Parameter beforeCritical: called with a member that is about to be marked critical.
+    package init(
+        replica: ReplicaClient,
+        cluster: Cluster,
+        sharedStatus: SharedStatus,
+        logger: Logger,
+        beforeCritical: @escaping @Sendable (NodeID) async -> Void
+    ) {
+        self.replica = replica
+        self.sharedStatus = sharedStatus
+        members = cluster.members
+        tickMilliseconds = cluster.settings.tickMilliseconds
+        self.beforeCritical = beforeCritical
+        self.logger = logger
+    }
+
+    /// - Throws: on cancellation.
+    package func run() async throws {
+        /// The reported health, in this term.
+        var reported: [NodeID: Bool] = [:]
+        var term = Term(0)
+        while true {
+            try await Task.sleep(for: .milliseconds(MemberLimits.memberHealthMilliseconds))
+            guard sharedStatus.current.isLeader, let status = try await replica.statusIfAvailable(),
+                status.role == .leader
+            else { continue }
+            if status.term != term {
+                term = status.term
+                reported = [status.id: false]
+            }
+            for (node, isAlive) in liveness(status) where reported[node] != isAlive {
+                // A member without a record registers itself when it starts.
+                if await updateCheck(of: node, isAlive: isAlive, term: term) {
+                    reported[node] = isAlive
+                }
+            }
+        }
+    }
+
+    /// The members that are certainly alive, and those that are certainly not.
+    private func liveness(_ status: Status) -> [(node: NodeID, isAlive: Bool)] {
+        var found = [(node: status.id, isAlive: true)]
+        for peer in status.peers {
+            let silence = Int64(peer.ticksSinceContact) * tickMilliseconds
+            if silence >= MemberLimits.memberSilenceMilliseconds {
+                found.append((peer.id, false))
+            } else if silence < MemberLimits.memberHealthMilliseconds {
+                found.append((peer.id, true))
+            }
+        }
+        return found
+    }
+
+    /// False if the update must be retried.
+    private func updateCheck(of node: NodeID, isAlive: Bool, term: Term) async -> Bool {
+        guard let member = members[node] else { return false }
+        if !isAlive { await beforeCritical(node) }
+        let command = UpdateCheck(
+            node: ByteString(member.name),
+            checkID: "serfHealth",
+            status: isAlive ? .passing : .critical,
+            output: isAlive ? "Agent alive and reachable" : "Agent not live or unreachable",
+            term: term.rawValue
+        )
+        do {
+            let response = try await replica.propose(command.encode(CommandHeader()))
+            guard case .applied = response else { return false }
+        } catch {
+            logger.debug(
+                "failed to update a member's health, retrying",
+                metadata: ["reason": "\(error)"]
+            )
+            return false
+        }
+        if !isAlive {
+            logger.warning(
+                "member unreachable, marked critical",
+                metadata: ["member": "\(member.name)"]
+            )
+        }
+        return true
+    }
+}

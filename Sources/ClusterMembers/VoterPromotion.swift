@@ -1,0 +1,84 @@
+import Disk
+package import Logging
+import Raft
+import Replica
+
+/// Asks the leader to make this node a voter once it has caught up. Only once: after
+/// `roost raft demote` the node stays a learner.
+package struct VoterPromotion {
+    private let directory: String
+    private let status: @Sendable () async throws -> Status?
+    private let promote: @Sendable () async -> AdminResponse
+    private let pause: Duration
+    private let logger: Logger
+
+    /// - Parameters:
+    ///   - directory: the data directory, which stores that the node was promoted.
+    ///   - status: nil if the Raft thread does not respond in time.
+    ///   - promote: asks the leader to promote this node.
+    init(
+        in directory: String,
+        status: @escaping @Sendable () async throws -> Status?,
+        promote: @escaping @Sendable () async -> AdminResponse,
+        pause: Duration = .milliseconds(MemberLimits.promotionRetryMilliseconds),
+        logger: Logger
+    ) {
+        self.directory = directory
+        self.status = status
+        self.promote = promote
+        self.pause = pause
+        self.logger = logger
+    }
+
+    /// - Parameter name: this node's.
+    package init(
+        in directory: String,
+        name: String,
+        replica: ReplicaClient,
+        admin: ClusterAdmin,
+        logger: Logger
+    ) {
+        self.init(
+            in: directory,
+            status: { try await replica.statusIfAvailable() },
+            promote: { await admin.perform(AdminRequest(.promote, member: name)) },
+            logger: logger
+        )
+    }
+
+    /// Returns when the node has been a voter.
+    package func run() async throws {
+        guard !FileSystem.exists(markerPath) else { return }
+        var failure = ""
+        while true {
+            if let status = try await status() {
+                if status.hasVoted { return recordPromotion() }
+                if status.membership.isLearner(status.id), status.leader != nil {
+                    let response = await promote()
+                    // Not checked again: an operator may have demoted the node since.
+                    if response.status == 200 { return recordPromotion() }
+                    let text = String(decoding: response.body, as: UTF8.self)
+                    if text != failure {
+                        failure = text
+                        logger.notice("not a voter yet", metadata: ["reason": "\(text)"])
+                    }
+                }
+            }
+            try await Task.sleep(for: pause)
+        }
+    }
+
+    /// Stored in a file, because compaction drops old memberships from the log.
+    private func recordPromotion() {
+        do throws(DiskError) {
+            try FileSystem.replace(markerPath, with: [], in: directory)
+        } catch {
+            logger.warning(
+                "a later start with --join may ask for this node's vote again",
+                metadata: ["reason": "\(markerPath): \(error)"]
+            )
+        }
+    }
+
+    private var markerPath: String { "\(directory)/promoted" }
+}

@@ -1,0 +1,174 @@
+package import ConsulServer
+package import DNSServer
+package import Disk
+package import Raft
+package import RaftStore
+package import Replica
+import ServerMetrics
+package import StateMachine
+import Synchronization
+package import ZooKeeperServer
+
+/// All values of a node at one time, from which its metrics are made.
+package struct CollectedMetrics: Sendable {
+    var datacenter: String
+    var threads: ThreadMetrics
+    var status: ReplicaStatus
+    /// Raft's status at its last tick.
+    var raft: RaftMetrics?
+    /// Monotonic milliseconds.
+    var now: Int64
+    /// When the server started; the process may be older.
+    var startedAt: Int64
+    var loops: LoopMetrics
+    var zooKeeper: ZooKeeperMetrics
+    var state: StateMetrics?
+    var storage: StorageMetrics
+    var process: ProcessResources
+    /// From swift-metrics.
+    var registered: [Metric]
+    /// For labels.
+    var memberName: @Sendable (NodeID) -> String
+
+    /// Adds the values of `counters` and of the process to those that are given.
+    /// - Parameter beginsInterval: whether to reset the values that are kept per interval.
+    package init(
+        counters: NodeCounters,
+        beginsInterval: Bool,
+        datacenter: String,
+        status: ReplicaStatus,
+        startedAt: Int64,
+        loops: LoopMetrics,
+        zooKeeper: ZooKeeperMetrics,
+        state: StateMetrics?,
+        storage: StorageMetrics,
+        memberName: @escaping @Sendable (NodeID) -> String
+    ) {
+        self.datacenter = datacenter
+        threads = ThreadMetrics(counters, beginsInterval: beginsInterval)
+        self.status = status
+        raft = counters.raft
+        now = bootMilliseconds()
+        self.startedAt = startedAt
+        self.loops = loops
+        self.zooKeeper = zooKeeper
+        self.state = state
+        self.storage = storage
+        process = ProcessResources.current()
+        registered = counters.registry.collect(beginsInterval: beginsInterval)
+        self.memberName = memberName
+    }
+
+    /// Read from the state where possible.
+    var applied: UInt64 { max(status.applied, state?.summary.appliedIndex ?? 0) }
+}
+
+/// Counters of the node's threads.
+struct ThreadMetrics: Sendable {
+    var flushes: Distribution
+    var dispatches: Distribution
+    var stores: Distribution
+    var commitEntries: Distribution
+    var commitBytes: Distribution
+    var agreements: Distribution
+    var proposalBytes: Distribution
+    var lastProposalBytes: Int
+    var lastDispatchEntries: Int
+    var receivedEntries: UInt64
+    var committedReceived: UInt64
+    var followerSilences: Distribution
+    var leaderless: Distribution
+    var leaderlessCount: UInt64
+    var leaderChanges: UInt64
+    var roleTerms: [(role: String, count: UInt64)]
+    var applies: Distribution
+    var appliedEntries: Distribution
+
+    init(_ counters: NodeCounters, beginsInterval: Bool) {
+        func collect(_ shared: SharedDistribution) -> Distribution {
+            shared.collect(beginsInterval: beginsInterval)
+        }
+        flushes = collect(counters.flushes)
+        dispatches = collect(counters.dispatches)
+        stores = collect(counters.stores)
+        commitEntries = collect(counters.commitEntries)
+        commitBytes = collect(counters.commitBytes)
+        agreements = collect(counters.agreements)
+        proposalBytes = collect(counters.proposalBytes)
+        lastProposalBytes = counters.lastProposalBytes.load(ordering: .relaxed)
+        lastDispatchEntries = counters.lastDispatchEntries.load(ordering: .relaxed)
+        receivedEntries = counters.receivedEntries.current
+        committedReceived = counters.committedReceived.current
+        followerSilences = collect(counters.followerSilences)
+        leaderless = collect(counters.leaderless)
+        leaderlessCount = counters.leaderlessCount.current
+        leaderChanges = counters.leaderChanges.current
+        roleTerms = [
+            ("follower", counters.followerTerms.current),
+            ("pre_candidate", counters.preCandidateTerms.current),
+            ("candidate", counters.candidateTerms.current),
+            ("leader", counters.leaderTerms.current),
+        ]
+        applies = collect(counters.applies)
+        appliedEntries = collect(counters.appliedEntries)
+    }
+}
+
+/// Counters of the event loops.
+package struct LoopMetrics: Sendable {
+    package var replica = LoopCounts()
+    package var watchCount = 0
+    package var consul = ConsulCounts()
+    package var consulConnections = 0
+    package var blockedQueries = 0
+    package var queries = 0
+    package var names = DNSCounts()
+
+    package init() {}
+
+    package mutating func merge(_ other: LoopMetrics) {
+        replica.merge(other.replica)
+        watchCount += other.watchCount
+        consul.merge(other.consul)
+        consulConnections += other.consulConnections
+        blockedQueries += other.blockedQueries
+        queries += other.queries
+        names.merge(other.names)
+    }
+}
+
+/// Sizes and counts of the state.
+package struct StateMetrics: Sendable {
+    var summary: StateSummary
+    var catalog: CatalogCounts
+
+    package init(summary: StateSummary, catalog: CatalogCounts) {
+        self.summary = summary
+        self.catalog = catalog
+    }
+}
+
+/// Sizes of the node's files.
+package struct StorageMetrics: Sendable {
+    var log: SlotPool.Sizes
+    /// Written since the last snapshot.
+    var bytesSinceSnapshot: Int
+    var lastSnapshot: SnapshotManifest?
+    /// Nil if unknown.
+    var stateBytes: Int?
+    var space: FileSystemSpace?
+
+    package init(
+        log: SlotPool.Sizes,
+        bytesSinceSnapshot: Int,
+        lastSnapshot: SnapshotManifest?,
+        stateBytes: Int?,
+        space: FileSystemSpace?
+    ) {
+        self.log = log
+        self.bytesSinceSnapshot = bytesSinceSnapshot
+        self.lastSnapshot = lastSnapshot
+        self.stateBytes = stateBytes
+        self.space = space
+    }
+}

@@ -1,0 +1,199 @@
+import ConsulServer
+import DNSServer
+import Raft
+import Replica
+import ServerMetrics
+import StateMachine
+
+/// Metrics under Consul's names, for its dashboards; times in milliseconds. A name that a later
+/// version replaced stays beside the new one. Those without a counterpart are omitted (see
+/// Monitoring.md).
+enum ConsulFamilies {
+    static func metrics(_ collected: CollectedMetrics) -> [Metric] {
+        gauges(collected) + state(collected) + counters(collected) + raft(collected)
+            + endpoints(collected)
+            + routes(collected.loops.consul)
+    }
+
+    private static func gauges(_ collected: CollectedMetrics) -> [Metric] {
+        var metrics: [Metric] = [
+            .gauge(
+                "consul.raft.applied_index",
+                collected.applied,
+                "Last applied log index."
+            ),
+            .gauge(
+                "consul.rpc.queries_blocking",
+                UInt64(collected.loops.blockedQueries),
+                "Blocking queries waiting for a change."
+            ),
+            .flag("consul.server.isLeader", collected.status.isLeader, "1 if this node leads."),
+            .gauge(
+                "consul.raft.peers",
+                UInt64(collected.status.servers.count),
+                "Members of the cluster."
+            ),
+        ]
+        guard let raft = collected.raft else { return metrics }
+        metrics.append(
+            .gauge("consul.raft.last_index", raft.status.last.rawValue, "Last log index.")
+        )
+        guard raft.status.role == .leader else { return metrics }
+        let health = VoterHealth(raft.status)
+        metrics += [
+            .gauge(
+                "consul.raft.leader.dispatchNumLogs",
+                UInt64(collected.threads.lastDispatchEntries),
+                "Entries in the last commit."
+            ),
+            .flag(
+                "consul.autopilot.healthy",
+                health.areAllReachable,
+                "1 if all voters are reachable."
+            ),
+            .gauge(
+                "consul.autopilot.failure_tolerance",
+                UInt64(health.tolerance),
+                "Voters that can fail without losing quorum."
+            ),
+        ]
+        return metrics
+    }
+
+    private static func state(_ collected: CollectedMetrics) -> [Metric] {
+        guard let state = collected.state else { return [] }
+        let label = Metric.Label("datacenter", collected.datacenter)
+        return [
+            ("consul.state.nodes", state.catalog.nodes, "Nodes in the catalog."),
+            (
+                "consul.state.service_instances", state.catalog.services,
+                "Service instances in the catalog."
+            ),
+            ("consul.state.kv_entries", state.summary.keyCount, "Keys."),
+        ].map { name, count, help in
+            Metric(name, .gauge, help, [Metric.Sample(.whole(count), labels: [label])])
+        }
+    }
+
+    private static func counters(_ collected: CollectedMetrics) -> [Metric] {
+        var metrics: [Metric] = [
+            .counter(
+                "consul.raft.apply",
+                collected.threads.proposalBytes.count,
+                "Commands appended by this node as leader."
+            ),
+            .counter("consul.rpc.query", collected.loops.consul.queries, "State reads."),
+        ]
+        for (role, count) in collected.threads.roleTerms where role != "pre_candidate" {
+            metrics.append(
+                .counter("consul.raft.state.\(role)", count, "Times this node took the role.")
+            )
+        }
+        return metrics
+    }
+
+    private static func raft(_ collected: CollectedMetrics) -> [Metric] {
+        let node = collected.threads
+        var metrics: [Metric] = [
+            .summary(
+                "consul.raft.commitTime",
+                node.agreements,
+                "Time until a quorum stored the leader's entries."
+            ),
+            .summary(
+                "consul.raft.leader.dispatchLog",
+                node.dispatches,
+                "Time to store a log commit as leader."
+            ),
+            .summary(
+                "consul.raft.rpc.appendEntries.storeLogs",
+                node.stores,
+                "Time to store a log commit as follower."
+            ),
+            .summary(
+                "consul.raft.leader.lastContact",
+                node.followerSilences,
+                "Time since the leader's last contact with each voter."
+            ),
+        ]
+        for (own, name) in [
+            (EventMetrics.takeTimeName, "consul.raft.snapshot.takeSnapshot"),
+            (EventMetrics.installTimeName, "consul.raft.fsm.restore"),
+        ] {
+            guard let found = collected.registered.first(where: { $0.name == own }),
+                case .distribution(let values, _)? = found.samples.first?.value
+            else { continue }
+            metrics.append(.summary(name, values, found.help))
+        }
+        return metrics
+    }
+
+    private static func endpoints(_ collected: CollectedMetrics) -> [Metric] {
+        let consul = collected.loops.consul
+        return [
+            .summary("consul.kvs.apply", consul.keyWrites, "Key writes."),
+            .summary("consul.txn.apply", consul.transactions, "Transactions."),
+            .summary(
+                "consul.session.apply",
+                consul.sessionWrites,
+                "Sessions created and destroyed."
+            ),
+            .summary("consul.session.renew", consul.sessionRenewals, "Session renewals."),
+            .summary("consul.catalog.register", consul.registrations, "Registrations."),
+            .summary("consul.catalog.deregister", consul.deregistrations, "Deregistrations."),
+            .summary(
+                "consul.rpc.consistentRead",
+                consul.consistentTimes,
+                "Time for the leader to confirm a consistent read."
+            ),
+            .summary(
+                "consul.dns.domain_query",
+                collected.loops.names.names,
+                "Responses for names in the domain, and refusals of others."
+            ),
+            .summary(
+                "consul.dns.ptr_query",
+                collected.loops.names.addresses,
+                "Responses to reverse lookups."
+            ),
+        ]
+    }
+
+    /// `consul.http.METHOD.PATH`, which became `consul.api.http` with labels in Consul 1.9.
+    private static func routes(_ consul: ConsulCounts) -> [Metric] {
+        let routes = consul.routes.sorted { $0.name < $1.name }
+        if routes.isEmpty { return [] }
+        let help = "Request time, including blocking."
+        let samples = routes.map { name, times in
+            Metric.Sample(.distribution(times, .microsecondsAsMilliseconds), labels: labels(name))
+        }
+        return [Metric("consul.api.http", .summary, help, samples)]
+            + routes.map { Metric.summary("consul.http.\($0.name)", $0.times, help) }
+    }
+
+    /// The labels of "GET.v1.kv._": "GET" and "v1_kv_".
+    private static func labels(_ name: String) -> [Metric.Label] {
+        let parts = name.split(separator: ".").map { $0 == "_" ? "" : String($0) }
+        return [
+            Metric.Label("method", parts[0]),
+            Metric.Label("path", parts.dropFirst().joined(separator: "_")),
+        ]
+    }
+}
+
+/// Whether the leader reaches the voters, and how many more may fail.
+private struct VoterHealth {
+    let areAllReachable: Bool
+    let tolerance: Int
+
+    init(_ status: Status) {
+        let voters = status.membership.incoming
+        let reachable = voters.filter { voter in
+            if voter == status.id { return true }
+            let peer = status.peers.first { $0.id == voter }
+            return peer.map { $0.ticksSinceContact < RaftLimits().electionTicks } ?? false
+        }
+        areAllReachable = reachable.count == voters.count
+        tolerance = max(0, reachable.count - (voters.count / 2 + 1))
+    }
+}

@@ -1,0 +1,133 @@
+import ConsulProtocol
+package import ConsulServer
+import Disk
+package import Logging
+package import Replica
+import ServerMetrics
+import ServiceLifecycle
+
+/// Collects all parts' metrics and formats them as Prometheus text or Consul's JSON.
+///
+/// Consul's JSON covers the last complete interval of ten seconds, so it also collects by itself at
+/// that interval.
+///
+/// This module names and describes a node's metrics. The node's threads only add to counters;
+/// everything else happens when somebody asks.
+///
+/// It must never wait for the Raft thread or the log, so that a node with a stalled disk still has
+/// metrics.
+///
+/// Map: `NodeCounters` is what the threads write, the Raft thread through `ReplicaGauge`.
+/// `EventMetrics` counts rare events in `MetricsRegistry`, the backend of swift-metrics.
+/// `CollectedMetrics` has all values at one time, with `ProcessResources`. `RaftFamilies`,
+/// `ServingFamilies` and `ConsulFamilies` turn them into metrics, and `MonitorReport` into
+/// ZooKeeper's `mntr`.
+package actor MetricsCollector: Service {
+    /// Reads the node's values; with `beginsInterval` it resets those that are kept per interval.
+    package typealias Source = @Sendable (_ beginsInterval: Bool) async throws -> CollectedMetrics
+
+    private let source: Source
+    private let logger: Logger
+    /// At the start of the current interval.
+    private var before: [Metric] = []
+    private var began: Int64
+    /// The last complete interval.
+    private var finished: Interval?
+
+    private struct Interval {
+        /// Milliseconds since 1970.
+        var began: Int64
+        var ended: Int64
+        var changes: [Metric]
+    }
+
+    package init(logger: Logger, source: @escaping Source) {
+        self.source = source
+        self.logger = logger
+        began = wallMilliseconds()
+    }
+
+    package func run() async throws {
+        await cancelWhenGracefulShutdown { await self.completeIntervals() }
+    }
+
+    private func completeIntervals() async {
+        let length = CollectionLimits.metricsIntervalSeconds * 1_000
+        while !Task.isCancelled {
+            do {
+                try await Task.sleep(for: .milliseconds(length - wallMilliseconds() % length))
+                try await completeInterval()
+            } catch is CancellationError {
+                return
+            } catch {
+                // The event loops have ended, since the server is stopping.
+                logger.debug(
+                    "failed to collect this interval's metrics",
+                    metadata: ["error": "\(error)"]
+                )
+            }
+        }
+    }
+
+    private func completeInterval() async throws {
+        let now = wallMilliseconds()
+        let metrics = try await metrics(beginsInterval: true)
+        finished = Interval(
+            began: began,
+            ended: now,
+            changes: Metric.changes(of: metrics, since: before)
+        )
+        (before, began) = (metrics, now)
+    }
+
+    // MARK: Responses
+
+    package func text(_ format: MetricsFormat) async -> AdminResponse {
+        do {
+            let metrics = try await metrics(beginsInterval: false)
+            let body =
+                switch format {
+                case .prometheus: Array(prometheus(metrics).utf8)
+                case .json: json(metrics)
+                }
+            return AdminResponse(status: 200, body: body)
+        } catch {
+            return .failure(500, "failed to collect metrics: \(error)")
+        }
+    }
+
+    private func prometheus(_ metrics: [Metric]) -> String {
+        var recent: [String: Distribution] = [:]
+        for metric in finished?.changes ?? [] where metric.kind == .summary {
+            for sample in metric.samples {
+                guard case .distribution(let values, _) = sample.value else { continue }
+                recent[PrometheusText.key(metric.name, sample.labels)] = values
+            }
+        }
+        return PrometheusText.text(metrics, recent: recent)
+    }
+
+    /// Covers the current interval until the first one is complete.
+    private func json(_ metrics: [Metric]) -> [UInt8] {
+        let interval =
+            finished
+            ?? Interval(
+                began: began,
+                ended: wallMilliseconds(),
+                changes: Metric.changes(of: metrics, since: [])
+            )
+        return MetricsBody.json(
+            began: interval.began / 1_000,
+            seconds: Double(max(1, interval.ended - interval.began)) / 1_000,
+            gauges: metrics,
+            changes: interval.changes
+        )
+    }
+
+    private func metrics(beginsInterval: Bool) async throws -> [Metric] {
+        let collected = try await source(beginsInterval)
+        return RaftFamilies.metrics(collected) + ServingFamilies.metrics(collected)
+            + collected.registered
+            + ConsulFamilies.metrics(collected)
+    }
+}

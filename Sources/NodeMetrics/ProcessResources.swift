@@ -1,0 +1,36 @@
+import Disk
+import Glibc
+
+/// Resources this process has used; zeros where unknown.
+struct ProcessResources: Sendable {
+    var processorSeconds = 0.0
+    var residentBytes: UInt64 = 0
+    var openFiles: UInt64 = 0
+    var openFilesMax: UInt64?
+    /// Since 1970.
+    var startSeconds = 0.0
+
+    /// When the machine started, since 1970. Computed once: alerts take a change for a restart.
+    private static let bootSeconds = Double(wallMilliseconds() - bootMilliseconds()) / 1_000
+
+    static func current() -> ProcessResources {
+        var resources = ProcessResources()
+        resources.openFiles = UInt64((try? FileSystem.list("/proc/self/fd").count) ?? 0)
+        resources.openFilesMax = SystemIdentity.openFilesMax().map { UInt64($0) }
+        // The fields after the command name in parentheses, which may contain anything; the state
+        // is field 3.
+        let bytes = try? FileSystem.contents("/proc/self/stat")
+        let status = String(decoding: bytes ?? [], as: UTF8.self)
+        let fields = status[(status.lastIndex(of: ")") ?? status.startIndex)...].split(
+            separator: " "
+        )
+        func field(_ number: Int) -> Double {
+            number - 2 < fields.count ? Double(fields[number - 2]) ?? 0 : 0
+        }
+        let ticks = Double(max(1, sysconf(Int32(_SC_CLK_TCK))))
+        resources.processorSeconds = (field(14) + field(15)) / ticks
+        resources.residentBytes = UInt64(field(24)) * UInt64(max(1, sysconf(Int32(_SC_PAGESIZE))))
+        resources.startSeconds = bootSeconds + field(22) / ticks
+        return resources
+    }
+}

@@ -1,0 +1,279 @@
+import ConsulServer
+import DNSServer
+import Disk
+import Replica
+import ServerMetrics
+import StateMachine
+import ZooKeeperProtocol
+import ZooKeeperServer
+
+/// Metrics of requests, clients, the state, the disk and the process.
+enum ServingFamilies {
+    static func metrics(_ collected: CollectedMetrics) -> [Metric] {
+        requests(collected) + wakeTimes(collected.loops) + clients(collected) + zooKeeper(collected)
+            + consul(collected.loops) + state(collected) + disk(collected.storage)
+            + [uptime(collected)] + process(collected.process)
+    }
+
+    private static func uptime(_ collected: CollectedMetrics) -> Metric {
+        let seconds = Double(max(0, collected.now - collected.startedAt)) / 1_000
+        return .real("roost.up_seconds", seconds, "Server uptime.")
+    }
+
+    /// One value per protocol.
+    private static func byProtocol(
+        _ name: String,
+        _ kind: Metric.Kind,
+        _ help: String,
+        zooKeeper: Metric.Value,
+        consul: Metric.Value
+    ) -> Metric {
+        Metric(
+            name,
+            kind,
+            help,
+            [
+                Metric.Sample(zooKeeper, labels: [Metric.Label("protocol", "zookeeper")]),
+                Metric.Sample(consul, labels: [Metric.Label("protocol", "consul")]),
+            ]
+        )
+    }
+
+    private static func times(_ values: Distribution) -> Metric.Value {
+        .distribution(values, .microsecondsAsSeconds)
+    }
+
+    private static func requests(_ collected: CollectedMetrics) -> [Metric] {
+        let samples = [
+            ("zookeeper", "read", collected.zooKeeper.times.reads),
+            ("zookeeper", "write", collected.zooKeeper.times.writes),
+            ("consul", "read", collected.loops.consul.times.reads),
+            ("consul", "write", collected.loops.consul.times.writes),
+        ]
+        return [
+            Metric(
+                "roost.request_seconds",
+                .histogram,
+                "Request time, excluding blocking queries.",
+                samples.map { name, kind, values in
+                    Metric.Sample(
+                        times(values),
+                        labels: [Metric.Label("protocol", name), Metric.Label("kind", kind)]
+                    )
+                }
+            ),
+            Metric(
+                "roost.requests_refused_total",
+                .counter,
+                "Rejected log requests by reason.",
+                collected.loops.replica.refusals.byReason.map {
+                    Metric.Sample(.whole($0.count), labels: [Metric.Label("reason", $0.reason)])
+                }
+            ),
+        ]
+    }
+
+    private static func wakeTimes(_ loops: LoopMetrics) -> [Metric] {
+        [
+            byProtocol(
+                "roost.wake_seconds",
+                .histogram,
+                "Time from applying a change to notifying its watchers.",
+                zooKeeper: times(loops.replica.eventTimes),
+                consul: times(loops.replica.queryTimes)
+            )
+        ]
+    }
+
+    private static func clients(_ collected: CollectedMetrics) -> [Metric] {
+        var metrics = [
+            byProtocol(
+                "roost.connections",
+                .gauge,
+                "Clients' connections.",
+                zooKeeper: .whole(UInt64(collected.zooKeeper.connectionCount)),
+                consul: .whole(UInt64(collected.loops.consulConnections))
+            )
+        ]
+        metrics.append(
+            Metric(
+                "roost.dns_answers_total",
+                .counter,
+                "DNS responses by code, and queries without a response.",
+                (collected.loops.names.answers + [("dropped", collected.loops.names.dropped)]).map {
+                    Metric.Sample(.whole($0.count), labels: [Metric.Label("code", $0.code)])
+                }
+            )
+        )
+        if let state = collected.state {
+            metrics.append(
+                byProtocol(
+                    "roost.sessions",
+                    .gauge,
+                    "Sessions in the cluster.",
+                    zooKeeper: .whole(state.summary.zooKeeperSessionCount),
+                    consul: .whole(state.catalog.sessions)
+                )
+            )
+        }
+        return metrics
+    }
+
+    private static func zooKeeper(_ collected: CollectedMetrics) -> [Metric] {
+        let traffic = collected.zooKeeper.traffic
+        return [
+            .gauge(
+                "roost.zookeeper.watches",
+                UInt64(collected.loops.watchCount),
+                "Watches of this node's clients."
+            ),
+            .gauge(
+                "roost.zookeeper.outstanding_requests",
+                UInt64(collected.zooKeeper.outstandingCount),
+                "Requests waiting for the log."
+            ),
+            .counter(
+                "roost.zookeeper.events_total",
+                collected.loops.replica.events,
+                "Watch events for this node's clients."
+            ),
+            .counter(
+                "roost.zookeeper.connections_accepted_total",
+                traffic.connectionsAccepted,
+                "Accepted connections."
+            ),
+            .counter(
+                "roost.zookeeper.connections_rejected_total",
+                traffic.connectionsRejected,
+                "Connections rejected by the limit per address."
+            ),
+            .counter(
+                "roost.zookeeper.connections_dropped_total",
+                traffic.connectionsDropped,
+                "Connections closed because the client did not read."
+            ),
+            Metric(
+                "roost.zookeeper.connections_closed_total",
+                .counter,
+                "Connections that the server closed, by why.",
+                CloseReason.allCases.map { reason in
+                    Metric.Sample(
+                        .whole(collected.zooKeeper.closings[reason]),
+                        labels: [Metric.Label("reason", reason.rawValue)]
+                    )
+                }
+            ),
+            .counter(
+                "roost.zookeeper.authentications_failed_total",
+                traffic.authenticationsFailed,
+                "Failed authentications."
+            ),
+            .bytes(
+                "roost.zookeeper.received_bytes_total",
+                traffic.bytesReceived,
+                "Received bytes."
+            ),
+            .bytes("roost.zookeeper.sent_bytes_total", traffic.bytesSent, "Sent bytes."),
+        ]
+    }
+
+    private static func consul(_ loops: LoopMetrics) -> [Metric] {
+        [
+            .gauge(
+                "roost.consul.blocked_queries",
+                UInt64(loops.blockedQueries),
+                "Blocking queries waiting for a change."
+            ),
+            .gauge(
+                "roost.consul.questions",
+                UInt64(loops.queries),
+                "Distinct blocking queries, summed over event loops."
+            ),
+            .counter("roost.consul.requests_total", loops.consul.requests, "HTTP requests."),
+            .counter(
+                "roost.consul.errors_total",
+                loops.consul.errors,
+                "Responses with status 500 or above, and requests rejected unread."
+            ),
+            .counter(
+                "roost.consul.evaluations_total",
+                loops.consul.evaluations,
+                "Blocking queries reevaluated after a change."
+            ),
+            .counter(
+                "roost.consul.answered_queries_total",
+                loops.replica.answeredQueries,
+                "Blocking queries completed by a change."
+            ),
+        ]
+    }
+
+    private static func state(_ collected: CollectedMetrics) -> [Metric] {
+        var metrics: [Metric] = []
+        if let bytes = collected.storage.stateBytes {
+            metrics.append(
+                .gauge("roost.state.used_bytes", UInt64(bytes), "Bytes used in the state file.")
+            )
+        }
+        guard let state = collected.state else { return metrics }
+        let counts = [
+            ("znodes", state.summary.znodeCount, "Znodes."),
+            ("ephemerals", state.summary.ephemeralCount, "Ephemeral znodes."),
+            ("keys", state.summary.keyCount, "Keys in the KV store."),
+            ("nodes", state.catalog.nodes, "Nodes in the catalog."),
+            ("services", state.catalog.services, "Service instances in the catalog."),
+            ("checks", state.catalog.checks, "Checks in the catalog."),
+        ]
+        metrics += counts.map { .gauge("roost.state.\($0.0)", $0.1, $0.2) }
+        metrics.append(
+            .gauge(
+                "roost.state.znode_bytes",
+                state.summary.znodeBytes,
+                "Bytes of znode paths and data."
+            )
+        )
+        return metrics
+    }
+
+    private static func disk(_ storage: StorageMetrics) -> [Metric] {
+        guard let space = storage.space else { return [] }
+        return [
+            .gauge(
+                "roost.disk.free_bytes",
+                UInt64(space.freeBytes),
+                "Free disk space for the data directory."
+            ),
+            .gauge(
+                "roost.disk.size_bytes",
+                UInt64(space.totalBytes),
+                "Size of the data directory's file system."
+            ),
+        ]
+    }
+
+    /// By the names of Prometheus' own client libraries.
+    private static func process(_ process: ProcessResources) -> [Metric] {
+        var metrics: [Metric] = [
+            Metric(
+                "process_cpu_seconds_total",
+                .counter,
+                "User and system CPU time.",
+                [Metric.Sample(.real(process.processorSeconds))]
+            ),
+            .gauge("process_resident_memory_bytes", process.residentBytes, "Resident memory."),
+            .gauge("process_open_fds", process.openFiles, "Open file descriptors."),
+            .real(
+                "process_start_time_seconds",
+                process.startSeconds,
+                "Start time of the process in Unix time."
+            ),
+        ]
+        metrics[0].countsOnes = false
+        if let limit = process.openFilesMax {
+            metrics.append(
+                .gauge("process_max_fds", limit, "Maximum number of open file descriptors.")
+            )
+        }
+        return metrics
+    }
+}

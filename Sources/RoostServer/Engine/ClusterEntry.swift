@@ -1,0 +1,47 @@
+import ClusterMembers
+import Logging
+import RaftStore
+
+/// Founds or joins a cluster for a node without a log, and keeps the clients' ports open meanwhile.
+enum ClusterEntry {
+    /// Returns when the directory has a log.
+    /// - Throws: `StartupError`, or a cancellation.
+    static func run(
+        in directory: DataDirectory,
+        configuration: ServerConfiguration,
+        security: Security,
+        logger: Logger
+    ) async throws {
+        var frontEnd: WaitingFrontEnd?
+        var failure: (any Error)?
+        do {
+            let bootstrap = try ClusterBootstrap(
+                in: directory,
+                settings: configuration.clusterSettings(name: configuration.name),
+                security: security.peers,
+                logger: logger
+            )
+            // A node that founds its cluster at once does not make its clients try twice.
+            try await bootstrap.complete {
+                frontEnd = try await WaitingFrontEnd.open(bootstrap, configuration, security)
+            }
+        } catch let error as ClusterError {
+            failure = StartupError(error)
+        } catch {
+            failure = error
+        }
+        try await frontEnd?.close()
+        if let failure { throw failure }
+    }
+}
+
+extension StartupError {
+    init(_ error: ClusterError) {
+        switch error {
+        case .storage(let error): self = .storage(error)
+        case .listen(let host, let port, let cause):
+            self = .listen(what: "the peer port", address: host, port: port, reason: "\(cause)")
+        case .joinRefused(let reason): self = .join(reason)
+        }
+    }
+}

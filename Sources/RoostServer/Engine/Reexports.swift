@@ -1,0 +1,3 @@
+@_exported import ClusterMembers
+@_exported import NodeMetrics
+@_exported import RequestTracing
