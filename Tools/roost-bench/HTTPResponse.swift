@@ -1,3 +1,4 @@
+import ConsulProtocol
 import NIOCore
 
 /// A minimal parser of HTTP/1.1 responses, sufficient for Consul's API.
@@ -27,11 +28,7 @@ struct HTTPResponse {
         guard response.readHead(buffer.readableBytesUInt8Span.extracting(0..<headBytes)) else {
             return .broken("not an HTTP answer")
         }
-        if response.isChunked { return response.takeChunks(after: headBytes, from: &buffer) }
-        guard buffer.readableBytes >= headBytes + response.contentLength else { return .incomplete }
-        buffer.moveReaderIndex(forwardBy: headBytes)
-        response.body = buffer.readSlice(length: response.contentLength) ?? ByteBuffer()
-        return .respond(response)
+        return response.takeBody(after: headBytes, from: &buffer)
     }
 
     /// The length of the header with its empty line.
@@ -69,30 +66,27 @@ struct HTTPResponse {
         }
     }
 
-    private func takeChunks(after headBytes: Int, from buffer: inout ByteBuffer) -> Scan {
+    private func takeBody(after headBytes: Int, from buffer: inout ByteBuffer) -> Scan {
         var response = self
+        var reader = BodyReader(isChunked ? .chunked : .length(contentLength))
         var rest = buffer
         rest.moveReaderIndex(forwardBy: headBytes)
-        while true {
-            guard let (line, size) = Self.chunkHead(rest.readableBytesUInt8Span) else {
-                return .incomplete
+        do throws(ChunkError) {
+            while let piece = try reader.next(rest.readableBytesSpan) {
+                guard let bytes = rest.readSlice(length: piece.byteCount), piece.isContent else {
+                    continue
+                }
+                // The only piece is not copied.
+                if response.body.readableBytes == 0 {
+                    response.body = bytes
+                } else {
+                    response.body.writeImmutableBuffer(bytes)
+                }
             }
-            guard size >= 0, size <= 1 << 30 else { return .broken("a chunk of \(size) bytes") }
-            guard rest.readableBytes >= line + size + 2 else { return .incomplete }
-            rest.moveReaderIndex(forwardBy: line)
-            if let chunk = rest.readSlice(length: size) {
-                response.body.writeImmutableBuffer(chunk)
-            }
-            rest.moveReaderIndex(forwardBy: 2)
-            if size == 0 { break }
-        }
+        } catch { return .broken(error.text) }
+        guard reader.isEnded else { return .incomplete }
         buffer = rest
         return .respond(response)
-    }
-
-    /// The length of a chunk's first line, and the chunk's size.
-    private static func chunkHead(_ bytes: Span<UInt8>) -> (line: Int, size: Int)? {
-        endOfLine(bytes, from: 0).map { ($0, hexadecimal(bytes)) }
     }
 
     /// The index after the next line feed.
@@ -130,19 +124,6 @@ struct HTTPResponse {
         while index < bytes.count, bytes[index] >= 0x30, bytes[index] <= 0x39 {
             value = value &* 10 &+ UInt64(bytes[index] - 0x30)
             index += 1
-        }
-        return value
-    }
-
-    private static func hexadecimal(_ bytes: Span<UInt8>) -> Int {
-        var value = 0
-        for index in 0..<min(bytes.count, 15) {
-            switch bytes[index] {
-            case 0x30...0x39: value = value << 4 | Int(bytes[index] - 0x30)
-            case 0x41...0x46: value = value << 4 | Int(bytes[index] - 0x37)
-            case 0x61...0x66: value = value << 4 | Int(bytes[index] - 0x57)
-            default: return index == 0 ? -1 : value
-            }
         }
         return value
     }
