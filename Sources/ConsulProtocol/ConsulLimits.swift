@@ -1,10 +1,10 @@
 /// Limits and timeouts of the HTTP API, with Consul's defaults where they exist.
 public struct ConsulLimits: Sendable {
-    /// `limits.kv_max_value_size`: the body of a KV PUT.
+    /// `limits.kv_max_value_size`: the body of a KV PUT, and a value in a transaction.
     public var valueBytesMax = 524_288
     /// Lifetime of a connection to a node that is not in a cluster yet.
     public var waitingMilliseconds: Int64 = 30_000
-    /// `limits.txn_max_req_len`: the body of a transaction.
+    /// `limits.txn_max_req_len`: the body of a transaction, unless `valueBytesMax` is higher.
     public var transactionBytesMax = 524_288
     /// Operations of a transaction: 128 since Consul 1.11 (64 in 1.8.7).
     public var transactionOperationsMax = 128
@@ -30,11 +30,11 @@ public struct ConsulLimits: Sendable {
     public var waitMaxMilliseconds: Int64 = 600_000
     /// The random addition to a wait is at most its 1/16, as in Consul.
     public var waitJitterDivisor: Int64 = 16
-    /// A blocking query whose evaluation took so long is not evaluated again for `restFactor` times
-    /// as long, up to a maximum.
-    public var restAfterMicroseconds: Int64 = 5_000
-    public var restFactor: Int64 = 9
-    public var restMillisecondsMax: Int64 = 1_000
+    /// A blocking query whose evaluation took so long is not evaluated again for `throttleFactor`
+    /// times as long, up to a maximum.
+    public var throttleAfterMicroseconds: Int64 = 5_000
+    public var throttleFactor: Int64 = 9
+    public var throttleMillisecondsMax: Int64 = 1_000
 
     /// Parts of pipelined requests that may wait per connection. Above it the socket is not read.
     public var pipelinedPartsMax = 64
@@ -64,8 +64,6 @@ public struct ConsulLimits: Sendable {
     public var operationMillisecondsMax: Int64 = 40_000
     /// Different blocking queries per event loop. More are answered at once, as after a timeout.
     public var queriesMax = 50_000
-    /// The time a write may take from proposal to response.
-    public var writeMillisecondsMax: Int64 = 30_000
 
     /// Size and depth of a page of /v1/roost/znodes: each znode takes its event loop some
     /// microseconds.
@@ -78,7 +76,6 @@ public struct ConsulLimits: Sendable {
     /// A session's TTL.
     public var sessionTTLMillisecondsMin: Int64 = 10_000
     public var sessionTTLMillisecondsMax: Int64 = 86_400_000
-    public var lockDelayMillisecondsMax: Int64 = 60_000
     /// `check_output_max_size`.
     public var checkOutputBytesMax = 4_096
     /// Lower values of `deregister_critical_service_after` are raised to this.

@@ -40,7 +40,10 @@ package final class ConsulAgent: LoopClient {
         slot = nil
     }
 
+    /// Tags of proposals. Only the outcome of an attempt's last registration counts.
+    private static let lastTag: UInt32 = 0
     private static let tokensTag: UInt32 = 1
+    private static let earlierTag: UInt32 = 2
 
     /// Proposes what is missing. Repeated commands do not change existing entries.
     private func attempt() {
@@ -54,45 +57,86 @@ package final class ConsulAgent: LoopClient {
         }
         // Also if this attempt gets no result.
         if isRegistered { tryAgain(milliseconds: loop.limits.registrationMilliseconds) }
-        guard let command = missing() else { return }
         var header = CommandHeader()
         header.level = loop.replica.status.level
-        loop.replica.propose(command.encode(header), from: slot, tag: 0)
+        let commands = missing()
+        for (position, command) in commands.enumerated() {
+            let tag = position == commands.count - 1 ? Self.lastTag : Self.earlierTag
+            loop.replica.propose(command.encode(header), from: slot, tag: tag)
+        }
     }
 
-    /// The registration that restores the node's entry; nil if it is complete. The first one since
-    /// the start is always proposed: this node may not have the newest state yet.
-    private func missing() -> Register? {
-        let whole = isRegistered ? nil : Self.registration(loop.settings)
-        guard loop.replica.status.notServingReason == nil, loop.beginReading() else { return whole }
+    /// The registrations that restore the node's entry; none if it is complete. The first ones
+    /// since the start are always proposed: this node may not have the newest state yet.
+    private func missing() -> [Register] {
+        guard loop.replica.status.notServingReason == nil, loop.beginReading() else {
+            return missingWithoutState()
+        }
         defer { loop.replica.end() }
         do throws(StateError) {
             return try loop.replica.read { view throws(StateError) in try missing(view) }
         } catch {
             loop.logger.error("failed to read the catalog", metadata: ["error": "\(error)"])
-            return whole
+            return missingWithoutState()
         }
     }
 
+    private func missingWithoutState() -> [Register] {
+        if isRegistered { return [] }
+        let command = Self.registration(loop.settings)
+        return loop.settings.configuredNodeID == nil ? [command] : Self.replacingID(command)
+    }
+
     /// Leaves an existing check alone: only the leader decides whether a member is alive.
-    private func missing(_ view: borrowing StateView) throws(StateError) -> Register? {
+    private func missing(_ view: borrowing StateView) throws(StateError) -> [Register] {
         var command = Self.registration(loop.settings)
         let name = command.node.name
-        let node = try view.node(name)
+        let node = try view.node(name)?.definition
         let service = try view.service(node: name, id: AgentHandler.ownService)
         let checks = try view.checks(node: name).map(\.definition)
         if checks.contains(where: { $0.probe != nil }) { loop.settings.runChecks() }
         // Agents that left.
         if let service { command.service?.optional = service.definition.optional }
-        guard isRegistered else { return command }
-        let hasCheck = checks.contains { $0.id == AgentHandler.ownCheck }
-        if hasCheck { command.checks = [] }
-        let isWhole =
-            hasCheck && node?.definition == command.node && service?.definition == command.service
-        return isWhole ? nil : command
+        let check = checks.first { $0.id == AgentHandler.ownCheck }
+        // An agent's check has a TTL. The catalog refuses this server the name of a living agent.
+        let isAgent = (check?.ttlMilliseconds ?? 0) > 0
+        let isConfigured = loop.settings.configuredNodeID != nil
+        if isConfigured, !isAgent, try isTaken(command.node, in: view) { command.node.id = "" }
+        if isRegistered, check != nil {
+            command.checks = []
+            if node == command.node, service?.definition == command.service { return [] }
+        }
+        let storedID = node?.id ?? ""
+        let replacesID = storedID != command.node.id && (isConfigured || !storedID.bytes.isEmpty)
+        return replacesID && !isAgent ? Self.replacingID(command) : [command]
+    }
+
+    /// Whether another node has this one's ID. To register it would remove the other node.
+    private func isTaken(
+        _ node: NodeDefinition,
+        in view: borrowing StateView
+    ) throws(StateError) -> Bool {
+        guard let other = try view.node(id: node.id)?.definition.name,
+            !other.equalsIgnoringCase(node.name)
+        else { return false }
+        loop.logger.error(
+            "another catalog node has this server's node_id; change it, or deregister that node",
+            metadata: ["id": "\(node.id)", "node": "\(other)"]
+        )
+        return true
+    }
+
+    /// The catalog refuses another ID for a node that is alive, but lets it drop its ID and then
+    /// take an unused one. Its services, checks and sessions stay.
+    private static func replacingID(_ command: Register) -> [Register] {
+        var withoutID = command
+        withoutID.node.id = ""
+        if command.node.id.bytes.isEmpty { return [withoutID] }
+        return [withoutID, Register(node: command.node)]
     }
 
     package func completed(tag: UInt32, _ completion: Completion) {
+        if tag == Self.earlierTag { return }
         switch completion {
         case .applied(_, let outcome) where tag == Self.tokensTag:
             lacksTokens = false
@@ -131,19 +175,31 @@ package final class ConsulAgent: LoopClient {
     package func sessionEnded(_ reason: SessionEnd) {}
     package func flush() {}
 
-    /// This node's entry in the catalog.
+    /// This node's entry in the catalog, with the ID of its data directory, which no other node
+    /// has. Only `ConsulAgent` registers a configured one.
     static func node(_ settings: ConsulSettings) -> NodeDefinition {
         let address = ByteString(settings.address)
         let family = settings.address.contains(":") ? "ipv6" : "ipv4"
-        let names = ["lan", "lan_\(family)", "wan", "wan_\(family)"]
+        let advertised = ["lan", "lan_\(family)", "wan", "wan_\(family)"].map {
+            Metadatum(key: ByteString($0), value: address)
+        }
+        let segment = Metadatum(key: "consul-network-segment", value: "")
         return NodeDefinition(
             id: ByteString(settings.nodeID),
             name: ByteString(settings.nodeName),
             address: address,
             datacenter: ByteString(settings.datacenter),
-            taggedAddresses: names.map { TaggedAddress(name: ByteString($0), address: address) },
-            metadata: [Metadatum(key: "consul-network-segment", value: "")]
+            taggedAddresses: merged(own: advertised, configured: settings.taggedAddresses).map {
+                TaggedAddress(name: $0.key, address: $0.value)
+            },
+            metadata: merged(own: [segment], configured: settings.nodeMetadata)
         )
+    }
+
+    /// Sorted by key. As in Consul, the configuration cannot replace the server's own pairs.
+    private static func merged(own: [Metadatum], configured: [Metadatum]) -> [Metadatum] {
+        let others = configured.filter { pair in !own.contains { $0.key == pair.key } }
+        return (own + others).sorted { $0.key < $1.key }
     }
 
     /// All of it as one command. Equal rows keep their index, so a restart changes nothing.
@@ -166,6 +222,8 @@ package final class ConsulAgent: LoopClient {
             status: .passing,
             output: "Agent alive and reachable"
         )
-        return Register(node: node(settings), service: service, checks: [check])
+        var node = node(settings)
+        node.id = settings.catalogNodeID
+        return Register(node: node, service: service, checks: [check])
     }
 }

@@ -14,13 +14,13 @@ package struct ConsulCounts: Sendable {
     package private(set) var times = RequestTimes()
     /// Time from a consistent read's arrival until its barrier was passed.
     package var consistentTimes = Distribution()
-    /// Duration of requests by `RequestTiming.routeIndex`, including the wait of blocking queries.
+    /// Duration of requests by `RequestTiming.place`, including the wait of blocking queries.
     private var byRoute: [Distribution]
     /// Time until commands were applied here, by endpoint.
     private var byEndpoint: [Distribution]
 
     package init() {
-        let count = Endpoint.allCases.count
+        let count = Routes.all.count
         byRoute = Array(repeating: Distribution(), count: count * RequestTiming.methodCount)
         byEndpoint = Array(repeating: Distribution(), count: count)
     }
@@ -32,7 +32,7 @@ package struct ConsulCounts: Sendable {
         case .read: times.reads.add(took)
         case .write:
             times.writes.add(took)
-            byEndpoint[Int(timing.endpoint.rawValue)].add(took)
+            byEndpoint[timing.endpoint.index].add(took)
         case .waiting, .other: break
         }
     }
@@ -70,22 +70,20 @@ package struct ConsulCounts: Sendable {
         return routes
     }
 
-    package var keyWrites: Distribution { writes(.key) }
-    package var transactions: Distribution { writes(.transaction) }
-    package var sessionWrites: Distribution { writes(.sessionCreate, .sessionDestroy) }
-    package var sessionRenewals: Distribution {
-        byRoute[Int(Endpoint.sessionRenew.rawValue) * RequestTiming.methodCount + 1]
-    }
-    package var registrations: Distribution {
-        writes(.catalogRegister, .agentServiceRegister, .agentCheckRegister)
-    }
-    package var deregistrations: Distribution {
-        writes(.catalogDeregister, .agentServiceDeregister, .agentCheckDeregister)
-    }
+    package var keyWrites: Distribution { times(of: .keyWrites) }
+    package var transactions: Distribution { times(of: .transactions) }
+    package var sessionWrites: Distribution { times(of: .sessionWrites) }
+    package var sessionRenewals: Distribution { times(of: .sessionRenewals) }
+    package var registrations: Distribution { times(of: .registrations) }
+    package var deregistrations: Distribution { times(of: .deregistrations) }
 
-    private func writes(_ endpoints: Endpoint...) -> Distribution {
+    private func times(of metric: Route.Metric) -> Distribution {
         var all = Distribution()
-        for endpoint in endpoints { all.merge(byEndpoint[Int(endpoint.rawValue)]) }
+        for (index, route) in Routes.all.enumerated() where route.metric == metric {
+            // A renewal is not a command, so all of its PUTs count.
+            let puts = byRoute[index * RequestTiming.methodCount + 1]
+            all.merge(metric == .sessionRenewals ? puts : byEndpoint[index])
+        }
         return all
     }
 }
@@ -127,7 +125,7 @@ struct RequestTiming {
     }
 
     var place: Int? {
-        method == 255 ? nil : Int(endpoint.rawValue) * Self.methodCount + Int(method)
+        method == 255 ? nil : endpoint.index * Self.methodCount + Int(method)
     }
 }
 

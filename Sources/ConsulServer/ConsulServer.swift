@@ -1,3 +1,4 @@
+import Bytes
 package import Commands
 package import ConsulProtocol
 package import NIOCore
@@ -7,14 +8,14 @@ package import ServerMetrics
 /// Consul's HTTP API.
 ///
 /// One `ConsulLoop` serves an event loop: it owns the loop's connections and blocking queries, and
-/// reads the state through the loop's `ReplicaHandle`. A request becomes a `HandlerAction` (a
-/// response, commands for the log, or a query), which its connection performs. Nothing here blocks,
-/// and no state is kept that a restart would lose.
+/// reads the state through the loop's `ReplicaHandle`. A request is decoded, authorized, and
+/// becomes a `HandlerAction` (a response, commands for the log, or a query), which its connection
+/// performs. Nothing here blocks, and no state is kept that a restart would lose.
 ///
 /// It must never decide what the log decides (preconditions, expiry), read a clock other than the
 /// replica handle's, or touch a connection of another event loop.
 ///
-/// Map: `Connections` (channel handlers, limits and timeouts), `Routing` (the table of endpoints),
+/// Map: `Connections` (channel handlers, limits and timeouts), `Routing` (one row per endpoint),
 /// `Tokens` (access control and /v1/acl), `Handlers` (one file per family of endpoints), `Queries`
 /// (reads, and the clients that wait for them), `ConsulAgent` (this node's own registration).
 package enum ConsulFrontEnd {
@@ -47,6 +48,12 @@ package struct ConsulSettings: Sendable {
     package var nodeName: String
     /// A UUID, kept in the data directory.
     package var nodeID: String
+    /// `node_id`: takes the place of `nodeID` in the catalog.
+    package var configuredNodeID: UUIDValue?
+    /// `node_meta`.
+    package var nodeMetadata: [Metadatum] = []
+    /// `tagged_addresses`, by name.
+    package var taggedAddresses: [Metadatum] = []
     /// Where other nodes reach this one.
     package var address: String
     package var datacenter = "dc1"
@@ -105,4 +112,7 @@ package struct ConsulSettings: Sendable {
         self.peerPort = peerPort
         self.httpPort = httpPort
     }
+
+    /// The node's ID as clients see it.
+    var catalogNodeID: ByteString { ByteString(configuredNodeID?.text ?? Array(nodeID.utf8)) }
 }

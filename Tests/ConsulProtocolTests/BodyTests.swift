@@ -211,7 +211,7 @@ struct BodyTests {
         #expect(body.count == 5)
         #expect(!body.isReadOnly)
         #expect(body.places == [1, 4])
-        #expect(body.futile.map(\.text) == ["unknown KV verb \"bogus\""])
+        #expect(body.unsatisfiable.map(\.text) == ["unknown KV verb \"bogus\""])
         #expect(body.incomplete.map(\.text) == ["Must provide key"])
         #expect(
             body.operations.first
@@ -238,9 +238,11 @@ struct BodyTests {
             )
         )
         #expect(body.places == [0, 2])
-        #expect(body.futile.map(\.operation) == [1])
+        #expect(body.unsatisfiable.map(\.operation) == [1])
         #expect(
-            body.futile.map(\.text) == ["failed inserting check: object missing primary index"]
+            body.unsatisfiable.map(\.text) == [
+                "failed inserting check: object missing primary index"
+            ]
         )
         #expect(!body.isReadOnly)
     }

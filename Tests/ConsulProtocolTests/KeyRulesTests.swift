@@ -13,6 +13,6 @@ struct KeyRulesTests {
         ]
     )
     func keys(_ key: String, _ isValid: Bool) {
-        #expect((KeyRules.problem(Array(key.utf8)) == nil) == isValid)
+        #expect((KeyRules.validationError(of: Array(key.utf8)) == nil) == isValid)
     }
 }

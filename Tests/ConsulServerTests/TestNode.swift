@@ -10,7 +10,8 @@ import VirtualReplica
 /// The real handlers on a virtual replica, with expiries controlled by the test.
 final class TestNode {
     let replica: VirtualReplica
-    let loop: ConsulLoop
+    private(set) var loop: ConsulLoop
+    private var agent: ConsulAgent
     private let scratch: Scratch
 
     /// - Parameter isPaused: true: nothing is committed at first.
@@ -21,6 +22,20 @@ final class TestNode {
         scratch = try Scratch()
         replica = try VirtualReplica(directory: scratch.path)
         replica.isPaused = isPaused
+        (loop, agent) = try Self.start(on: replica, configure: configure)
+    }
+
+    /// Starts the front end anew on the same state.
+    func restart(configure: (inout ConsulSettings) -> Void) throws {
+        agent.stop()
+        loop.stop()
+        (loop, agent) = try Self.start(on: replica, configure: configure)
+    }
+
+    private static func start(
+        on replica: VirtualReplica,
+        configure: (inout ConsulSettings) -> Void
+    ) throws -> (ConsulLoop, ConsulAgent) {
         var settings = ConsulSettings(
             nodeName: "n1",
             nodeID: "17c0d398-f9be-3eb2-0ba7-b29640325fe8",
@@ -30,7 +45,7 @@ final class TestNode {
         )
         configure(&settings)
         var word: UInt64 = 0
-        loop = ConsulLoop(
+        let loop = ConsulLoop(
             port: replica.port,
             eventLoop: replica.eventLoop,
             settings: settings,
@@ -44,6 +59,7 @@ final class TestNode {
         let agent = ConsulAgent(loop: loop)
         agent.announce()
         try replica.settle()
+        return (loop, agent)
     }
 
     /// Raises the cluster's level, as a leader does when all members can follow.

@@ -45,7 +45,7 @@ SECONDS = 30
 
 
 def test_every_route_gets_values():
-    served = set(re.findall(r'"(/[^"]*)": \.', source("ConsulServer/Routing/RouteTable.swift")))
+    served = set(re.findall(r'"(/[^"]*)"', source("ConsulServer/Routing/Routes.swift")))
     of_agent = re.findall(r'case \.\w+: "([a-z/-]+)"', source("LocalAgent/Routes/AgentRoute.swift"))
     assert served | {f"/v1/agent/{path}" for path in of_agent} == {route[1] for route in boundary_http.ROUTES}
 

@@ -44,9 +44,9 @@ public struct RegisterBody: Equatable, Sendable {
         case "node": node.name = try GoDecode.text(value, field) ?? node.name
         case "address": node.address = try GoDecode.text(value, field) ?? node.address
         case "taggedaddresses":
-            node.taggedAddresses = try CatalogFields.taggedAddresses(value, field)
+            node.taggedAddresses = try CatalogFields.taggedAddresses(value, field: field)
         case "nodemeta": node.metadata = try GoDecode.map(value, field)
-        case "locality": node.locality = try CatalogFields.locality(value, field)
+        case "locality": node.locality = try CatalogFields.locality(value, field: field)
         case "skipnodeupdate": skipNodeUpdate = try GoDecode.bool(value, field) ?? false
         case "token", "writerequest": return
         default: try GoDecode.passOver(member)
@@ -127,13 +127,13 @@ public struct CheckUpdateBody: Equatable, Sendable {
 enum CatalogFields {
     static func taggedAddresses(
         _ value: JSONValue,
-        _ field: String
+        field: String
     ) throws(DecodeError) -> [TaggedAddress]? {
         let map = try GoDecode.map(value, field)
         return map?.map { TaggedAddress(name: $0.key, address: $0.value) }
     }
 
-    static func locality(_ value: JSONValue, _ field: String) throws(DecodeError) -> Locality? {
+    static func locality(_ value: JSONValue, field: String) throws(DecodeError) -> Locality? {
         guard let members = try GoDecode.members(value, field, "structs.Locality") else {
             return nil
         }
@@ -162,9 +162,9 @@ enum CatalogFields {
             case "node": node.name = try GoDecode.text(value, field) ?? ""
             case "address": node.address = try GoDecode.text(value, field) ?? ""
             case "datacenter": node.datacenter = try GoDecode.text(value, field) ?? ""
-            case "taggedaddresses": node.taggedAddresses = try taggedAddresses(value, field)
+            case "taggedaddresses": node.taggedAddresses = try taggedAddresses(value, field: field)
             case "meta": node.metadata = try GoDecode.map(value, field)
-            case "locality": node.locality = try locality(value, field)
+            case "locality": node.locality = try locality(value, field: field)
             case "createindex": _ = try GoDecode.unsigned(value, field)
             case "modifyindex": index = try GoDecode.unsigned(value, field) ?? 0
             default: try GoDecode.passOver(member)

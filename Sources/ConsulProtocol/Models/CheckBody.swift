@@ -24,7 +24,7 @@ public struct CheckBody: Equatable, Sendable {
         isNested: Bool = false
     ) throws(DecodeError) {
         for member in try GoDecode.members(of: json, type: "structs.CheckType") {
-            if try read(member, form, isNested) { continue }
+            if try read(member, form: form, isNested: isNested) { continue }
             if form == .agent, try probe.read(member) { continue }
             try GoDecode.passOver(member)
         }
@@ -33,8 +33,8 @@ public struct CheckBody: Equatable, Sendable {
     /// Reads a field that every form has; false: another field.
     private mutating func read(
         _ member: JSONMember,
-        _ form: BodyForm,
-        _ isNested: Bool
+        form: BodyForm,
+        isNested: Bool
     ) throws(DecodeError) -> Bool {
         let value = member.value
         let field = form == .agent ? ".\(member.name)" : "HealthCheck.Check.\(member.name)"
@@ -156,14 +156,14 @@ public struct CheckProbe: Equatable, Sendable {
     /// Reads one field; false: not a field of a probe.
     mutating func read(_ member: JSONMember) throws(DecodeError) -> Bool {
         let name = GoDecode.folded(member.name).filter { $0 != "_" }
-        if try readDuration(name, member.value) { return true }
+        if try readDuration(name, value: member.value) { return true }
         let field = ".\(member.name)"
         let value = member.value
         switch name {
         case "http": http = try GoDecode.text(value, field) ?? http
         case "method": method = try GoDecode.text(value, field) ?? method
         case "body": body = try GoDecode.text(value, field) ?? body
-        case "header": try readHeader(value, field)
+        case "header": try readHeader(value, field: field)
         case "tlsservername": tlsServerName = try GoDecode.text(value, field) ?? tlsServerName
         case "tcp": tcp = try GoDecode.text(value, field) ?? tcp
         case "udp": udp = try GoDecode.text(value, field) ?? udp
@@ -177,16 +177,16 @@ public struct CheckProbe: Equatable, Sendable {
         case "osservice": osService = try GoDecode.text(value, field) ?? osService
         case "outputmaxsize": outputBytesMax = try GoDecode.int(value, field) ?? outputBytesMax
         default:
-            if try readThreshold(name, value, field) { return true }
-            return try readFlag(name, value, field)
+            if try readThreshold(name, value: value, field: field) { return true }
+            return try readFlag(name, value: value, field: field)
         }
         return true
     }
 
     private mutating func readThreshold(
         _ name: String,
-        _ value: JSONValue,
-        _ field: String
+        value: JSONValue,
+        field: String
     ) throws(DecodeError) -> Bool {
         switch name {
         case "successbeforepassing":
@@ -202,8 +202,8 @@ public struct CheckProbe: Equatable, Sendable {
 
     private mutating func readFlag(
         _ name: String,
-        _ value: JSONValue,
-        _ field: String
+        value: JSONValue,
+        field: String
     ) throws(DecodeError) -> Bool {
         switch name {
         case "disableredirects":
@@ -220,7 +220,7 @@ public struct CheckProbe: Equatable, Sendable {
 
     private mutating func readDuration(
         _ name: String,
-        _ value: JSONValue
+        value: JSONValue
     ) throws(DecodeError) -> Bool {
         switch name {
         case "ttl": ttl = try GoDecode.duration(value) ?? ttl
@@ -233,7 +233,7 @@ public struct CheckProbe: Equatable, Sendable {
         return true
     }
 
-    private mutating func readHeader(_ value: JSONValue, _ field: String) throws(DecodeError) {
+    private mutating func readHeader(_ value: JSONValue, field: String) throws(DecodeError) {
         let members = try GoDecode.members(value, field, "map[string][]string")
         header = []
         for member in members ?? [] {

@@ -2,7 +2,7 @@
 /// that writes keys to files, may take them for another path.
 public enum KeyRules {
     /// The error of a key, or of a prefix; nil: valid.
-    public static func problem(_ key: [UInt8]) -> String? {
+    public static func validationError(of key: [UInt8]) -> String? {
         if key.first == space || key.last == space {
             return "Invalid key name: begins or ends with a space"
         }

@@ -16,7 +16,7 @@ package enum MetricsBody {
         json.beginObject()
         json.name("Timestamp")
         json.string(HTTPDate.metricsText(seconds: began))
-        list("Gauges", gauges.filter { $0.kind == .gauge }, &json) { value, json in
+        list("Gauges", metrics: gauges.filter { $0.kind == .gauge }, to: &json) { value, json in
             guard let number = number(value), number.isFinite else { return false }
             json.name("Value")
             json.number(number)
@@ -25,20 +25,24 @@ package enum MetricsBody {
         json.name("Points")
         json.beginArray()
         json.endArray()
-        list("Counters", changes.filter { $0.kind == .counter && $0.countsOnes }, &json) {
+        list(
+            "Counters",
+            metrics: changes.filter { $0.kind == .counter && $0.countsOnes },
+            to: &json
+        ) {
             value,
             json in
             guard let count = number(value), count > 0 else { return false }
             let ones = Aggregate(count: count, sum: count, least: 1, greatest: 1, deviation: 0)
-            ones.write(seconds, &json)
+            ones.write(seconds, to: &json)
             return true
         }
         let samples = changes.filter { $0.kind == .histogram || $0.kind == .summary }
-        list("Samples", samples, &json) { value, json in
+        list("Samples", metrics: samples, to: &json) { value, json in
             guard case .distribution(let values, let scale) = value, values.count > 0 else {
                 return false
             }
-            Aggregate(values, scale).write(seconds, &json)
+            Aggregate(values, scale).write(seconds, to: &json)
             return true
         }
         json.endObject()
@@ -55,9 +59,9 @@ package enum MetricsBody {
 
     private static func list(
         _ title: String,
-        _ metrics: [Metric],
-        _ json: inout JSONWriter,
-        _ write: (Metric.Value, inout JSONWriter) -> Bool
+        metrics: [Metric],
+        to json: inout JSONWriter,
+        write: (Metric.Value, inout JSONWriter) -> Bool
     ) {
         json.name(title)
         json.beginArray()
@@ -106,7 +110,7 @@ package enum MetricsBody {
             deviation = values.standardDeviation / scale.divisor
         }
 
-        func write(_ seconds: Double, _ json: inout JSONWriter) {
+        func write(_ seconds: Double, to json: inout JSONWriter) {
             for (name, value) in [
                 ("Count", count), ("Rate", seconds > 0 ? sum / seconds : 0), ("Sum", sum),
                 ("Min", least), ("Max", greatest), ("Mean", sum / count), ("Stddev", deviation),

@@ -49,26 +49,27 @@ public struct ServiceBody: Equatable, Sendable {
             let value = member.value
             switch (GoDecode.folded(member.name), form) {
             case ("name", .agent), ("service", .catalog), ("service", .transaction):
-                name = try GoDecode.text(value, Self.field(member, form)) ?? name
+                name = try GoDecode.text(value, Self.field(member, form: form)) ?? name
             case ("check", .agent):
                 if case .null = value { continue }
                 let check = try CheckBody(json: value, form: .agent, isNested: true)
                 // Some clients send a check without fields for "none". A TTL of 0 is an error,
                 // though Consul ignores it too.
-                if !check.isBlank || Self.names("ttl", value) { first = check }
+                if !check.isBlank || Self.names("ttl", value: value) { first = check }
             case ("checks", .agent): try readChecks(value)
             case ("token", .agent): _ = try GoDecode.text(value, ".Token")
-            case ("createindex", _): _ = try GoDecode.unsigned(value, Self.field(member, form))
+            case ("createindex", _):
+                _ = try GoDecode.unsigned(value, Self.field(member, form: form))
             case ("modifyindex", _):
-                modifyIndex = try GoDecode.unsigned(value, Self.field(member, form)) ?? 0
-            default: try read(member, form)
+                modifyIndex = try GoDecode.unsigned(value, Self.field(member, form: form)) ?? 0
+            default: try read(member, form: form)
             }
         }
         if let first { checks.insert(first, at: 0) }
         try choosePort()
     }
 
-    private static func field(_ member: JSONMember, _ form: BodyForm) -> String {
+    private static func field(_ member: JSONMember, form: BodyForm) -> String {
         switch form {
         case .agent: ".\(member.name)"
         case .catalog: "NodeService.Service.\(member.name)"
@@ -76,32 +77,32 @@ public struct ServiceBody: Equatable, Sendable {
         }
     }
 
-    private mutating func read(_ member: JSONMember, _ form: BodyForm) throws(DecodeError) {
+    private mutating func read(_ member: JSONMember, form: BodyForm) throws(DecodeError) {
         let value = member.value
-        let field = Self.field(member, form)
+        let field = Self.field(member, form: form)
         switch GoDecode.folded(member.name) {
         case "kind": kind = try GoDecode.text(value, field) ?? kind
         case "id": id = try GoDecode.text(value, field) ?? id
         case "tags": tags = try GoDecode.texts(value, field) ?? tags
         case "address": address = try GoDecode.text(value, field) ?? address
-        case "taggedaddresses": try readTaggedAddresses(value, field)
-        case "tagged_addresses" where form == .agent: try readTaggedAddresses(value, field)
+        case "taggedaddresses": try readTaggedAddresses(value, field: field)
+        case "tagged_addresses" where form == .agent: try readTaggedAddresses(value, field: field)
         case "port": port = try GoDecode.int(value, field) ?? port
-        case "ports": try readPorts(value, field)
+        case "ports": try readPorts(value, field: field)
         case "socketpath", "socket_path": socketPath = try GoDecode.text(value, field) ?? ""
         case "meta": metadata = try GoDecode.map(value, field) ?? metadata
-        case "weights": try readWeights(value, field)
+        case "weights": try readWeights(value, field: field)
         case "enabletagoverride":
             enableTagOverride = try GoDecode.bool(value, field) ?? enableTagOverride
         case "enable_tag_override" where form == .agent:
             enableTagOverride = try GoDecode.bool(value, field) ?? enableTagOverride
-        case "connect": try readConnect(value, field)
+        case "connect": try readConnect(value, field: field)
         case "proxy":
             _ = try GoDecode.members(value, field, "structs.Proxy")
             // Responses contain this value for a service without a proxy, and clients may send it
             // back.
             guard value.isUnset else { throw Self.noMesh("Proxy") }
-        case "locality": locality = try CatalogFields.locality(value, field) ?? locality
+        case "locality": locality = try CatalogFields.locality(value, field: field) ?? locality
         // Contained in responses, which clients may send back.
         case "contenthash" where form != .agent, "datacenter" where form != .agent:
             _ = try GoDecode.text(value, field)
@@ -109,7 +110,7 @@ public struct ServiceBody: Equatable, Sendable {
         }
     }
 
-    private static func names(_ field: String, _ value: JSONValue) -> Bool {
+    private static func names(_ field: String, value: JSONValue) -> Bool {
         guard case .object(let members) = value else { return false }
         return members.contains { GoDecode.folded($0.name) == field }
     }
@@ -124,7 +125,7 @@ public struct ServiceBody: Equatable, Sendable {
 
     private mutating func readTaggedAddresses(
         _ value: JSONValue,
-        _ field: String
+        field: String
     ) throws(DecodeError) {
         let type = "map[string]structs.ServiceAddress"
         guard let members = try GoDecode.members(value, field, type) else { return }
@@ -148,7 +149,7 @@ public struct ServiceBody: Equatable, Sendable {
         taggedAddresses = byName.values.sorted { $0.name < $1.name }
     }
 
-    private mutating func readWeights(_ value: JSONValue, _ field: String) throws(DecodeError) {
+    private mutating func readWeights(_ value: JSONValue, field: String) throws(DecodeError) {
         guard let members = try GoDecode.members(value, field, "structs.Weights") else { return }
         var passing = 0
         var warning = 0
@@ -163,7 +164,7 @@ public struct ServiceBody: Equatable, Sendable {
         weights = (passing, warning)
     }
 
-    private mutating func readConnect(_ value: JSONValue, _ field: String) throws(DecodeError) {
+    private mutating func readConnect(_ value: JSONValue, field: String) throws(DecodeError) {
         let members = try GoDecode.members(value, field, "structs.ServiceConnect")
         for member in members ?? [] {
             switch GoDecode.folded(member.name) {
@@ -176,7 +177,7 @@ public struct ServiceBody: Equatable, Sendable {
     }
 
     /// A service can have several ports since Consul 1.22.
-    private mutating func readPorts(_ value: JSONValue, _ field: String) throws(DecodeError) {
+    private mutating func readPorts(_ value: JSONValue, field: String) throws(DecodeError) {
         ports = []
         for element in try GoDecode.elements(value, field, "structs.ServicePorts") ?? [] {
             var port = ServicePort(name: "", port: 0)

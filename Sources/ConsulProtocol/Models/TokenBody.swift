@@ -36,8 +36,9 @@ public struct TokenBody: Equatable, Sendable {
         case "description": description = try GoDecode.text(value, field) ?? description
         case "local": isLocal = try GoDecode.bool(value, field) ?? isLocal
         case "policies":
-            policies = try Self.links(value, field, "[]structs.ACLTokenPolicyLink")
-        case "roles": roles = try Self.links(value, field, "[]structs.ACLTokenRoleLink")
+            policies = try Self.links(value, field: field, type: "[]structs.ACLTokenPolicyLink")
+        case "roles":
+            roles = try Self.links(value, field: field, type: "[]structs.ACLTokenRoleLink")
         case "rules": rules = try GoDecode.text(value, field) ?? rules
         case "serviceidentities", "nodeidentities":
             let elements = try GoDecode.elements(value, field, "[]*structs.ACLServiceIdentity")
@@ -54,8 +55,8 @@ public struct TokenBody: Equatable, Sendable {
 
     private static func links(
         _ value: JSONValue,
-        _ field: String,
-        _ type: String
+        field: String,
+        type: String
     ) throws(DecodeError) -> [Link] {
         var links: [Link] = []
         for element in try GoDecode.elements(value, field, type) ?? [] {
@@ -76,21 +77,23 @@ public struct TokenBody: Equatable, Sendable {
     public func policyIDs() throws(DecodeError) -> [ByteString] {
         var ids: [ByteString] = []
         for link in policies {
-            guard let id = BuiltinPolicy.id(of: link) else { throw Self.missing("policy", link) }
+            guard let id = BuiltinPolicy.id(of: link) else {
+                throw Self.missing("policy", link: link)
+            }
             if !ids.contains(id) { ids.append(id) }
         }
         return ids
     }
 
     /// The error of a feature that does not exist here; nil: none.
-    public func problem() -> String? {
-        if let role = roles.first { return Self.missing("role", role).text }
+    public var validationError: String? {
+        if let role = roles.first { return Self.missing("role", link: role).text }
         if !rules.bytes.isEmpty { return "Rules cannot be specified for this token" }
         if hasIdentities { return "service and node identities are not served by this Roost" }
         return expires ? "tokens that expire are not served by this Roost" : nil
     }
 
-    private static func missing(_ what: String, _ link: Link) -> DecodeError {
+    private static func missing(_ what: String, link: Link) -> DecodeError {
         let isByID = !link.id.bytes.isEmpty
         let named = Strconv.quoted((isByID ? link.id : link.name).text)
         return DecodeError("No such ACL \(what) with \(isByID ? "ID" : "name") \(named)")

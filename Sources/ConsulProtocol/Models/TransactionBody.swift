@@ -4,7 +4,7 @@ public import Commands
 /// The body of /v1/txn.
 public struct TransactionBody: Equatable, Sendable {
     /// The error of an operation that is not tried.
-    public struct Problem: Equatable, Sendable {
+    public struct OperationError: Equatable, Sendable {
         public let operation: Int
         public let text: String
     }
@@ -15,10 +15,10 @@ public struct TransactionBody: Equatable, Sendable {
     /// The position of each of `operations` in the client's list.
     public private(set) var places: [Int] = []
     /// Operations without a key or node. If there are any, nothing is tried.
-    public private(set) var incomplete: [Problem] = []
+    public private(set) var incomplete: [OperationError] = []
     /// Operations that fail on any state: those with an unknown verb, and checks without an ID or
     /// name.
-    public private(set) var futile: [Problem] = []
+    public private(set) var unsatisfiable: [OperationError] = []
     public private(set) var writeCount = 0
 
     public init(json: JSONValue) throws(DecodeError) {
@@ -32,42 +32,42 @@ public struct TransactionBody: Equatable, Sendable {
             guard case .object(let members) = element else {
                 throw GoDecode.mismatch(element, type: "api.TxnOp")
             }
-            try read(members, place)
+            try read(members, at: place)
         }
     }
 
     private static let families = ["kv", "node", "service", "check"]
 
     /// Of several families in one operation the first counts, as in Consul.
-    private mutating func read(_ members: [JSONMember], _ place: Int) throws(DecodeError) {
+    private mutating func read(_ members: [JSONMember], at place: Int) throws(DecodeError) {
         for member in members where !Self.families.contains(GoDecode.folded(member.name)) {
             throw GoDecode.unknown(member.name)
         }
         for family in Self.families {
             let member = members.last { GoDecode.folded($0.name) == family && $0.value != .null }
-            if let member { return try read(member, place) }
+            if let member { return try read(member, at: place) }
         }
     }
 
     /// Whether it needs no log entry.
     public var isReadOnly: Bool { writeCount == 0 }
 
-    private mutating func read(_ member: JSONMember, _ place: Int) throws(DecodeError) {
+    private mutating func read(_ member: JSONMember, at place: Int) throws(DecodeError) {
         switch GoDecode.folded(member.name) {
-        case "kv": try readKey(member.value, place)
-        case "node": try readNode(member.value, place)
-        case "service": try readService(member.value, place)
-        case "check": try readCheck(member.value, place)
+        case "kv": try readKey(member.value, at: place)
+        case "node": try readNode(member.value, at: place)
+        case "service": try readService(member.value, at: place)
+        case "check": try readCheck(member.value, at: place)
         default: throw GoDecode.unknown(member.name)
         }
     }
 
-    private mutating func add(_ operation: TransactionOperation, _ place: Int) {
+    private mutating func add(_ operation: TransactionOperation, at place: Int) {
         operations.append(operation)
         places.append(place)
     }
 
-    private mutating func readKey(_ value: JSONValue, _ place: Int) throws(DecodeError) {
+    private mutating func readKey(_ value: JSONValue, at place: Int) throws(DecodeError) {
         guard let members = try GoDecode.members(value, "TxnOp.KV", "api.KVTxnOp") else { return }
         var operation = KeyTransactionOperation(verb: .get, key: "")
         var verb = ""
@@ -87,34 +87,34 @@ public struct TransactionBody: Equatable, Sendable {
             }
         }
         guard let known = KeyTransactionVerb(consul: verb) else {
-            futile.append(
-                Problem(operation: place, text: "unknown KV verb \(Strconv.quoted(verb))")
+            unsatisfiable.append(
+                OperationError(operation: place, text: "unknown KV verb \(Strconv.quoted(verb))")
             )
             return
         }
         operation.verb = known
         if known.isWrite { writeCount += 1 }
         if operation.key.bytes.isEmpty && known != .deleteTree {
-            incomplete.append(Problem(operation: place, text: "Must provide key"))
+            incomplete.append(OperationError(operation: place, text: "Must provide key"))
         }
-        add(.key(operation), place)
+        add(.key(operation), at: place)
     }
 
     /// The verb of a catalog operation. All but `get` count as writes.
     private mutating func catalogVerb(
         _ verb: String,
-        _ family: String,
-        _ place: Int
+        family: String,
+        at place: Int
     ) -> CatalogTransactionVerb? {
         if verb != "get" { writeCount += 1 }
         if let known = CatalogTransactionVerb(consul: verb) { return known }
-        futile.append(
-            Problem(operation: place, text: "unknown \(family) verb \(Strconv.quoted(verb))")
+        unsatisfiable.append(
+            OperationError(operation: place, text: "unknown \(family) verb \(Strconv.quoted(verb))")
         )
         return nil
     }
 
-    private mutating func readNode(_ value: JSONValue, _ place: Int) throws(DecodeError) {
+    private mutating func readNode(_ value: JSONValue, at place: Int) throws(DecodeError) {
         guard let members = try GoDecode.members(value, "TxnOp.Node", "api.NodeTxnOp") else {
             return
         }
@@ -129,14 +129,14 @@ public struct TransactionBody: Equatable, Sendable {
             default: try GoDecode.passOver(member)
             }
         }
-        guard let known = catalogVerb(verb, "Node", place) else { return }
+        guard let known = catalogVerb(verb, family: "Node", at: place) else { return }
         if node.name.bytes.isEmpty && known != .get {
-            incomplete.append(Problem(operation: place, text: "Must provide node"))
+            incomplete.append(OperationError(operation: place, text: "Must provide node"))
         }
-        add(.node(known, node, index: index), place)
+        add(.node(known, node, index: index), at: place)
     }
 
-    private mutating func readService(_ value: JSONValue, _ place: Int) throws(DecodeError) {
+    private mutating func readService(_ value: JSONValue, at place: Int) throws(DecodeError) {
         let members = try GoDecode.members(value, "TxnOp.Service", "api.ServiceTxnOp")
         guard let members else { return }
         var body = ServiceBody()
@@ -152,16 +152,16 @@ public struct TransactionBody: Equatable, Sendable {
             default: try GoDecode.passOver(member)
             }
         }
-        guard let known = catalogVerb(verb, "Service", place) else { return }
+        guard let known = catalogVerb(verb, family: "Service", at: place) else { return }
         if known != .get, body.name.bytes.isEmpty, !body.id.bytes.isEmpty {
             incomplete.append(
-                Problem(operation: place, text: "Must provide service name with ID")
+                OperationError(operation: place, text: "Must provide service name with ID")
             )
         }
-        add(.service(known, node: node, body.definition(), index: body.modifyIndex), place)
+        add(.service(known, node: node, body.definition(), index: body.modifyIndex), at: place)
     }
 
-    private mutating func readCheck(_ value: JSONValue, _ place: Int) throws(DecodeError) {
+    private mutating func readCheck(_ value: JSONValue, at place: Int) throws(DecodeError) {
         let members = try GoDecode.members(value, "TxnOp.Check", "api.CheckTxnOp")
         guard let members else { return }
         var body = CheckBody()
@@ -174,13 +174,13 @@ public struct TransactionBody: Equatable, Sendable {
             default: try GoDecode.passOver(member)
             }
         }
-        guard let known = catalogVerb(verb, "Check", place) else { return }
+        guard let known = catalogVerb(verb, family: "Check", at: place) else { return }
         let check = body.catalogCheck()
         if known == .set && check.id.bytes.isEmpty {
             let text = "failed inserting check: object missing primary index"
-            return futile.append(Problem(operation: place, text: text))
+            return unsatisfiable.append(OperationError(operation: place, text: text))
         }
-        add(.check(known, check, index: body.modifyIndex), place)
+        add(.check(known, check, index: body.modifyIndex), at: place)
     }
 }
 

@@ -6,7 +6,7 @@ import Replica
 /// Checks in registrations: which of them a server takes, and what the catalog keeps.
 enum AgentCheckDefinition {
     /// The response to checks that this server cannot run, or not yet; nil: it can.
-    static func objection(to checks: [CheckBody], _ loop: ConsulLoop) -> HandlerAction? {
+    static func refusal(of checks: [CheckBody], on loop: ConsulLoop) -> HandlerAction? {
         for check in checks {
             if let text = check.probe.refusal(allowsScripts: loop.settings.allowsScripts) {
                 return .respond(.text(500, text))
@@ -21,7 +21,7 @@ enum AgentCheckDefinition {
 
     /// Whether commands may be put on a server's node. Before level 3 another server may run them
     /// though only its local ones are enabled. May go when `ClusterLevel.oldest` is 3.
-    static func mayPlaceCommands(on node: ByteString, _ loop: ConsulLoop) -> Bool {
+    static func mayPlaceCommands(onNode node: ByteString, on loop: ConsulLoop) -> Bool {
         node == loop.place.node || loop.replica.status.level >= .three
     }
 
@@ -32,7 +32,7 @@ enum AgentCheckDefinition {
         _ body: CheckBody,
         on node: ByteString,
         old: CheckDefinition?,
-        _ limits: ConsulLimits
+        limits: ConsulLimits
     ) -> CheckDefinition {
         let given = body.status.flatMap { $0.bytes.isEmpty ? nil : CheckStatus($0) }
         let after = body.probe.deregisterAfter.milliseconds

@@ -6,39 +6,48 @@ import StateMachine
 
 /// Updates of TTL checks. One that changes nothing is a heartbeat to the leader and no log entry.
 enum AgentChecks {
-    static func set(
-        _ status: CheckStatus,
-        _ request: Request,
-        _ loop: ConsulLoop
-    ) throws(StateError) -> HandlerAction {
-        try set(status, output: request.parameters.first("note"), request, loop)
+    static func pass(_ request: Request, on loop: ConsulLoop) throws(StateError) -> HandlerAction {
+        try set(.passing, output: request.parameters.first("note"), for: request, on: loop)
     }
 
-    static func update(_ request: Request, _ loop: ConsulLoop) throws(StateError) -> HandlerAction {
-        let body: CheckUpdateBody
-        do throws(DecodeError) {
-            body = try CheckUpdateBody(json: request.json(loop.limits))
-        } catch {
-            return .respond(.text(400, "Request decode failed: \(error.text)"))
-        }
+    static func warn(_ request: Request, on loop: ConsulLoop) throws(StateError) -> HandlerAction {
+        try set(.warning, output: request.parameters.first("note"), for: request, on: loop)
+    }
+
+    static func fail(_ request: Request, on loop: ConsulLoop) throws(StateError) -> HandlerAction {
+        try set(.critical, output: request.parameters.first("note"), for: request, on: loop)
+    }
+
+    static func decodeUpdate(
+        _ request: Request,
+        on loop: ConsulLoop
+    ) throws(Response) -> CheckUpdateBody {
+        let body = try request.decodeBody(on: loop, with: CheckUpdateBody.init(json:))
         guard CheckStatus.isName(body.status) else {
-            return .respond(.text(400, "Invalid check status: '\(body.status)'"))
+            throw Response.text(400, "Invalid check status: '\(body.status)'")
         }
-        let status = CheckStatus(body.status)
-        return try set(status, output: body.output.text, request, loop)
+        return body
+    }
+
+    static func update(
+        _ body: CheckUpdateBody,
+        for request: Request,
+        on loop: ConsulLoop
+    ) throws(StateError) -> HandlerAction {
+        try set(CheckStatus(body.status), output: body.output.text, for: request, on: loop)
     }
 
     private static func set(
         _ status: CheckStatus,
         output: String,
-        _ request: Request,
-        _ loop: ConsulLoop
+        for request: Request,
+        on loop: ConsulLoop
     ) throws(StateError) -> HandlerAction {
         // Compares with the newest state, not a follower's: a check that the leader has just made
         // critical must become passing again by an entry.
-        if let step = ReadStep.wait(request, loop, for: .leader) { return step }
+        if let wait = request.wait(for: .leader, on: loop) { return wait }
         let id = request.suffixName
-        let found = try AgentPlacement.check(id, request, loop)?.definition
+        let found = try AgentPlacement.check(id, for: request, on: loop)?.definition
         guard var check = found else {
             return .respond(.text(404, ErrorTexts.unknownCheck(id)))
         }
@@ -46,11 +55,11 @@ enum AgentChecks {
             return .respond(.text(500, ErrorTexts.text(.unknownCheck(id))))
         }
         loop.replica.touch(check: CheckKey(node: check.node, check: check.id))
-        let output = cut(output, loop.limits)
+        let output = truncated(output, limits: loop.limits)
         let isSame = check.status == status && check.output == output
         if check.node != loop.place.node {
             (check.status, check.output) = (status, output)
-            if let move = try AgentPlacement.rescue(check, loop) {
+            if let move = try AgentPlacement.rescue(check, on: loop) {
                 if ServiceMove.haveProbes(move.operations) { loop.settings.runChecks() }
                 return .propose([move.encode(request.definitionHeader(loop))], .agentWrite)
             }
@@ -65,7 +74,7 @@ enum AgentChecks {
         return .propose([command.encode(request.commandHeader)], .agentWrite)
     }
 
-    private static func cut(_ output: String, _ limits: ConsulLimits) -> ByteString {
+    private static func truncated(_ output: String, limits: ConsulLimits) -> ByteString {
         let bytes = Array(output.utf8)
         let max = limits.checkOutputBytesMax
         guard bytes.count > max else { return ByteString(bytes) }

@@ -27,19 +27,19 @@ enum AgentHealth {
         }
     }
 
-    static func byID(_ request: Request, _ loop: ConsulLoop) throws(StateError) -> Response {
+    static func byID(_ request: Request, on loop: ConsulLoop) throws(StateError) -> Response {
         let id = request.suffixName
-        guard let found = try AgentPlacement.service(id, request, loop) else {
-            return notFound(id, request)
+        guard let found = try AgentPlacement.service(id, for: request, on: loop) else {
+            return notFound(id, for: request)
         }
         var json = JSONWriter()
-        let checks = try AgentHandler.checks(of: [id], on: found.node, loop)
-        let status = write(found, checks, loop, &json)
-        return respond(json.bytes, status.code, status.name, text: status.name, request)
+        let checks = try AgentHandler.nodeChecks(of: [id], node: found.node, on: loop)
+        let status = write(found, checks: checks, on: loop, to: &json)
+        return response(json.bytes, status: status.code, reason: status.name, for: request)
     }
 
     /// In text format the reason is a JSON string, as in Consul.
-    static func notFound(_ id: ByteString, _ request: Request) -> Response {
+    static func notFound(_ id: ByteString, for request: Request) -> Response {
         if id.bytes.isEmpty { return .text(500, "Bad request: Missing serviceID") }
         let reason = "ServiceId \(id) not found"
         var json = JSONWriter()
@@ -60,41 +60,47 @@ enum AgentHealth {
         return response
     }
 
-    static func byName(_ request: Request, _ loop: ConsulLoop) throws(StateError) -> Response {
-        if request.suffix.isEmpty { return .text(500, "Bad request: Missing service Name") }
-        let name = request.suffixName
+    static func decodeName(_ request: Request, on loop: ConsulLoop) throws(Response) -> ByteString {
+        if request.suffix.isEmpty { throw Response.text(500, "Bad request: Missing service Name") }
+        return request.suffixName
+    }
+
+    static func byName(
+        _ name: ByteString,
+        for request: Request,
+        on loop: ConsulLoop
+    ) throws(StateError) -> HandlerAction {
         let services = try AgentHandler.localServices(loop).filter { $0.definition.name == name }
         let ids = services.map(\.definition.id)
-        let checks = try AgentHandler.checks(of: ids, on: loop.place.node, loop)
+        let checks = try AgentHandler.nodeChecks(of: ids, node: loop.place.node, on: loop)
         var worst = Status.passing
         var json = JSONWriter()
         json.beginArray()
         for service in services {
-            worst = max(worst, write(service, checks, loop, &json))
+            worst = max(worst, write(service, checks: checks, on: loop, to: &json))
             guard json.bytes.count <= loop.limits.responseBytesMax else {
-                return .text(500, ErrorTexts.tooLarge(json.bytes.count, loop.limits))
+                return .respond(.text(500, ErrorTexts.tooLarge(json.bytes.count, loop.limits)))
             }
         }
         json.endArray()
         if services.isEmpty {
             let reason = "ServiceName \(name) Not Found"
-            return respond(json.bytes, 404, reason, text: reason, request)
+            return .respond(response(json.bytes, status: 404, reason: reason, for: request))
         }
-        return respond(json.bytes, worst.code, worst.name, text: worst.name, request)
+        return .respond(response(json.bytes, status: worst.code, reason: worst.name, for: request))
     }
 
-    private static func respond(
+    private static func response(
         _ json: [UInt8],
-        _ code: Int,
-        _ reason: String,
-        text: String,
-        _ request: Request
+        status code: Int,
+        reason: String,
+        for request: Request
     ) -> Response {
         var response: Response
         if request.accept.wantsText(request.parameters) {
             response = Response(
                 head: ResponseHead(status: code, content: .text),
-                body: Array(text.utf8)
+                body: Array(reason.utf8)
             )
         } else {
             response = .json(json)
@@ -106,9 +112,9 @@ enum AgentHealth {
 
     private static func write(
         _ service: ServiceRecord,
-        _ all: NodeChecks,
-        _ loop: ConsulLoop,
-        _ json: inout JSONWriter
+        checks all: NodeChecks,
+        on loop: ConsulLoop,
+        to json: inout JSONWriter
     ) -> Status {
         let id = service.definition.id
         // The catalog compares IDs without regard to case, the agent does not.

@@ -6,7 +6,7 @@ import StateMachine
 
 /// /v1/agent/self, /v1/agent/version and /v1/agent/host.
 enum AgentIdentity {
-    static func own(_ request: Request, _ loop: ConsulLoop) throws(StateError) -> Response {
+    static func own(_ request: Request, on loop: ConsulLoop) throws(StateError) -> Response {
         let settings = loop.settings
         var json = JSONWriter(reserving: 4096)
         json.beginObject()
@@ -16,14 +16,14 @@ enum AgentIdentity {
         // As newer Consuls.
         json.member("PrimaryDatacenter", ByteString(settings.datacenter))
         json.member("NodeName", ByteString(settings.nodeName))
-        json.member("NodeID", ByteString(settings.nodeID))
+        json.member("NodeID", settings.catalogNodeID)
         json.member("Revision", "roost" as ByteString)
         json.member("Server", true)
         json.member("Version", ByteString(settings.version))
         json.member("BuildDate", buildDate)
         json.endObject()
         json.name("DebugConfig")
-        debugConfig(loop, &json)
+        debugConfig(loop, to: &json)
         json.name("Coord")
         json.raw(
             Array(
@@ -31,18 +31,21 @@ enum AgentIdentity {
             )
         )
         json.name("Member")
-        AgentMembers.own(loop, &json)
+        AgentMembers.own(loop, to: &json)
         json.name("Stats")
-        try stats(loop, &json)
+        try stats(loop, to: &json)
         json.name("Meta")
         json.beginObject()
-        json.member("consul-network-segment", "" as ByteString)
+        for pair in ConsulAgent.node(settings).metadata ?? [] {
+            json.name(escaping: pair.key)
+            json.string(pair.value)
+        }
         json.endObject()
         json.endObject()
         return .json(json.bytes)
     }
 
-    private static func debugConfig(_ loop: ConsulLoop, _ json: inout JSONWriter) {
+    private static func debugConfig(_ loop: ConsulLoop, to json: inout JSONWriter) {
         let settings = loop.settings
         json.beginObject()
         json.member("ACLsEnabled", settings.tokens.isEnabled)
@@ -59,7 +62,7 @@ enum AgentIdentity {
         json.member("HTTPPort", settings.httpPort)
         json.member("KVMaxValueSize", loop.limits.valueBytesMax)
         json.member("MaxQueryTime", "10m0s" as ByteString)
-        json.member("NodeID", ByteString(settings.nodeID))
+        json.member("NodeID", settings.catalogNodeID)
         json.member("NodeName", ByteString(settings.nodeName))
         json.member("PrimaryDatacenter", ByteString(settings.datacenter))
         json.member("ServerMode", true)
@@ -76,40 +79,40 @@ enum AgentIdentity {
         json.endObject()
     }
 
-    private static func stats(_ loop: ConsulLoop, _ json: inout JSONWriter) throws(StateError) {
+    private static func stats(_ loop: ConsulLoop, to json: inout JSONWriter) throws(StateError) {
         let services = try AgentHandler.localServices(loop).count
         let checks = try AgentHandler.localChecks(loop)
         let ttls = checks.count { $0.definition.ttlMilliseconds > 0 }
         let scripts = checks.count { $0.definition.type == "script" }
         let status = loop.status
         json.beginObject()
-        table("agent", &json) { json in
-            text("check_monitors", "\(scripts)", &json)
-            text("check_ttls", "\(ttls)", &json)
-            text("checks", "\(checks.count)", &json)
-            text("services", "\(services)", &json)
+        table("agent", to: &json) { json in
+            text("check_monitors", value: "\(scripts)", to: &json)
+            text("check_ttls", value: "\(ttls)", to: &json)
+            text("checks", value: "\(checks.count)", to: &json)
+            text("services", value: "\(services)", to: &json)
         }
-        table("build", &json) { json in
-            text("prerelease", "", &json)
-            text("revision", "roost", &json)
-            text("version", loop.settings.version, &json)
+        table("build", to: &json) { json in
+            text("prerelease", value: "", to: &json)
+            text("revision", value: "roost", to: &json)
+            text("version", value: loop.settings.version, to: &json)
         }
-        table("consul", &json) { json in
-            text("acl", loop.settings.tokens.isEnabled ? "enabled" : "disabled", &json)
-            text("bootstrap", status.isAlone ? "true" : "false", &json)
-            text("known_datacenters", "1", &json)
-            text("leader", status.isLeader ? "true" : "false", &json)
-            text("leader_addr", status.leaderAddress, &json)
-            text("server", "true", &json)
+        table("consul", to: &json) { json in
+            text("acl", value: loop.settings.tokens.isEnabled ? "enabled" : "disabled", to: &json)
+            text("bootstrap", value: status.isAlone ? "true" : "false", to: &json)
+            text("known_datacenters", value: "1", to: &json)
+            text("leader", value: status.isLeader ? "true" : "false", to: &json)
+            text("leader_addr", value: status.leaderAddress, to: &json)
+            text("server", value: "true", to: &json)
         }
-        table("raft", &json) { json in
-            text("applied_index", "\(status.applied)", &json)
-            text("commit_index", "\(status.commit)", &json)
-            text("last_contact", "\(status.lastContactMilliseconds)", &json)
-            text("num_peers", "\(max(0, status.peerAddresses.count - 1))", &json)
-            text("protocol_version", "3", &json)
-            text("state", raftState(status), &json)
-            text("term", "\(status.term)", &json)
+        table("raft", to: &json) { json in
+            text("applied_index", value: "\(status.applied)", to: &json)
+            text("commit_index", value: "\(status.commit)", to: &json)
+            text("last_contact", value: "\(status.lastContactMilliseconds)", to: &json)
+            text("num_peers", value: "\(max(0, status.peerAddresses.count - 1))", to: &json)
+            text("protocol_version", value: "3", to: &json)
+            text("state", value: raftState(status), to: &json)
+            text("term", value: "\(status.term)", to: &json)
         }
         json.endObject()
     }
@@ -122,8 +125,8 @@ enum AgentIdentity {
 
     static func table(
         _ name: String,
-        _ json: inout JSONWriter,
-        _ write: (inout JSONWriter) -> Void
+        to json: inout JSONWriter,
+        write: (inout JSONWriter) -> Void
     ) {
         json.name(name)
         json.beginObject()
@@ -131,7 +134,7 @@ enum AgentIdentity {
         json.endObject()
     }
 
-    static func text(_ name: String, _ value: String, _ json: inout JSONWriter) {
+    static func text(_ name: String, value: String, to json: inout JSONWriter) {
         json.member(name, ByteString(value))
     }
 
@@ -139,7 +142,7 @@ enum AgentIdentity {
     private static let buildDate: ByteString = "1970-01-01T00:00:01Z"
 
     /// As in Consul since 1.11; 1.8.7 has no such endpoint.
-    static func version(_ request: Request, _ loop: ConsulLoop) -> Response {
+    static func version(_ request: Request, on loop: ConsulLoop) -> Response {
         var json = JSONWriter()
         json.beginObject()
         json.member("SHA", "" as ByteString)
@@ -150,7 +153,7 @@ enum AgentIdentity {
         return .json(json.bytes)
     }
 
-    static func host(_ request: Request, _ loop: ConsulLoop) -> Response {
+    static func host(_ request: Request, on loop: ConsulLoop) -> Response {
         var json = JSONWriter()
         json.beginObject()
         json.name("Host")

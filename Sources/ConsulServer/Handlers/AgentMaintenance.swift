@@ -9,17 +9,32 @@ enum AgentMaintenance {
     static let nodeCheck: ByteString = "_node_maintenance"
     static let servicePrefix = "_service_maintenance:"
 
-    static func service(_ request: Request, _ loop: ConsulLoop) throws(StateError) -> HandlerAction
-    {
-        if request.suffix.isEmpty { return .respond(.text(400, "Missing service ID")) }
-        let enable: Bool
-        switch enabled(request) {
-        case .success(let value): enable = value
-        case .failure(let error): return .respond(.text(400, error.text))
+    /// - Returns: whether to enable it.
+    static func decodeService(_ request: Request, on loop: ConsulLoop) throws(Response) -> Bool {
+        _ = try request.requiredSuffix("service ID")
+        return try decodeEnable(request, on: loop)
+    }
+
+    static func decodeEnable(_ request: Request, on loop: ConsulLoop) throws(Response) -> Bool {
+        guard request.parameters.has("enable") else {
+            throw Response.text(400, "Missing value for enable")
         }
-        if let step = ReadStep.wait(request, loop, for: .leader) { return step }
+        let text = request.parameters.first("enable")
+        do throws(DecodeError) {
+            return try Strconv.parseBool(text)
+        } catch {
+            throw Response.text(400, "Invalid value for enable: \(Strconv.quoted(text))")
+        }
+    }
+
+    static func service(
+        _ enable: Bool,
+        for request: Request,
+        on loop: ConsulLoop
+    ) throws(StateError) -> HandlerAction {
+        if let wait = request.wait(for: .leader, on: loop) { return wait }
         let id = request.suffixName
-        guard let service = try AgentPlacement.service(id, request, loop) else {
+        guard let service = try AgentPlacement.service(id, for: request, on: loop) else {
             let quoted = Strconv.quoted(id.text)
             return .respond(.text(404, "No service registered with ID \(quoted)"))
         }
@@ -27,40 +42,39 @@ enum AgentMaintenance {
             node: service.node,
             id: ByteString(servicePrefix + id.text),
             name: "Service Maintenance Mode",
-            notes: reason(request, "service"),
+            notes: reason(request, subject: "service"),
             serviceID: id,
             type: "maintenance"
         )
-        return try step(check, enable: enable, request, loop)
+        return try set(check, enable: enable, for: request, on: loop)
     }
 
-    static func node(_ request: Request, _ loop: ConsulLoop) throws(StateError) -> HandlerAction {
-        let enable: Bool
-        switch enabled(request) {
-        case .success(let value): enable = value
-        case .failure(let error): return .respond(.text(400, error.text))
-        }
-        if let step = ReadStep.wait(request, loop, for: .leader) { return step }
+    static func node(
+        _ enable: Bool,
+        for request: Request,
+        on loop: ConsulLoop
+    ) throws(StateError) -> HandlerAction {
+        if let wait = request.wait(for: .leader, on: loop) { return wait }
         let check = CheckDefinition(
-            node: AgentHandler.nodeName(loop),
+            node: loop.place.node,
             id: nodeCheck,
             name: "Node Maintenance Mode",
-            notes: reason(request, "node"),
+            notes: reason(request, subject: "node"),
             type: "maintenance"
         )
-        return try step(check, enable: enable, request, loop)
+        return try set(check, enable: enable, for: request, on: loop)
     }
 
-    private static func step(
+    private static func set(
         _ check: CheckDefinition,
         enable: Bool,
-        _ request: Request,
-        _ loop: ConsulLoop
+        for request: Request,
+        on loop: ConsulLoop
     ) throws(StateError) -> HandlerAction {
-        let isThere = try loop.replica.read { view throws(StateError) in
+        let exists = try loop.replica.read { view throws(StateError) in
             try view.check(node: check.node, id: check.id) != nil
         }
-        guard enable != isThere else { return .respond(.empty(200)) }
+        guard enable != exists else { return .respond(.empty(200)) }
         guard enable else {
             let command = Deregister(node: check.node, checkID: check.id)
             return .propose([command.encode(request.commandHeader)], .agentWrite)
@@ -70,23 +84,11 @@ enum AgentMaintenance {
         return .propose([command.encode(request.definitionHeader(loop))], .agentWrite)
     }
 
-    private static func enabled(_ request: Request) -> Result<Bool, DecodeError> {
-        guard request.parameters.has("enable") else {
-            return .failure(DecodeError("Missing value for enable"))
-        }
-        let text = request.parameters.first("enable")
-        do throws(DecodeError) {
-            return .success(try Strconv.parseBool(text))
-        } catch {
-            return .failure(DecodeError("Invalid value for enable: \(Strconv.quoted(text))"))
-        }
-    }
-
-    private static func reason(_ request: Request, _ what: String) -> ByteString {
+    private static func reason(_ request: Request, subject: String) -> ByteString {
         let given = request.parameters.first("reason")
         if !given.isEmpty { return ByteString(given) }
         return ByteString(
-            "Maintenance mode is enabled for this \(what), but no reason was provided. "
+            "Maintenance mode is enabled for this \(subject), but no reason was provided. "
                 + "This is a default message."
         )
     }

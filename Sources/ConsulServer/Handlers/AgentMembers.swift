@@ -22,54 +22,69 @@ enum AgentMembers {
         case failed = 4
     }
 
-    /// Lists Raft's members, not the instances of the service "consul", which anybody may register.
-    static func list(_ request: Request, _ loop: ConsulLoop) throws(StateError) -> Response {
+    struct Input {
+        var isWAN: Bool
+        var filter: Filter?
+    }
+
+    static func decode(_ request: Request, on loop: ConsulLoop) throws(Response) -> Input {
         // `consul members` sends "_all".
         let segment = request.parameters.first("segment")
         let isWAN = !request.parameters.first("wan").isEmpty
         if !segment.isEmpty && segment != "_all" {
-            if isWAN { return .text(400, "Cannot provide a segment with wan=true") }
-            return .text(500, "Network segments are not supported in this version of Consul")
+            if isWAN { throw Response.text(400, "Cannot provide a segment with wan=true") }
+            throw Response.text(500, "Network segments are not supported in this version of Consul")
         }
-        let filter: Filter?
-        do throws(DecodeError) {
-            filter = try AgentHandler.filter(request, Schemas.member, loop)
-        } catch {
-            return .text(500, error.text)
-        }
+        let filter = try AgentHandler.decodeFilter(request, schema: Schemas.member, on: loop)
+        return Input(isWAN: isWAN, filter: filter)
+    }
+
+    /// Lists Raft's members, not the instances of the service "consul", which anybody may register.
+    static func handle(
+        _ input: Input,
+        for request: Request,
+        on loop: ConsulLoop
+    ) throws(StateError) -> HandlerAction {
         let servers = try servers(loop)
-        let members = isWAN ? servers : servers + (try agents(loop))
+        let members = input.isWAN ? servers : servers + (try agents(loop))
         var json = JSONWriter()
+        var hasHidden = false
         json.beginArray()
         // As `consul members` shows them.
         for var member in members.sorted(by: { $0.name < $1.name }) {
-            if isWAN { member.name = ByteString("\(member.name.text).\(loop.settings.datacenter)") }
+            let isReadable = request.allows(AccessRight(.node, .read, on: member.name))
+            if input.isWAN {
+                member.name = ByteString("\(member.name.text).\(loop.settings.datacenter)")
+            }
             var element = JSONWriter()
-            write(member, isOnly: servers.count == 1, loop.settings, &element)
-            if AgentHandler.admits(filter, element.bytes) { json.raw(element.bytes) }
+            write(member, isOnly: servers.count == 1, settings: loop.settings, to: &element)
+            guard AgentHandler.admits(input.filter, json: element.bytes) else { continue }
+            if isReadable { json.raw(element.bytes) } else { hasHidden = true }
         }
         json.endArray()
-        return .json(json.bytes)
+        return AgentHandler.list(json.bytes, hasHidden: hasHidden, for: request)
     }
 
     /// This node.
-    static func own(_ loop: ConsulLoop, _ json: inout JSONWriter) {
+    static func own(_ loop: ConsulLoop, to json: inout JSONWriter) {
         let settings = loop.settings
         let member = Member(
             name: ByteString(settings.nodeName),
             address: ByteString(settings.address),
             port: settings.peerPort,
-            id: ByteString(settings.nodeID),
+            id: settings.catalogNodeID,
             isServer: true
         )
-        write(member, isOnly: loop.status.isAlone, loop.settings, &json)
+        write(member, isOnly: loop.status.isAlone, settings: loop.settings, to: &json)
     }
 
     /// The JSON of servers that have no cluster yet.
     static func list(_ servers: [ReplicaStatus.Server], _ settings: ConsulSettings) -> [UInt8] {
         var json = JSONWriter()
         json.beginArray()
-        for server in servers { write(member(server), isOnly: false, settings, &json) }
+        for server in servers {
+            write(member(server), isOnly: false, settings: settings, to: &json)
+        }
         json.endArray()
         return json.bytes
     }
@@ -112,7 +127,7 @@ enum AgentMembers {
             for record in try view.nodes() {
                 let name = record.definition.name
                 guard !servers.contains(where: { $0.node == name }),
-                    let (node, check) = try AgentMembership.agent(name, view)
+                    let (node, check) = try AgentMembership.agent(name, in: view)
                 else { continue }
                 var member = Member(name: name, address: node.address, id: node.id)
                 if check.status == .critical { member.status = .failed }
@@ -139,14 +154,14 @@ enum AgentMembers {
     private static func write(
         _ member: Member,
         isOnly: Bool,
-        _ settings: ConsulSettings,
-        _ json: inout JSONWriter
+        settings: ConsulSettings,
+        to json: inout JSONWriter
     ) {
         json.beginObject()
         json.member("Name", member.name)
         json.member("Addr", member.address)
         json.member("Port", member.port)
-        AgentIdentity.table("Tags", &json) { json in
+        AgentIdentity.table("Tags", to: &json) { json in
             let acls = settings.tokens.isEnabled ? "1" : "0"
             let ofServers = ["bootstrap", "ft_fs", "port", "raft_vsn"]
             for (name, value) in [
@@ -156,7 +171,9 @@ enum AgentMembers {
                 ("role", member.isServer ? "consul" : "node"), ("segment", ""), ("vsn", "2"),
                 ("vsn_max", "3"), ("vsn_min", "2"),
             ] where member.isServer || !ofServers.contains(name) {
-                if name != "bootstrap" || isOnly { AgentIdentity.text(name, value, &json) }
+                if name != "bootstrap" || isOnly {
+                    AgentIdentity.text(name, value: value, to: &json)
+                }
             }
         }
         for (name, value) in [

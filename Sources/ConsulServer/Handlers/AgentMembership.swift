@@ -9,30 +9,17 @@ import StateMachine
 /// An agent's node is alive as long as its check serfHealth is renewed. The leader makes the check
 /// critical when heartbeats stop, and later deregisters the node (`LeaseLoader`).
 enum AgentMembership {
-    static func step(_ request: Request, _ loop: ConsulLoop) -> HandlerAction {
-        do throws(StateError) {
-            return switch request.endpoint {
-            case .agentAlive: try renew(request, loop)
-            case .agentForceLeave: try forceLeave(request, loop)
-            case .agentJoin: join(request, loop)
-            default: leave(loop)
-            }
-        } catch {
-            return .respond(.text(500, "\(error)"))
-        }
-    }
-
     /// /v1/roost/agents/alive: an agent's heartbeat. No log entry, unless the agent was taken for
     /// dead. An unknown agent registers its node anew.
-    private static func renew(
+    static func renew(
         _ request: Request,
-        _ loop: ConsulLoop
+        on loop: ConsulLoop
     ) throws(StateError) -> HandlerAction {
         let node = request.parameters.first("node")
         if node.isEmpty { return .respond(.text(400, "missing ?node=")) }
-        if let step = ReadStep.wait(request, loop, for: .leader) { return step }
+        if let wait = request.wait(for: .leader, on: loop) { return wait }
         let found = try loop.replica.read { view throws(StateError) in
-            try agent(ByteString(node), view)
+            try agent(ByteString(node), in: view)
         }
         guard let check = found?.check else {
             return .respond(.text(404, "Unknown agent \(Strconv.quoted(node))"))
@@ -51,7 +38,7 @@ enum AgentMembership {
     /// A node with the check of an agent. That of a server has no TTL: the leader knows by itself.
     static func agent(
         _ name: ByteString,
-        _ view: borrowing StateView
+        in view: borrowing StateView
     ) throws(StateError) -> (node: NodeDefinition, check: CheckDefinition)? {
         guard let node = try view.node(name)?.definition,
             let check = try view.check(node: name, id: AgentHandler.ownCheck)?.definition,
@@ -63,17 +50,17 @@ enum AgentMembership {
     /// /v1/agent/force-leave: takes an agent out of the catalog with all that it has, and with
     /// `?prune` off the list of members too. One that is alive registers its node anew. A server is
     /// removed from the cluster, if it is dead.
-    private static func forceLeave(
+    static func forceLeave(
         _ request: Request,
-        _ loop: ConsulLoop
+        on loop: ConsulLoop
     ) throws(StateError) -> HandlerAction {
         let name = request.suffixName
         if name.bytes.isEmpty { return .respond(.text(400, "Missing node name")) }
-        if let step = ReadStep.wait(request, loop, for: .leader) { return step }
+        if let wait = request.wait(for: .leader, on: loop) { return wait }
         let places = [loop.place] + loop.otherPlaces
         if let server = places.first(where: { $0.node.equalsIgnoringCase(name) }) {
             let isAlive = try loop.replica.read { view throws(StateError) in
-                try ServiceMove.isAlive(server, view)
+                try ServiceMove.isAlive(server, in: view)
             }
             if isAlive { return .respond(.text(409, "\(server.node) is a server and alive")) }
             return .operate(AdminRequest(.remove, member: server.node.text))
@@ -81,7 +68,7 @@ enum AgentMembership {
         let isPruned = request.parameters.has("prune")
         let time = loop.replica.clock.wall()
         let operations = try loop.replica.read { view throws(StateError) in
-            try departure(of: name, isPruned: isPruned, at: time, places, view)
+            try departure(of: name, isPruned: isPruned, at: time, places: places, in: view)
         }
         guard let operations else {
             return .respond(.text(500, "agent: No node found with name '\(name)'"))
@@ -97,10 +84,10 @@ enum AgentMembership {
         of name: ByteString,
         isPruned: Bool,
         at time: Int64,
-        _ places: [ServerPlace],
-        _ view: borrowing StateView
+        places: [ServerPlace],
+        in view: borrowing StateView
     ) throws(StateError) -> [TransactionOperation]? {
-        let agent = try agent(name, view)
+        let agent = try agent(name, in: view)
         var operations: [TransactionOperation] = []
         if let agent { operations.append(.node(.delete, agent.node, index: 0)) }
         var isKnown = agent != nil
@@ -131,7 +118,7 @@ enum AgentMembership {
     private static let gossipPort = 8301
 
     /// /v1/agent/join: a server that has no cluster joins this one when it hears of it.
-    private static func join(_ request: Request, _ loop: ConsulLoop) -> HandlerAction {
+    static func join(_ request: Request, on loop: ConsulLoop) -> HandlerAction {
         if request.parameters.has("wan") { return .respond(.text(500, noOtherDatacenters)) }
         let address = peer(String(decoding: request.suffix, as: UTF8.self), loop.settings)
         let isMember = loop.status.servers.contains { server in
@@ -156,9 +143,9 @@ enum AgentMembership {
 
     /// /v1/agent/leave, at a server. Its data directory could not return to the cluster, so only
     /// `roost raft remove` removes it.
-    private static func leave(_ loop: ConsulLoop) -> HandlerAction {
+    static func leave(_ request: Request, on loop: ConsulLoop) -> Response {
         let name = loop.settings.nodeName
         let text = "\(name) is a server: SIGTERM stops it, and roost raft remove \(name) removes it"
-        return .respond(.text(409, "\(text) from the cluster"))
+        return .text(409, "\(text) from the cluster")
     }
 }

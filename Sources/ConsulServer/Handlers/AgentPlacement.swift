@@ -16,11 +16,11 @@ enum AgentPlacement {
     /// The service that a call means; nil: none.
     static func service(
         _ id: ByteString,
-        _ request: Request,
-        _ loop: ConsulLoop
+        for request: Request,
+        on loop: ConsulLoop
     ) throws(StateError) -> ServiceRecord? {
-        try meant(request, loop) { node throws(StateError) -> ServiceRecord? in
-            try loop.replica.read { view throws(StateError) in try service(id, on: node, view) }
+        try resolve(request, on: loop) { node throws(StateError) -> ServiceRecord? in
+            try loop.replica.read { view throws(StateError) in try service(id, on: node, in: view) }
         }
     }
 
@@ -29,7 +29,7 @@ enum AgentPlacement {
     static func service(
         _ id: ByteString,
         on node: ByteString,
-        _ view: borrowing StateView
+        in view: borrowing StateView
     ) throws(StateError) -> ServiceRecord? {
         if id == AgentHandler.ownService { return nil }
         let found = try view.service(node: node, id: id)
@@ -39,26 +39,28 @@ enum AgentPlacement {
     /// The check that a call means; nil: none.
     static func check(
         _ id: ByteString,
-        _ request: Request,
-        _ loop: ConsulLoop
+        for request: Request,
+        on loop: ConsulLoop
     ) throws(StateError) -> CheckRecord? {
-        try meant(request, loop) { node throws(StateError) -> CheckRecord? in
+        try resolve(request, on: loop) { node throws(StateError) -> CheckRecord? in
             try loop.replica.read { view throws(StateError) in try view.check(node: node, id: id) }
         }
     }
 
     /// - Parameter record: what a node has under the ID.
-    private static func meant<Record: OfMachine>(
+    private static func resolve<Record: HasMachine>(
         _ request: Request,
-        _ loop: ConsulLoop,
-        _ record: (_ node: ByteString) throws(StateError) -> Record?
+        on loop: ConsulLoop,
+        record: (_ node: ByteString) throws(StateError) -> Record?
     ) throws(StateError) -> Record? {
         let here = try record(loop.place.node)
         guard loop.status.servers.count > 1 else { return here }
         let machine = loop.machine(of: request.client)
-        if let here, here.machine == loop.place.kept(machine) { return here }
+        if let here, here.machine == loop.place.storedMachine(machine) { return here }
         for server in loop.otherPlaces {
-            guard let there = try record(server.node), there.machine == server.kept(machine) else {
+            guard let there = try record(server.node),
+                there.machine == server.storedMachine(machine)
+            else {
                 continue
             }
             return there
@@ -77,18 +79,18 @@ enum AgentPlacement {
         /// Brings them to `server`.
         var moves: [TransactionOperation] = []
 
-        /// The machine, as the service keeps it.
-        var keptMachine: ByteString? { server.kept(machine) }
+        /// The machine, as the service stores it.
+        var storedMachine: ByteString? { server.storedMachine(machine) }
     }
 
     /// A service stays where its machine has registered it, unless that server is not alive, or the
     /// program is on the machine of the asked one.
-    /// - Parameter isBound: its checks look at the machine of the asked server.
+    /// - Parameter isMachineLocal: its checks look at the machine of the asked server.
     static func target(
         for service: ServiceDefinition,
-        isBound: Bool,
-        _ request: Request,
-        _ loop: ConsulLoop
+        isMachineLocal: Bool,
+        request: Request,
+        on loop: ConsulLoop
     ) throws(StateError) -> Target {
         let own = loop.place
         let machine = loop.machine(of: request.client)
@@ -97,22 +99,26 @@ enum AgentPlacement {
         let others = loop.otherPlaces
         return try loop.replica.read { view throws(StateError) -> Target in
             let taken = try view.service(node: own.node, id: service.id)?.definition
-            if let taken, taken.machine == own.kept(machine) || taken.hasAddress(of: service) {
+            if let taken,
+                taken.machine == own.storedMachine(machine) || taken.hasAddress(of: service)
+            {
                 return here
             }
-            let known = try find(service, of: machine, at: others, view)
+            let known = try find(service, of: machine, at: others, in: view)
             let isElsewhere = taken != nil || !own.isHome(of: machine, unlike: known?.server)
-            if let known, !isBound, isElsewhere, try ServiceMove.isAlive(known.server, view) {
+            if let known, !isMachineLocal, isElsewhere,
+                try ServiceMove.isAlive(known.server, in: view)
+            {
                 return Target(server: known.server, machine: machine, oldNode: known.server.node)
             }
             var server = own
-            if taken != nil, !isBound {
+            if taken != nil, !isMachineLocal {
                 // Another machine's service has the ID here. As with an agent of Consul, it is
                 // replaced if the ID is taken everywhere.
-                server = try ServiceMove.free(for: service.id, among: others, view) ?? own
+                server = try ServiceMove.free(for: service.id, among: others, in: view) ?? own
             }
             guard let known, server != own || taken == nil,
-                try mayMove(known.record, to: server, loop, view)
+                try mayMove(known.record, to: server, on: loop, in: view)
             else {
                 return Target(server: server, machine: machine, oldNode: server.node)
             }
@@ -124,7 +130,7 @@ enum AgentPlacement {
                     known.record,
                     from: known.server,
                     to: server,
-                    view
+                    in: view
                 )
             )
         }
@@ -132,7 +138,7 @@ enum AgentPlacement {
 
     /// Whether the ID is taken here, while a server that could have the service is not in the
     /// catalog yet: a registration might replace another machine's service.
-    static func lacksServers(for id: ByteString, _ loop: ConsulLoop) throws(StateError) -> Bool {
+    static func lacksServers(for id: ByteString, on loop: ConsulLoop) throws(StateError) -> Bool {
         guard loop.status.servers.count > 1 else { return false }
         return try loop.replica.read { view throws(StateError) -> Bool in
             guard try view.service(node: loop.place.node, id: id) != nil else { return false }
@@ -150,11 +156,11 @@ enum AgentPlacement {
         _ service: ServiceDefinition,
         of machine: ByteString,
         at servers: [ServerPlace],
-        _ view: borrowing StateView
+        in view: borrowing StateView
     ) throws(StateError) -> (server: ServerPlace, record: ServiceRecord)? {
         for server in servers {
             guard let found = try view.service(node: server.node, id: service.id),
-                found.machine == server.kept(machine),
+                found.machine == server.storedMachine(machine),
                 found.definition.address.bytes.isEmpty || service.address.bytes.isEmpty
                     || found.definition.hasAddress(of: service)
             else { continue }
@@ -166,10 +172,10 @@ enum AgentPlacement {
     private static func mayMove(
         _ service: ServiceRecord,
         to server: ServerPlace,
-        _ loop: ConsulLoop,
-        _ view: borrowing StateView
+        on loop: ConsulLoop,
+        in view: borrowing StateView
     ) throws(StateError) -> Bool {
-        if AgentCheckDefinition.mayPlaceCommands(on: server.node, loop) { return true }
+        if AgentCheckDefinition.mayPlaceCommands(onNode: server.node, on: loop) { return true }
         return try !view.checks(of: service).contains(where: \.definition.hasCommand)
     }
 
@@ -179,7 +185,7 @@ enum AgentPlacement {
     /// that is not alive; nil: the service stays.
     static func rescue(
         _ check: CheckDefinition,
-        _ loop: ConsulLoop
+        on loop: ConsulLoop
     ) throws(StateError) -> Transaction? {
         let others = loop.otherPlaces
         guard !check.serviceID.bytes.isEmpty,
@@ -187,12 +193,12 @@ enum AgentPlacement {
         else { return nil }
         let places = [loop.place] + others
         return try loop.replica.read { view throws(StateError) -> Transaction? in
-            guard try !ServiceMove.isAlive(old, view),
+            guard try !ServiceMove.isAlive(old, in: view),
                 let service = try view.service(node: old.node, id: check.serviceID),
-                let new = try ServiceMove.free(for: check.serviceID, among: places, view),
-                try mayMove(service, to: new, loop, view)
+                let new = try ServiceMove.free(for: check.serviceID, among: places, in: view),
+                try mayMove(service, to: new, on: loop, in: view)
             else { return nil }
-            var operations = try ServiceMove.operations(service, from: old, to: new, view)
+            var operations = try ServiceMove.operations(service, from: old, to: new, in: view)
             operations.append(.check(.set, check.moved(from: old, to: new), index: 0))
             return Transaction(operations)
         }
@@ -215,12 +221,14 @@ package struct ServerPlace: Equatable, Sendable {
         machine = ClientAddress(text: host, port: nil).machine ?? ByteString(host)
     }
 
-    /// A machine, as services of this node keep it: nil is the server's own. Services of programs
+    /// A machine, as services of this node store it: nil is the server's own. Services of programs
     /// beside their server, which are most, need no field for it.
-    func kept(_ machine: ByteString) -> ByteString? { machine == self.machine ? nil : machine }
+    func storedMachine(_ machine: ByteString) -> ByteString? {
+        machine == self.machine ? nil : machine
+    }
 
-    /// The machine that a service of this node keeps as `kept`.
-    func machine(keptAs kept: ByteString?) -> ByteString { kept ?? machine }
+    /// The machine that a service of this node stores as `stored`.
+    func machine(storedAs stored: ByteString?) -> ByteString { stored ?? machine }
 
     /// Whether the machine's programs belong here, and not to the other server.
     fileprivate func isHome(of machine: ByteString, unlike other: ServerPlace?) -> Bool {
@@ -254,21 +262,21 @@ extension ClientAddress {
 }
 
 /// What a machine registered under an ID.
-private protocol OfMachine {
-    /// As `ServerPlace.kept` returns it.
+private protocol HasMachine {
+    /// As `ServerPlace.storedMachine` returns it.
     var machine: ByteString? { get }
 }
 
-extension ServiceRecord: OfMachine {
+extension ServiceRecord: HasMachine {
     fileprivate var machine: ByteString? { definition.machine }
 }
 
-extension CheckRecord: OfMachine {
+extension CheckRecord: HasMachine {
     fileprivate var machine: ByteString? { definition.machine }
 }
 
 extension ServiceDefinition {
-    /// Field 20: the machine that registered the service, see `ServerPlace.kept`.
+    /// Field 20: the machine that registered the service, see `ServerPlace.storedMachine`.
     var machine: ByteString? {
         get { optional[20] }
         set { optional[20] = newValue }
@@ -290,7 +298,7 @@ extension CheckDefinition {
     func moved(from old: ServerPlace, to new: ServerPlace) -> CheckDefinition {
         var moved = self
         moved.node = new.node
-        moved.machine = new.kept(old.machine(keptAs: machine))
+        moved.machine = new.storedMachine(old.machine(storedAs: machine))
         return moved
     }
 }

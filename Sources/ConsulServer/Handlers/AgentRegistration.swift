@@ -6,40 +6,52 @@ import StateMachine
 
 /// Registers and deregisters services and checks of the programs that ask this server.
 enum AgentRegistration {
-    static func service(_ request: Request, _ loop: ConsulLoop) throws(StateError) -> HandlerAction
-    {
-        let body: ServiceBody
-        do throws(DecodeError) {
-            body = try ServiceBody(json: request.json(loop.limits), form: .agent)
-        } catch {
-            return refused("Request decode failed: \(error.text)")
+    static func decodeService(
+        _ request: Request,
+        on loop: ConsulLoop
+    ) throws(Response) -> ServiceBody {
+        let body = try request.decodeBody(on: loop) { json throws(DecodeError) in
+            try ServiceBody(json: json, form: .agent)
         }
-        if let objection = body.objection { return refused(objection) }
-        if let step = ReadStep.wait(request, loop, for: .leader) { return step }
-        if let objection = AgentCheckDefinition.objection(to: body.checks, loop) {
-            return objection
-        }
-        if try AgentPlacement.lacksServers(for: body.definition().id, loop), loop.mayAwaitStart() {
+        if let error = body.objection { throw Response.text(400, error) }
+        return body
+    }
+
+    static func service(
+        _ body: ServiceBody,
+        for request: Request,
+        on loop: ConsulLoop
+    ) throws(StateError) -> HandlerAction {
+        if let wait = request.wait(for: .leader, on: loop) { return wait }
+        if let refusal = AgentCheckDefinition.refusal(of: body.checks, on: loop) { return refusal }
+        if try AgentPlacement.lacksServers(for: body.definition().id, on: loop),
+            loop.mayAwaitStart()
+        {
             return .wait(request, .consistent)
         }
-        return .propose(try register(body, request, loop), .agentWrite)
+        return .propose(try register(body, for: request, on: loop), .agentWrite)
     }
 
     private static func register(
         _ body: ServiceBody,
-        _ request: Request,
-        _ loop: ConsulLoop
+        for request: Request,
+        on loop: ConsulLoop
     ) throws(StateError) -> [[UInt8]] {
         var service = body.definition().withTaggedAddresses
-        let isBound = body.checks.contains { $0.probe.looksAtMachine }
-        let target = try AgentPlacement.target(for: service, isBound: isBound, request, loop)
+        let isMachineLocal = body.checks.contains { $0.probe.looksAtMachine }
+        let target = try AgentPlacement.target(
+            for: service,
+            isMachineLocal: isMachineLocal,
+            request: request,
+            on: loop
+        )
         let node = target.server.node
-        service.machine = target.keptMachine
+        service.machine = target.storedMachine
         var checks: [CheckDefinition] = []
         for check in body.namedChecks(of: service.id) {
-            let old = try stored(check.id, on: target.oldNode, loop)
-            var check = AgentCheckDefinition.make(check, on: node, old: old, loop.limits)
-            check.machine = target.keptMachine
+            let old = try storedCheck(check.id, node: target.oldNode, on: loop)
+            var check = AgentCheckDefinition.make(check, on: node, old: old, limits: loop.limits)
+            check.machine = target.storedMachine
             checks.append(check)
         }
         if node == loop.place.node, checks.contains(where: { $0.probe != nil }) {
@@ -47,7 +59,7 @@ enum AgentRegistration {
         }
         var removed: [ByteString] = []
         if replacesChecks(request) {
-            removed = try AgentHandler.checks(of: [service.id], on: target.oldNode, loop)
+            removed = try AgentHandler.nodeChecks(of: [service.id], node: target.oldNode, on: loop)
                 .of(service: service.id).map(\.definition)
                 .filter { old in
                     old.serviceID == service.id && !checks.contains { $0.id == old.id }
@@ -63,7 +75,7 @@ enum AgentRegistration {
             for check in checks { operations.append(.check(.set, check, index: 0)) }
             return [Transaction(operations).encode(request.definitionHeader(loop))]
         }
-        var command = Register(node: try entry(of: node, loop), skipNodeUpdate: true)
+        var command = Register(node: try entry(of: node, on: loop), skipNodeUpdate: true)
         command.service = service
         command.checks = checks
         var payloads = removed.map {
@@ -79,41 +91,52 @@ enum AgentRegistration {
         return value.isEmpty || value == "true"
     }
 
-    static func check(_ request: Request, _ loop: ConsulLoop) throws(StateError) -> HandlerAction {
-        var body: CheckBody
-        do throws(DecodeError) {
-            body = try CheckBody(json: request.json(loop.limits), form: .agent)
-        } catch {
-            return refused("Request decode failed: \(error.text)")
+    static func decodeCheck(_ request: Request, on loop: ConsulLoop) throws(Response) -> CheckBody {
+        let body = try request.decodeBody(on: loop) { json throws(DecodeError) in
+            try CheckBody(json: json, form: .agent)
         }
-        if let objection = body.objection { return refused(objection) }
-        if let step = ReadStep.wait(request, loop, for: .leader) { return step }
-        if let objection = AgentCheckDefinition.objection(to: [body], loop) { return objection }
+        if let error = body.objection { throw Response.text(400, error) }
+        return body
+    }
+
+    static func check(
+        _ body: CheckBody,
+        for request: Request,
+        on loop: ConsulLoop
+    ) throws(StateError) -> HandlerAction {
+        var body = body
+        if let wait = request.wait(for: .leader, on: loop) { return wait }
+        if let refusal = AgentCheckDefinition.refusal(of: [body], on: loop) { return refusal }
         if body.id.bytes.isEmpty { body.id = body.name }
         if !body.serviceID.bytes.isEmpty {
-            guard let service = try AgentPlacement.service(body.serviceID, request, loop) else {
-                let id = Strconv.quoted(body.serviceID.text)
-                return .respond(.text(404, "ServiceID \(id) does not exist"))
+            guard let service = try AgentPlacement.service(body.serviceID, for: request, on: loop)
+            else {
+                return .respond(notFound(service: body.serviceID))
             }
             guard
                 body.probe.arguments.isEmpty
-                    || AgentCheckDefinition.mayPlaceCommands(on: service.node, loop)
+                    || AgentCheckDefinition.mayPlaceCommands(onNode: service.node, on: loop)
             else {
                 let text =
                     "Until all servers are upgraded, register a command at its service's server"
                 return .respond(.text(500, "\(text), \(service.node)"))
             }
-            let old = try stored(body.id, on: service.node, loop)
-            var check = AgentCheckDefinition.make(body, on: service.node, old: old, loop.limits)
+            let old = try storedCheck(body.id, node: service.node, on: loop)
+            var check = AgentCheckDefinition.make(
+                body,
+                on: service.node,
+                old: old,
+                limits: loop.limits
+            )
             check.machine = service.definition.machine
-            return .propose([registration(of: check, request, loop)], .agentWrite)
+            return .propose([registration(of: check, for: request, on: loop)], .agentWrite)
         }
         // Without a service it goes with the server that is asked.
         let node = loop.place.node
-        let old = try AgentPlacement.check(body.id, request, loop)?.definition
-        var check = AgentCheckDefinition.make(body, on: node, old: old, loop.limits)
-        check.machine = loop.place.kept(loop.machine(of: request.client))
-        var payloads = [registration(of: check, request, loop)]
+        let old = try AgentPlacement.check(body.id, for: request, on: loop)?.definition
+        var check = AgentCheckDefinition.make(body, on: node, old: old, limits: loop.limits)
+        check.machine = loop.place.storedMachine(loop.machine(of: request.client))
+        var payloads = [registration(of: check, for: request, on: loop)]
         if let old, old.node != node {
             let removal = Deregister(node: old.node, checkID: old.id)
             payloads.insert(removal.encode(request.commandHeader), at: 0)
@@ -123,8 +146,8 @@ enum AgentRegistration {
 
     private static func registration(
         of check: CheckDefinition,
-        _ request: Request,
-        _ loop: ConsulLoop
+        for request: Request,
+        on loop: ConsulLoop
     ) -> [UInt8] {
         if check.probe != nil, check.node == loop.place.node { loop.settings.runChecks() }
         var command = Register(node: ConsulAgent.node(loop.settings), skipNodeUpdate: true)
@@ -132,13 +155,26 @@ enum AgentRegistration {
         return command.encode(request.definitionHeader(loop))
     }
 
-    static func deregisterService(
+    /// The service that a check names.
+    static func notFound(service id: ByteString) -> Response {
+        .text(404, "ServiceID \(Strconv.quoted(id.text)) does not exist")
+    }
+
+    static func decodeServiceID(
         _ request: Request,
-        _ loop: ConsulLoop
+        on loop: ConsulLoop
+    ) throws(Response) -> ByteString {
+        if request.suffix.isEmpty { throw Response.text(500, "ServiceID missing") }
+        return request.suffixName
+    }
+
+    static func deregisterService(
+        _ id: ByteString,
+        for request: Request,
+        on loop: ConsulLoop
     ) throws(StateError) -> HandlerAction {
-        if request.suffix.isEmpty { return .respond(.text(500, "ServiceID missing")) }
-        if let step = ReadStep.wait(request, loop, for: .leader) { return step }
-        guard let found = try AgentPlacement.service(request.suffixName, request, loop) else {
+        if let wait = request.wait(for: .leader, on: loop) { return wait }
+        guard let found = try AgentPlacement.service(id, for: request, on: loop) else {
             return .respond(.empty(200))
         }
         let command = Deregister(node: found.node, serviceID: found.definition.id)
@@ -147,28 +183,26 @@ enum AgentRegistration {
 
     static func deregisterCheck(
         _ request: Request,
-        _ loop: ConsulLoop
+        on loop: ConsulLoop
     ) throws(StateError) -> HandlerAction {
         if request.suffix.isEmpty { return .respond(.text(500, "CheckID missing")) }
         let id = request.suffixName
         if id == AgentHandler.ownCheck { return .respond(.empty(200)) }
-        if let step = ReadStep.wait(request, loop, for: .leader) { return step }
-        guard let found = try AgentPlacement.check(id, request, loop) else {
+        if let wait = request.wait(for: .leader, on: loop) { return wait }
+        guard let found = try AgentPlacement.check(id, for: request, on: loop) else {
             return .respond(.empty(200))
         }
         let command = Deregister(node: found.definition.node, checkID: id)
         return .propose([command.encode(request.commandHeader)], .agentWrite)
     }
 
-    private static func refused(_ text: String) -> HandlerAction { .respond(.text(400, text)) }
-
     // MARK: What goes into the log
 
     /// A check of a server's node, from the newest state.
-    private static func stored(
+    private static func storedCheck(
         _ check: ByteString,
-        on node: ByteString,
-        _ loop: ConsulLoop
+        node: ByteString,
+        on loop: ConsulLoop
     ) throws(StateError) -> CheckDefinition? {
         try loop.replica.read { view throws(StateError) in
             try view.check(node: node, id: check)?.definition
@@ -178,7 +212,7 @@ enum AgentRegistration {
     /// The entry of a server's node, which identifies the node and is not updated.
     private static func entry(
         of node: ByteString,
-        _ loop: ConsulLoop
+        on loop: ConsulLoop
     ) throws(StateError) -> NodeDefinition {
         if node == loop.place.node { return ConsulAgent.node(loop.settings) }
         let record = try loop.replica.read { view throws(StateError) in try view.node(node) }

@@ -10,19 +10,24 @@ package enum ServiceMove {
         _ service: ServiceRecord,
         from old: ServerPlace,
         to new: ServerPlace,
-        _ view: borrowing StateView
+        in view: borrowing StateView
     ) throws(StateError) -> [TransactionOperation] {
-        operations(service, try view.checks(of: service).map(\.definition), from: old, to: new)
+        operations(
+            service,
+            checks: try view.checks(of: service).map(\.definition),
+            from: old,
+            to: new
+        )
     }
 
     private static func operations(
         _ service: ServiceRecord,
-        _ checks: [CheckDefinition],
+        checks: [CheckDefinition],
         from old: ServerPlace,
         to new: ServerPlace
     ) -> [TransactionOperation] {
         var moved = service.definition
-        moved.machine = new.kept(old.machine(keptAs: moved.machine))
+        moved.machine = new.storedMachine(old.machine(storedAs: moved.machine))
         var operations: [TransactionOperation] = [
             .service(
                 .deleteIfUnchanged,
@@ -41,7 +46,7 @@ package enum ServiceMove {
     /// Whether a server is alive, as the leader sees it.
     static func isAlive(
         _ server: ServerPlace,
-        _ view: borrowing StateView
+        in view: borrowing StateView
     ) throws(StateError) -> Bool {
         let check = try view.check(node: server.node, id: CheckDefinition.ofAgent)
         return check.map { $0.definition.status != .critical } ?? false
@@ -51,10 +56,10 @@ package enum ServiceMove {
     static func free(
         for id: ByteString,
         among servers: [ServerPlace],
-        _ view: borrowing StateView
+        in view: borrowing StateView
     ) throws(StateError) -> ServerPlace? {
         for server in servers {
-            guard try isAlive(server, view), try view.service(node: server.node, id: id) == nil
+            guard try isAlive(server, in: view), try view.service(node: server.node, id: id) == nil
             else { continue }
             return server
         }
@@ -80,9 +85,9 @@ package enum ServiceMove {
             guard id != AgentHandler.ownService,
                 isMachineAlive || service.definition.machine != nil,
                 !checks.contains(where: \.looksAtMachine),
-                let new = try free(for: id, among: others, view)
+                let new = try free(for: id, among: others, in: view)
             else { continue }
-            moves.append(operations(service, checks, from: dead, to: new))
+            moves.append(operations(service, checks: checks, from: dead, to: new))
         }
         return moves
     }

@@ -1,18 +1,37 @@
 import Bytes
 import Commands
 import ConsulProtocol
+import Replica
+import StateMachine
 
 /// /v1/catalog/
 enum CatalogHandler {
-    static func register(_ request: Request, _ loop: ConsulLoop) -> HandlerAction {
-        let body: RegisterBody
-        do throws(DecodeError) {
-            body = try RegisterBody(json: request.json(loop.limits))
-        } catch {
-            return .respond(.text(400, "Request decode failed: \(error.text)"))
-        }
-        if let refusal = otherDatacenter(body.datacenter, loop) { return refusal }
-        if let problem = body.problem() { return .respond(.text(500, problem)) }
+    // MARK: Writes
+
+    static func decodeRegistration(
+        _ request: Request,
+        on loop: ConsulLoop
+    ) throws(Response) -> RegisterBody {
+        let body = try request.decodeBody(on: loop, with: RegisterBody.init(json:))
+        try requireOwnDatacenter(body.datacenter, on: loop)
+        if let error = body.problem() { throw Response.text(500, error) }
+        return body
+    }
+
+    static func registrationRequirement(
+        _ body: RegisterBody,
+        for request: Request,
+        on loop: ConsulLoop
+    ) -> Requirement {
+        if let name = body.service?.name { return .right(AccessRight(.service, .write, on: name)) }
+        return .right(AccessRight(.node, .write, on: body.node.name))
+    }
+
+    static func register(
+        _ body: RegisterBody,
+        for request: Request,
+        on loop: ConsulLoop
+    ) -> HandlerAction {
         var node = body.node
         node.datacenter = ByteString(loop.settings.datacenter)
         let command = Register(
@@ -28,15 +47,45 @@ enum CatalogHandler {
         return .propose([command.encode(request.definitionHeader(loop))], .catalogWrite)
     }
 
-    static func deregister(_ request: Request, _ loop: ConsulLoop) -> HandlerAction {
-        let body: DeregisterBody
-        do throws(DecodeError) {
-            body = try DeregisterBody(json: request.json(loop.limits))
-        } catch {
-            return .respond(.text(400, "Request decode failed: \(error.text)"))
+    static func decodeDeregistration(
+        _ request: Request,
+        on loop: ConsulLoop
+    ) throws(Response) -> DeregisterBody {
+        let body = try request.decodeBody(on: loop, with: DeregisterBody.init(json:))
+        try requireOwnDatacenter(body.datacenter, on: loop)
+        if body.node.bytes.isEmpty { throw Response.text(500, "Must provide node") }
+        return body
+    }
+
+    static func deregistrationRequirement(
+        _ body: DeregisterBody,
+        for request: Request,
+        on loop: ConsulLoop
+    ) throws(StateError) -> Requirement {
+        let nodeRight = AccessRight(.node, .write, on: body.node)
+        return try loop.replica.read { view throws(StateError) -> Requirement in
+            if !body.serviceID.bytes.isEmpty {
+                guard let service = try view.service(node: body.node, id: body.serviceID) else {
+                    let response = Response.text(500, "Unknown service ID '\(body.serviceID)'")
+                    return .missing(nodeRight, otherwise: .respond(response))
+                }
+                return .right(AccessRight(.service, .write, on: service.definition.name))
+            }
+            if body.checkID.bytes.isEmpty { return .right(nodeRight) }
+            guard let check = try view.check(node: body.node, id: body.checkID)?.definition else {
+                let response = Response.text(500, "Unknown check ID '\(body.checkID)'")
+                return .missing(nodeRight, otherwise: .respond(response))
+            }
+            let isOfNode = check.serviceID.bytes.isEmpty
+            return .right(isOfNode ? nodeRight : AccessRight(.write, toCheck: check))
         }
-        if let refusal = otherDatacenter(body.datacenter, loop) { return refusal }
-        if body.node.bytes.isEmpty { return .respond(.text(500, "Must provide node")) }
+    }
+
+    static func deregister(
+        _ body: DeregisterBody,
+        for request: Request,
+        on loop: ConsulLoop
+    ) -> HandlerAction {
         let command = Deregister(
             node: body.node,
             serviceID: body.serviceID,
@@ -45,12 +94,17 @@ enum CatalogHandler {
         return .propose([command.encode(request.commandHeader)], .catalogWrite)
     }
 
-    private static func otherDatacenter(_ name: ByteString, _ loop: ConsulLoop) -> HandlerAction? {
-        if name.bytes.isEmpty || name == ByteString(loop.settings.datacenter) { return nil }
-        return .respond(.text(500, "No path to datacenter"))
+    private static func requireOwnDatacenter(
+        _ name: ByteString,
+        on loop: ConsulLoop
+    ) throws(Response) {
+        if name.bytes.isEmpty || name == ByteString(loop.settings.datacenter) { return }
+        throw Response.text(500, "No path to datacenter")
     }
 
-    static func datacenters(_ request: Request, _ loop: ConsulLoop) -> Response {
+    // MARK: Reads
+
+    static func datacenters(_ request: Request, on loop: ConsulLoop) -> Response {
         let options: ReadOptions
         do throws(DecodeError) {
             options = try ReadOptions(now: request.parameters, cacheControl: request.cacheControl)
@@ -66,46 +120,33 @@ enum CatalogHandler {
         return response
     }
 
-    static func nodes(_ request: Request, _ loop: ConsulLoop) -> HandlerAction {
-        ReadStep.make(
-            request,
-            loop,
-            .nodes(ReadStep.selection(request)),
-            filter: Schemas.node
-        )
+    static func nodes(_ request: Request, on loop: ConsulLoop) throws(Response) -> QueryRequest {
+        let subject = StateQuery.Subject.nodes(QueryRequest.selection(request))
+        return try .decode(request, on: loop, subject: subject, filter: Schemas.node)
     }
 
-    static func services(_ request: Request, _ loop: ConsulLoop) -> HandlerAction {
-        // As in Consul since 1.14, instances that the filter excludes add no tags.
-        ReadStep.make(
-            request,
-            loop,
-            .services(ReadStep.selection(request)),
-            filter: Schemas.catalogService
-        )
+    /// As in Consul since 1.14, instances that the filter excludes add no tags.
+    static func services(_ request: Request, on loop: ConsulLoop) throws(Response) -> QueryRequest {
+        let subject = StateQuery.Subject.services(QueryRequest.selection(request))
+        return try .decode(request, on: loop, subject: subject, filter: Schemas.catalogService)
     }
 
-    static func service(_ request: Request, _ loop: ConsulLoop) -> HandlerAction {
-        if request.suffix.isEmpty { return .respond(.text(400, "Missing service name")) }
-        let subject = StateQuery.Subject.serviceInstances(
-            request.suffixName,
-            ReadStep.selection(request)
-        )
-        return ReadStep.make(request, loop, subject, filter: Schemas.catalogService)
+    static func service(_ request: Request, on loop: ConsulLoop) throws(Response) -> QueryRequest {
+        let name = try request.requiredSuffix("service name")
+        let subject = StateQuery.Subject.serviceInstances(name, QueryRequest.selection(request))
+        return try .decode(request, on: loop, subject: subject, filter: Schemas.catalogService)
     }
 
-    static func node(_ request: Request, _ loop: ConsulLoop) -> HandlerAction {
-        if request.suffix.isEmpty { return .respond(.text(400, "Missing node name")) }
-        return ReadStep.make(request, loop, .node(request.suffixName), filter: Schemas.service)
+    static func node(_ request: Request, on loop: ConsulLoop) throws(Response) -> QueryRequest {
+        let name = try request.requiredSuffix("node name")
+        return try .decode(request, on: loop, subject: .node(name), filter: Schemas.service)
     }
 
-    static func nodeServices(_ request: Request, _ loop: ConsulLoop) -> HandlerAction {
-        if request.suffix.isEmpty { return .respond(.text(400, "Missing node name")) }
-        return ReadStep.make(
-            request,
-            loop,
-            .nodeServices(request.suffixName),
-            filter: Schemas.service
-        )
+    static func nodeServices(
+        _ request: Request,
+        on loop: ConsulLoop
+    ) throws(Response) -> QueryRequest {
+        let name = try request.requiredSuffix("node name")
+        return try .decode(request, on: loop, subject: .nodeServices(name), filter: Schemas.service)
     }
 }

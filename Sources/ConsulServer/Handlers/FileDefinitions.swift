@@ -57,13 +57,13 @@ package struct FileDefinitions: Sendable {
             let service = body.definition().withTaggedAddresses
             command.service = service
             command.checks = body.namedChecks(of: service.id).map { check in
-                definition(of: check, on: loop, oldChecks)
+                definition(of: check, on: loop, stored: oldChecks)
             }
             wanted.append(command)
         }
         if !checks.isEmpty {
             var command = Register(node: ConsulAgent.node(loop.settings), skipNodeUpdate: true)
-            command.checks = checks.map { definition(of: $0, on: loop, oldChecks) }
+            command.checks = checks.map { definition(of: $0, on: loop, stored: oldChecks) }
             wanted.append(command)
         }
         let serviceIDs = Set(wanted.compactMap { $0.service?.id })
@@ -93,10 +93,10 @@ package struct FileDefinitions: Sendable {
     private func definition(
         of check: CheckBody,
         on loop: ConsulLoop,
-        _ stored: [CheckDefinition]
+        stored: [CheckDefinition]
     ) -> CheckDefinition {
         let old = stored.first { $0.id == check.id }
-        return AgentCheckDefinition.make(check, on: loop.place.node, old: old, loop.limits)
+        return AgentCheckDefinition.make(check, on: loop.place.node, old: old, limits: loop.limits)
     }
 }
 

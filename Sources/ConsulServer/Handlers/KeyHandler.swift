@@ -5,39 +5,56 @@ import NIOCore
 
 /// /v1/kv/
 enum KeyHandler {
-    static func step(_ request: Request, _ loop: ConsulLoop) -> HandlerAction {
-        let options: ReadOptions
-        do throws(DecodeError) {
-            options = try ReadOptions(
-                request.parameters,
-                cacheControl: request.cacheControl,
-                limits: loop.limits
-            )
-        } catch {
-            return .respond(.text(400, error.text))
-        }
+    enum Input {
+        case read(QueryRequest)
+        case write(Write)
+    }
+
+    /// The key is the rest of the request's path, and the value its body.
+    struct Write {
+        var verb: KeyVerb
+        var flags: UInt64 = 0
+        var index: UInt64 = 0
+        var session: ByteString = ""
+    }
+
+    static func decode(_ request: Request, on loop: ConsulLoop) throws(Response) -> Input {
+        let options = try QueryRequest.decodeOptions(request, on: loop)
         guard request.suffix.count <= loop.limits.keyBytesMax else {
-            return .respond(.text(413, "Key of \(request.suffix.count) bytes too large"))
+            throw Response.text(413, "Key of \(request.suffix.count) bytes too large")
         }
-        if loop.limits.validatesKeys, let problem = KeyRules.problem(request.suffix) {
-            return .respond(.text(400, problem))
+        if loop.limits.validatesKeys, let error = KeyRules.validationError(of: request.suffix) {
+            throw Response.text(400, error)
         }
-        do throws(DecodeError) {
-            return switch request.method {
-            case .get: get(request, options)
-            case .put: try put(request)
-            default: try delete(request)
-            }
-        } catch {
-            return .respond(.text(500, error.text))
+        return switch request.method {
+        case .get: .read(QueryRequest(query: try decodeGet(request), options: options))
+        case .put: .write(try decodePut(request))
+        default: .write(try decodeDelete(request))
         }
     }
 
-    private static let missingKey = HandlerAction.respond(.text(400, "Missing key name"))
+    static func requirement(
+        _ input: Input,
+        for request: Request,
+        on loop: ConsulLoop
+    ) -> Requirement {
+        guard case .read(let read) = input else {
+            return .right(AccessRight(.key, .write, on: request.suffixName))
+        }
+        guard case .key(let key, _) = read.query.subject else { return .rows(of: .key) }
+        return .right(AccessRight(.key, .read, on: key))
+    }
 
-    // MARK: Reading
+    static func handle(_ input: Input, for request: Request, on loop: ConsulLoop) -> HandlerAction {
+        switch input {
+        case .read(let read): read.action(for: request)
+        case .write(let write): .propose([encode(write, for: request)], .keyWrite)
+        }
+    }
 
-    private static func get(_ request: Request, _ options: ReadOptions) -> HandlerAction {
+    private static let missingKey = Response.text(400, "Missing key name")
+
+    private static func decodeGet(_ request: Request) throws(Response) -> StateQuery {
         let parameters = request.parameters
         var query = StateQuery(subject: .key(request.suffixName, raw: false))
         if !parameters.isEmpty {
@@ -50,83 +67,75 @@ enum KeyHandler {
                 query.subject = .key(request.suffixName, raw: true)
             }
         }
-        if case .key(let key, _) = query.subject, key.bytes.isEmpty { return missingKey }
-        return .ask(query, options)
+        if case .key(let key, _) = query.subject, key.bytes.isEmpty { throw missingKey }
+        return query
     }
 
-    // MARK: Writing
-
-    private static func put(_ request: Request) throws(DecodeError) -> HandlerAction {
-        if request.suffix.isEmpty { return missingKey }
+    private static func decodePut(_ request: Request) throws(Response) -> Write {
+        if request.suffix.isEmpty { throw missingKey }
         let parameters = request.parameters
-        if parameters.isEmpty { return .propose([encode(request, .set)], .keyWrite) }
-        if let conflict = conflict(parameters, ["cas", "acquire", "release"]) { return conflict }
-        let flags =
-            parameters.has("flags") ? try Strconv.parseUnsigned(parameters.first("flags")) : 0
+        if parameters.isEmpty { return Write(verb: .set) }
+        try requireAtMostOne(of: ["cas", "acquire", "release"], in: parameters)
+        let flags = parameters.has("flags") ? try number(parameters.first("flags")) : 0
         if parameters.has("cas") {
-            let index = try Strconv.parseUnsigned(parameters.first("cas"))
-            let payload = encode(request, .setIfUnchanged, flags: flags, index: index)
-            return .propose([payload], .keyWrite)
+            let index = try number(parameters.first("cas"))
+            return Write(verb: .setIfUnchanged, flags: flags, index: index)
         }
         for (name, verb) in [("acquire", KeyVerb.lock), ("release", .unlock)]
         where parameters.has(name) {
             let session = ByteString(parameters.first(name)).lowercased
-            let payload = encode(request, verb, flags: flags, session: session)
-            return .propose([payload], .keyWrite)
+            return Write(verb: verb, flags: flags, session: session)
         }
-        return .propose([encode(request, .set, flags: flags)], .keyWrite)
+        return Write(verb: .set, flags: flags)
     }
 
-    private static func delete(_ request: Request) throws(DecodeError) -> HandlerAction {
+    private static func decodeDelete(_ request: Request) throws(Response) -> Write {
         let parameters = request.parameters
-        if let conflict = conflict(parameters, ["recurse", "cas"]) { return conflict }
-        if parameters.has("recurse") {
-            return .propose([encode(request, .deleteTree)], .keyWrite)
-        }
-        if request.suffix.isEmpty { return missingKey }
-        guard parameters.has("cas") else {
-            return .propose([encode(request, .delete)], .keyWrite)
-        }
-        let index = try Strconv.parseUnsigned(parameters.first("cas"))
-        return .propose([encode(request, .deleteIfUnchanged, index: index)], .keyWrite)
+        try requireAtMostOne(of: ["recurse", "cas"], in: parameters)
+        if parameters.has("recurse") { return Write(verb: .deleteTree) }
+        if request.suffix.isEmpty { throw missingKey }
+        guard parameters.has("cas") else { return Write(verb: .delete) }
+        return Write(verb: .deleteIfUnchanged, index: try number(parameters.first("cas")))
     }
 
-    private static func conflict(_ parameters: QueryParameters, _ names: [String]) -> HandlerAction?
-    {
+    private static func number(_ text: String) throws(Response) -> UInt64 {
+        do throws(DecodeError) {
+            return try Strconv.parseUnsigned(text)
+        } catch {
+            throw Response.text(500, error.text)
+        }
+    }
+
+    private static func requireAtMostOne(
+        of names: [String],
+        in parameters: QueryParameters
+    ) throws(Response) {
         var count = 0
         for name in names where parameters.has(name) { count += 1 }
-        guard count > 1 else { return nil }
-        return .respond(.text(400, "Conflicting flags: " + parameters.encoded()))
+        if count > 1 { throw Response.text(400, "Conflicting flags: " + parameters.encoded()) }
     }
 
-    private static func encode(
-        _ request: Request,
-        _ verb: KeyVerb,
-        flags: UInt64 = 0,
-        index: UInt64 = 0,
-        session: ByteString = ""
-    ) -> [UInt8] {
-        let hasValue = request.method == .put
+    private static func encode(_ write: Write, for request: Request) -> [UInt8] {
         let empty: [UInt8] = []
-        guard hasValue, let body = request.body else {
+        guard request.method == .put, let body = request.body else {
             return KeyEncoder.encode(
                 request.commandHeader,
-                verb,
+                write.verb,
                 key: request.suffix.rawSpan,
                 value: empty.rawSpan,
-                flags: flags,
-                index: index,
-                session: session
+                flags: write.flags,
+                index: write.index,
+                session: write.session
             )
         }
         return KeyEncoder.encode(
             request.commandHeader,
-            verb,
+            write.verb,
             key: request.suffix.rawSpan,
             value: body.readableBytesSpan,
-            flags: flags,
-            index: index,
-            session: session
+            flags: write.flags,
+            index: write.index,
+            session: write.session
         )
     }
 }

@@ -37,18 +37,18 @@ package struct HealthQuery: Equatable, Sendable {
 
 /// /livez, /readyz and /v1/roost/log-level.
 enum NodeHandler {
-    static func respond(_ request: Request, _ loop: ConsulLoop) -> Response {
-        switch request.endpoint {
-        case .livez: health(.live, request, loop)
-        case .readyz: health(.ready, request, loop)
-        default: logLevel(request, loop)
-        }
+    static func liveness(_ request: Request, on loop: ConsulLoop) -> Response {
+        health(.live, for: request, on: loop)
+    }
+
+    static func readiness(_ request: Request, on loop: ConsulLoop) -> Response {
+        health(.ready, for: request, on: loop)
     }
 
     private static func health(
         _ kind: HealthQuery.Kind,
-        _ request: Request,
-        _ loop: ConsulLoop
+        for request: Request,
+        on loop: ConsulLoop
     ) -> Response {
         let check = String(decoding: request.suffix, as: UTF8.self)
         let inquiry = HealthQuery(kind, check: check, request.parameters)
@@ -56,7 +56,7 @@ enum NodeHandler {
         return .text(result.status, String(decoding: result.body, as: UTF8.self))
     }
 
-    private static func logLevel(_ request: Request, _ loop: ConsulLoop) -> Response {
+    static func logLevel(_ request: Request, on loop: ConsulLoop) -> Response {
         guard request.method == .put else { return respond(loop.settings.inquire(.logLevel)) }
         let level = request.parameters.first("level")
         guard !level.isEmpty else { return .text(400, "missing ?level=") }

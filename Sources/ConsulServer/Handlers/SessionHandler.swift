@@ -7,15 +7,30 @@ import StateMachine
 
 /// /v1/session/
 enum SessionHandler {
-    static func create(_ request: Request, _ loop: ConsulLoop) -> HandlerAction {
-        var body = SessionBody()
-        if request.body != nil {
-            do throws(DecodeError) {
-                body = try SessionBody(json: request.json(loop.limits))
-            } catch {
-                return .respond(.text(400, "Request decode failed: \(error.text)"))
-            }
-        }
+    // MARK: Creating
+
+    static func decodeBody(
+        _ request: Request,
+        on loop: ConsulLoop
+    ) throws(Response) -> SessionBody {
+        if request.body == nil { return SessionBody() }
+        return try request.decodeBody(on: loop, with: SessionBody.init(json:))
+    }
+
+    static func creationRequirement(
+        _ body: SessionBody,
+        for request: Request,
+        on loop: ConsulLoop
+    ) -> Requirement {
+        .right(AccessRight(.session, .write, on: body.node ?? loop.place.node))
+    }
+
+    /// As in Consul, the fields are validated after the right is checked.
+    static func create(
+        _ body: SessionBody,
+        for request: Request,
+        on loop: ConsulLoop
+    ) -> HandlerAction {
         if body.node?.bytes.isEmpty == true { return .respond(.text(500, "Must provide Node")) }
         do throws(DecodeError) {
             let session = SessionDefinition(
@@ -36,62 +51,99 @@ enum SessionHandler {
         }
     }
 
-    static func destroy(_ request: Request, _ loop: ConsulLoop) -> HandlerAction {
-        if let refusal = identifierRefusal(request) { return .respond(refusal) }
-        let command = DestroyConsulSession(id: request.suffixName)
-        return .propose([command.encode(request.commandHeader)], .catalogWrite)
+    // MARK: Destroying and renewing
+
+    static func decodeID(_ request: Request, on loop: ConsulLoop) throws(Response) -> ByteString {
+        let id = try request.requiredSuffix("session")
+        guard let reason = UUIDText.lookupError(id.bytes) else { return id }
+        throw Response.text(500, ErrorTexts.sessionLookup(reason))
+    }
+
+    static func destructionRequirement(
+        _ id: ByteString,
+        for request: Request,
+        on loop: ConsulLoop
+    ) throws(StateError) -> Requirement {
+        try requirement(id, for: request, on: loop, ifMissing: .yes)
+    }
+
+    static func destroy(
+        _ id: ByteString,
+        for request: Request,
+        on loop: ConsulLoop
+    ) -> HandlerAction {
+        .propose([DestroyConsulSession(id: id).encode(request.commandHeader)], .catalogWrite)
+    }
+
+    static func renewalRequirement(
+        _ id: ByteString,
+        for request: Request,
+        on loop: ConsulLoop
+    ) throws(StateError) -> Requirement {
+        try requirement(id, for: request, on: loop, ifMissing: notFound(id))
     }
 
     /// Renews a session by a heartbeat, not a log entry. Reads the newest state, so that a session
     /// created through another server is found, and one that has expired is not renewed: clients
     /// conclude from the response whether they still hold their locks.
-    static func renew(_ request: Request, _ loop: ConsulLoop) -> HandlerAction {
-        if let refusal = identifierRefusal(request) { return .respond(refusal) }
-        if let step = ReadStep.wait(request, loop, for: .leader) { return step }
-        do throws(StateError) {
-            let id = request.suffixName
-            let record = try loop.replica.read { view throws(StateError) in
-                try view.consulSession(id)
-            }
-            guard let record else {
-                return .respond(.text(404, "Session id '\(id)' not found"))
-            }
-            if record.definition.ttlMilliseconds > 0 {
-                loop.replica.touch(consulSession: record.definition.id)
-            }
-            var json = JSONWriter()
-            json.beginArray()
-            json.session(record)
-            json.endArray()
-            return .respond(.json(json.bytes))
-        } catch {
-            return .respond(.text(500, "\(error)"))
+    static func renew(
+        _ id: ByteString,
+        for request: Request,
+        on loop: ConsulLoop
+    ) throws(StateError) -> HandlerAction {
+        if let wait = request.wait(for: .leader, on: loop) { return wait }
+        guard let record = try session(id, on: loop) else { return .respond(notFound(id)) }
+        if record.definition.ttlMilliseconds > 0 {
+            loop.replica.touch(consulSession: record.definition.id)
         }
+        var json = JSONWriter()
+        json.beginArray()
+        json.session(record)
+        json.endArray()
+        return .respond(.json(json.bytes))
     }
 
-    static func info(_ request: Request, _ loop: ConsulLoop) -> HandlerAction {
-        if request.suffix.isEmpty { return .respond(.text(400, "Missing session")) }
-        if let reason = UUIDText.lookupError(request.suffix) {
-            var response = Response.text(500, ErrorTexts.sessionLookup(reason))
-            response.head.metadata = ResponseMetadata(index: 1, knowsLeader: false)
-            return .respond(response)
+    /// A session counts as missing only in the newest state.
+    private static func requirement(
+        _ id: ByteString,
+        for request: Request,
+        on loop: ConsulLoop,
+        ifMissing response: @autoclosure () -> Response
+    ) throws(StateError) -> Requirement {
+        if let node = try session(id, on: loop)?.definition.node {
+            return .right(AccessRight(.session, .write, on: node))
         }
-        return ReadStep.make(request, loop, .session(request.suffixName), saysConsistency: false)
+        let action = request.wait(for: .leader, on: loop) ?? .respond(response())
+        return .missing(AccessRight(.session, .write), otherwise: action)
     }
 
-    static func node(_ request: Request, _ loop: ConsulLoop) -> HandlerAction {
-        if request.suffix.isEmpty { return .respond(.text(400, "Missing node name")) }
-        let subject = StateQuery.Subject.nodeSessions(request.suffixName)
-        return ReadStep.make(request, loop, subject, saysConsistency: false)
+    private static func session(
+        _ id: ByteString,
+        on loop: ConsulLoop
+    ) throws(StateError) -> SessionRecord? {
+        try loop.replica.read { view throws(StateError) in try view.consulSession(id) }
     }
 
-    static func list(_ request: Request, _ loop: ConsulLoop) -> HandlerAction {
-        ReadStep.make(request, loop, .sessions, saysConsistency: false)
+    private static func notFound(_ id: ByteString) -> Response {
+        .text(404, "Session id '\(id)' not found")
     }
 
-    static func identifierRefusal(_ request: Request) -> Response? {
-        if request.suffix.isEmpty { return .text(400, "Missing session") }
-        guard let reason = UUIDText.lookupError(request.suffix) else { return nil }
-        return .text(500, ErrorTexts.sessionLookup(reason))
+    // MARK: Reading
+
+    static func info(_ request: Request, on loop: ConsulLoop) throws(Response) -> QueryRequest {
+        let id = try request.requiredSuffix("session")
+        if let reason = UUIDText.lookupError(id.bytes) {
+            throw Response.textWithIndex(500, ErrorTexts.sessionLookup(reason))
+        }
+        return try .decode(request, on: loop, subject: .session(id), namesConsistency: false)
+    }
+
+    static func node(_ request: Request, on loop: ConsulLoop) throws(Response) -> QueryRequest {
+        let name = try request.requiredSuffix("node name")
+        return try .decode(request, on: loop, subject: .nodeSessions(name), namesConsistency: false)
+    }
+
+    static func list(_ request: Request, on loop: ConsulLoop) throws(Response) -> QueryRequest {
+        try .decode(request, on: loop, subject: .sessions, namesConsistency: false)
     }
 }

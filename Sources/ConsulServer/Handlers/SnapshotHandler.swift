@@ -3,14 +3,16 @@ package import Replica
 
 /// /v1/snapshot: the whole state as a file, in the format of Consul's snapshots.
 enum SnapshotHandler {
-    static func step(_ request: Request) -> HandlerAction {
+    static func export(_ request: Request, on loop: ConsulLoop) -> HandlerAction {
         .export(isStale: request.parameters.has("stale"))
     }
 
     /// Consul restores into the running cluster; here a restore creates a new one. Refused before
     /// the body is received, which may be of any size.
     static func refusal(_ request: Request) -> Response? {
-        guard request.endpoint == .snapshot, request.method == .put else { return nil }
+        guard request.method == .put, request.endpoint.flags.contains(.refusesRestore) else {
+            return nil
+        }
         return .text(
             501,
             "cannot restore into a running cluster; run "

@@ -7,7 +7,7 @@ import StateMachine
 /// /v1/status/, the root, and endpoints that only have an empty response yet.
 enum StatusHandler {
     /// The root, and the paths that are not served.
-    static func root(_ request: Request) -> Response {
+    static func root(_ request: Request, on loop: ConsulLoop) -> Response {
         var response = Response.text(200, "Consul Agent")
         if !request.suffix.isEmpty {
             let isOfAPI = "/\(request.suffixName)".contains("/v1/")
@@ -18,47 +18,49 @@ enum StatusHandler {
     }
 
     /// /v1/operator/usage
-    static func usage(_ request: Request, _ loop: ConsulLoop) -> HandlerAction {
-        ReadStep.make(request, loop, .usage(datacenter: ByteString(loop.settings.datacenter)))
+    static func usage(_ request: Request, on loop: ConsulLoop) throws(Response) -> QueryRequest {
+        let datacenter = ByteString(loop.settings.datacenter)
+        return try .decode(request, on: loop, subject: .usage(datacenter: datacenter))
     }
 
-    static func leader(_ request: Request, _ loop: ConsulLoop) -> Response {
-        if case .failure(let error) = ReadStep.options(request, loop) {
-            return .text(400, error.text)
-        }
+    static func leader(
+        _ options: ReadOptions,
+        for request: Request,
+        on loop: ConsulLoop
+    ) -> HandlerAction {
         var json = JSONWriter()
         json.string(loop.status.leaderAddress)
-        return .json(json.bytes)
+        return .respond(.json(json.bytes))
     }
 
-    static func peers(_ request: Request, _ loop: ConsulLoop) -> Response {
-        if case .failure(let error) = ReadStep.options(request, loop) {
-            return .text(400, error.text)
-        }
+    static func peers(
+        _ options: ReadOptions,
+        for request: Request,
+        on loop: ConsulLoop
+    ) -> HandlerAction {
         var json = JSONWriter()
         json.texts(loop.status.peerAddresses.map { ByteString($0) })
-        return .json(json.bytes)
+        return .respond(.json(json.bytes))
     }
 
-    /// The response of an unused Consul, for features that do not exist here.
-    static func standIn(_ request: Request, _ loop: ConsulLoop) -> Response {
-        switch request.endpoint {
-        case .eventList: .json(Array("[]".utf8), metadata: indexOnly)
-        case .coordinateNodes: .json(Array("[]".utf8), metadata: loop.metadata(index: 1))
-        case .preparedQueries where request.method == .get:
-            .json(Array("[]".utf8), metadata: loop.metadata(index: 1, effective: .leader))
-        case .coordinateDatacenters: .json(datacenters(loop))
-        default: .text(501, "not implemented")
-        }
-    }
+    // MARK: Features that do not exist here, as an unused Consul shows them
 
-    private static var indexOnly: ResponseMetadata {
+    static func events(_ request: Request, on loop: ConsulLoop) -> Response {
         var metadata = ResponseMetadata(index: 1)
         metadata.tellsLeader = false
-        return metadata
+        return .json(Array("[]".utf8), metadata: metadata)
     }
 
-    private static func datacenters(_ loop: ConsulLoop) -> [UInt8] {
+    static func preparedQueries(_ request: Request, on loop: ConsulLoop) -> Response {
+        guard request.method == .get else { return .text(501, "not implemented") }
+        return .json(Array("[]".utf8), metadata: loop.metadata(index: 1, effective: .leader))
+    }
+
+    static func coordinateNodes(_ request: Request, on loop: ConsulLoop) -> Response {
+        .json(Array("[]".utf8), metadata: loop.metadata(index: 1))
+    }
+
+    static func coordinateDatacenters(_ request: Request, on loop: ConsulLoop) -> Response {
         var json = JSONWriter()
         json.beginArray()
         json.beginObject()
@@ -68,24 +70,25 @@ enum StatusHandler {
         json.texts([])
         json.endObject()
         json.endArray()
-        return json.bytes
+        return .json(json.bytes)
     }
+
+    // MARK: Raft
 
     /// /v1/operator/raft/configuration. The ID of a member that is not in the catalog yet is its
     /// address.
-    static func raftConfiguration(_ loop: ConsulLoop) -> Response {
+    static func raftConfiguration(
+        _ request: Request,
+        on loop: ConsulLoop
+    ) throws(StateError) -> Response {
         let status = loop.status
         var servers: [(server: ReplicaStatus.Server, id: ByteString)] = []
-        do throws(StateError) {
-            for server in status.servers {
-                let record = try loop.replica.read { view throws(StateError) in
-                    try view.node(ByteString(server.name))
-                }
-                let id = record?.definition.id ?? ""
-                servers.append((server, id.bytes.isEmpty ? ByteString(server.address) : id))
+        for server in status.servers {
+            let record = try loop.replica.read { view throws(StateError) in
+                try view.node(ByteString(server.name))
             }
-        } catch {
-            return .text(500, "\(error)")
+            let id = record?.definition.id ?? ""
+            servers.append((server, id.bytes.isEmpty ? ByteString(server.address) : id))
         }
         var json = JSONWriter()
         json.beginObject()

@@ -6,94 +6,99 @@ import StateMachine
 
 /// /v1/txn
 enum TransactionHandler {
-    static func step(_ request: Request, _ loop: ConsulLoop) -> HandlerAction {
-        let (body, consistency): (TransactionBody, Consistency)
-        switch parsed(request, loop) {
-        case .success(let read): (body, consistency) = (read.body, read.consistency)
-        case .failure(let refusal): return .respond(.text(refusal.status, refusal.text))
+    struct Input {
+        var body: TransactionBody
+        /// How fresh the response to a read-only transaction must be.
+        var consistency = Consistency.leader
+    }
+
+    static func decode(_ request: Request, on loop: ConsulLoop) throws(Response) -> Input {
+        let body = try request.decodeBody(
+            on: loop,
+            errorPrefix: "Failed to parse body",
+            with: TransactionBody.init(json:)
+        )
+        var input = Input(body: body)
+        if body.isReadOnly {
+            input.consistency = try QueryRequest.decodeOptions(request, on: loop).consistency
         }
-        let readOnly = body.isReadOnly ? ReadOnlyNote(loop) : nil
-        let problems = body.incomplete.isEmpty ? body.futile : body.incomplete
-        guard problems.isEmpty else {
-            return .respond(rolledBack(problems.map { ($0.operation, $0.text) }, readOnly))
+        try checkSizes(body, limits: loop.limits)
+        guard body.incomplete.isEmpty else {
+            let errors = body.incomplete.map { (operation: $0.operation, text: $0.text) }
+            throw rolledBack(errors, readOnly: ReadOnlyNote(of: body, on: loop))
         }
-        let transaction = Transaction(body.operations.map { here($0, loop) })
+        return input
+    }
+
+    private static func checkSizes(_ body: TransactionBody, limits: ConsulLimits) throws(Response) {
+        let countMax = limits.transactionOperationsMax
+        guard body.count <= countMax else {
+            let text = "Transaction contains too many operations (\(body.count) > \(countMax))"
+            throw Response.text(413, text)
+        }
+        for case .key(let operation) in body.operations
+        where operation.value.count > limits.valueBytesMax {
+            let key = Strconv.quoted(operation.key.text)
+            let sizes = "\(operation.value.count) > \(limits.valueBytesMax) bytes"
+            throw Response.text(413, "Value for key \(key) is too large (\(sizes))")
+        }
+    }
+
+    /// Each write and check that the client may not make is an error of its own. Plain reads need
+    /// no right; their results are filtered (Txn.preCheck, kvsPreApply).
+    static func requirement(
+        _ input: Input,
+        for request: Request,
+        on loop: ConsulLoop
+    ) -> Requirement {
+        let body = input.body
+        var errors: [(operation: Int, text: String)] = []
+        // Consul takes an unknown verb for a write.
+        if !request.allows(AccessRight(.key, .write)) {
+            errors = body.unsatisfiable.map { ($0.operation, ErrorTexts.permissionDenied) }
+        }
+        for (operation, place) in zip(body.operations, body.places) {
+            guard let right = operation.neededRight, !request.allows(right) else { continue }
+            errors.append((place, ErrorTexts.denied(request.authorizer?.accessor, lacks: right)))
+        }
+        if errors.isEmpty { return .nothing }
+        errors.sort { $0.operation < $1.operation }
+        return .denied(rolledBack(errors, readOnly: ReadOnlyNote(of: body, on: loop)))
+    }
+
+    static func handle(
+        _ input: Input,
+        for request: Request,
+        on loop: ConsulLoop
+    ) throws(StateError) -> HandlerAction {
+        let body = input.body
+        let readOnly = ReadOnlyNote(of: body, on: loop)
+        guard body.unsatisfiable.isEmpty else {
+            let errors = body.unsatisfiable.map { (operation: $0.operation, text: $0.text) }
+            return .respond(rolledBack(errors, readOnly: readOnly))
+        }
+        let transaction = Transaction(body.operations.map { inOwnDatacenter($0, on: loop) })
         guard let readOnly else {
             return .propose(
                 [transaction.encode(request.definitionHeader(loop))],
                 .transaction(operations: body.operations, places: body.places)
             )
         }
-        return ReadStep.wait(request, loop, for: consistency)
-            ?? .respond(read(transaction, body, readOnly, loop))
-    }
-
-    /// For a client that may neither read nor write. Writes and checks are refused; reads find
-    /// nothing (Txn.preCheck, kvsPreApply).
-    static func denied(_ request: Request, _ loop: ConsulLoop) -> HandlerAction {
-        let (body, consistency): (TransactionBody, Consistency)
-        switch parsed(request, loop) {
-        case .success(let read): (body, consistency) = (read.body, read.consistency)
-        case .failure(let refusal): return .respond(.text(refusal.status, refusal.text))
+        if let wait = request.wait(for: input.consistency, on: loop) { return wait }
+        let found = try loop.replica.read { view throws(StateError) in
+            try view.transaction(transaction)
         }
-        let readOnly = body.isReadOnly ? ReadOnlyNote(loop) : nil
-        guard body.incomplete.isEmpty else {
-            return .respond(rolledBack(body.incomplete.map { ($0.operation, $0.text) }, readOnly))
+        guard var outcome = found else {
+            return .respond(.text(500, "a transaction that reads has writes"))
         }
-        var problems = body.futile.map {
-            (operation: $0.operation, text: ErrorTexts.permissionDenied)
-        }
-        for (operation, place) in zip(body.operations, body.places) {
-            guard let right = operation.neededRight else { continue }
-            problems.append((place, ErrorTexts.denied(request.accessor, lacks: right)))
-        }
-        guard let readOnly, problems.isEmpty else {
-            return .respond(rolledBack(problems.sorted { $0.operation < $1.operation }, readOnly))
-        }
-        return ReadStep.wait(request, loop, for: consistency)
-            ?? .respond(read(Transaction(body.operations), body, readOnly, loop, isHidden: true))
-    }
-
-    private struct Refusal: Error {
-        var status: Int
-        var text: String
-    }
-
-    private struct Demand {
-        var body: TransactionBody
-        /// How fresh the response to a read-only transaction must be.
-        var consistency = Consistency.leader
-    }
-
-    private static func parsed(
-        _ request: Request,
-        _ loop: ConsulLoop
-    ) -> Result<Demand, Refusal> {
-        let body: TransactionBody
-        do throws(DecodeError) {
-            body = try TransactionBody(json: request.json(loop.limits))
-        } catch {
-            return .failure(Refusal(status: 400, text: "Failed to parse body: \(error.text)"))
-        }
-        var demand = Demand(body: body)
-        if body.isReadOnly {
-            switch ReadStep.options(request, loop) {
-            case .success(let options): demand.consistency = options.consistency
-            case .failure(let error): return .failure(Refusal(status: 400, text: error.text))
-            }
-        }
-        let max = loop.limits.transactionOperationsMax
-        guard body.count <= max else {
-            let text = "Transaction contains too many operations (\(body.count) > \(max))"
-            return .failure(Refusal(status: 413, text: text))
-        }
-        return .success(demand)
+        outcome.results.removeAll { !request.allows($0.neededRight) }
+        return .respond(respond(outcome, body.operations, body.places, readOnly: readOnly))
     }
 
     /// Sets the datacenter of a node operation to this one.
-    private static func here(
+    private static func inOwnDatacenter(
         _ operation: TransactionOperation,
-        _ loop: ConsulLoop
+        on loop: ConsulLoop
     ) -> TransactionOperation {
         guard case .node(let verb, var node, let index) = operation else { return operation }
         node.datacenter = ByteString(loop.settings.datacenter)
@@ -104,30 +109,13 @@ enum TransactionHandler {
     struct ReadOnlyNote {
         let metadata: ResponseMetadata
 
-        init(_ loop: ConsulLoop) {
+        /// Nil for a transaction that writes.
+        init?(of body: TransactionBody, on loop: ConsulLoop) {
+            guard body.isReadOnly else { return nil }
             metadata = loop.metadata(index: nil)
         }
 
         func write(to json: inout JSONWriter) { json.members(of: metadata) }
-    }
-
-    private static func read(
-        _ transaction: Transaction,
-        _ body: TransactionBody,
-        _ note: ReadOnlyNote,
-        _ loop: ConsulLoop,
-        isHidden: Bool = false
-    ) -> Response {
-        do throws(StateError) {
-            var outcome = try loop.replica.read { view throws(StateError) in
-                try view.transaction(transaction)
-            }
-            if isHidden { outcome?.results = [] }
-            guard let outcome else { return .text(500, "a transaction that reads has writes") }
-            return respond(outcome, body.operations, body.places, readOnly: note)
-        } catch {
-            return .text(500, "\(error)")
-        }
     }
 
     static func respond(
@@ -137,7 +125,7 @@ enum TransactionHandler {
         readOnly: ReadOnlyNote?
     ) -> Response {
         guard outcome.failures.isEmpty else {
-            let problems = outcome.failures.map { failure in
+            let errors = outcome.failures.map { failure in
                 let isKnown = operations.indices.contains(failure.operation)
                 let text = ErrorTexts.text(
                     failure.error,
@@ -145,7 +133,7 @@ enum TransactionHandler {
                 )
                 return (isKnown ? places[failure.operation] : failure.operation, text)
             }
-            return rolledBack(problems, readOnly)
+            return rolledBack(errors, readOnly: readOnly)
         }
         if outcome.isTooLong {
             let done = readOnly == nil ? "transaction committed, but its" : "transaction"
@@ -155,7 +143,7 @@ enum TransactionHandler {
         json.beginObject()
         json.name("Results")
         json.beginArray()
-        for result in outcome.results { write(result, &json) }
+        for result in outcome.results { write(result, to: &json) }
         json.endArray()
         json.name("Errors")
         json.null()
@@ -165,8 +153,8 @@ enum TransactionHandler {
     }
 
     private static func rolledBack(
-        _ problems: [(operation: Int, text: String)],
-        _ readOnly: ReadOnlyNote?
+        _ errors: [(operation: Int, text: String)],
+        readOnly: ReadOnlyNote?
     ) -> Response {
         var json = JSONWriter()
         json.beginObject()
@@ -174,10 +162,10 @@ enum TransactionHandler {
         json.null()
         json.name("Errors")
         json.beginArray()
-        for problem in problems {
+        for error in errors {
             json.beginObject()
-            json.member("OpIndex", problem.operation)
-            json.member("What", ByteString(problem.text))
+            json.member("OpIndex", error.operation)
+            json.member("What", ByteString(error.text))
             json.endObject()
         }
         json.endArray()
@@ -186,7 +174,7 @@ enum TransactionHandler {
         return .json(json.bytes, metadata: readOnly?.metadata, status: 409)
     }
 
-    private static func write(_ result: TransactionResult, _ json: inout JSONWriter) {
+    private static func write(_ result: TransactionResult, to json: inout JSONWriter) {
         json.beginObject()
         switch result {
         case .key(let record, let withValue):
@@ -224,6 +212,18 @@ extension TransactionOperation {
             check.serviceID.bytes.isEmpty
                 ? AccessRight(.node, .write, on: check.node)
                 : AccessRight(.service, .write, on: check.serviceID)
+        }
+    }
+}
+
+extension TransactionResult {
+    /// The right without which it is left out of the response.
+    fileprivate var neededRight: AccessRight {
+        switch self {
+        case .key(let record, _): AccessRight(.key, .read, on: record.key)
+        case .node(let record): AccessRight(.node, .read, on: record.definition.name)
+        case .service(let record): AccessRight(.service, .read, on: record.definition.name)
+        case .check(let record): AccessRight(.read, toCheck: record.definition)
         }
     }
 }

@@ -8,7 +8,7 @@ import StateMachine
 /// /v1/roost/znodes: one page of a subtree. It shows what a ZooKeeper client without credentials
 /// can see: the stat of every znode, and the children of those that everybody may read.
 enum ZnodeHandler {
-    static func respond(_ request: Request, _ loop: ConsulLoop) -> Response {
+    static func page(_ request: Request, on loop: ConsulLoop) -> Response {
         let page: Page
         do throws(DecodeError) {
             page = try Page(request.parameters, loop.limits)
@@ -35,9 +35,9 @@ enum ZnodeHandler {
             guard root.first == 0x2f, root.count == 1 || root.last != 0x2f else {
                 throw DecodeError("invalid ?path=: must begin with a slash and not end with one")
             }
-            let depth = try Self.number(parameters, "depth", most: limits.treeDepthMax)
+            let depth = try Self.number(parameters, name: "depth", upTo: limits.treeDepthMax)
             walk = ZnodeWalk(root: root, depthMax: depth)
-            countMax = max(1, try Self.number(parameters, "limit", most: limits.treeNodesMax))
+            countMax = max(1, try Self.number(parameters, name: "limit", upTo: limits.treeNodesMax))
             guard parameters.has("after") else { return }
             let after = Array(parameters.first("after").utf8)
             guard !after.isEmpty, walk.contains(after) else {
@@ -48,14 +48,14 @@ enum ZnodeHandler {
 
         private static func number(
             _ parameters: QueryParameters,
-            _ name: String,
-            most: Int
+            name: String,
+            upTo limit: Int
         ) throws(DecodeError) -> Int {
-            guard parameters.has(name) else { return most }
+            guard parameters.has(name) else { return limit }
             guard let number = Int(parameters.first(name)), number >= 0 else {
                 throw DecodeError("invalid ?\(name)=: must be a whole number")
             }
-            return min(number, most)
+            return min(number, limit)
         }
     }
 
@@ -70,10 +70,10 @@ enum ZnodeHandler {
         json.beginArray()
         var last = page.after ?? page.walk.root
         var next: [UInt8]? = page.walk.root
-        if page.after != nil { next = try step(page.walk, last, in: view) }
+        if page.after != nil { next = try step(page.walk, path: last, in: view) }
         var count = 0
         while let path = next, count < page.countMax {
-            guard let isOpen = try write(path, in: view, &json) else {
+            guard let isOpen = try write(path, in: view, to: &json) else {
                 return .text(404, "znode \(String(decoding: path, as: UTF8.self)) not found")
             }
             count += 1
@@ -88,7 +88,7 @@ enum ZnodeHandler {
 
     private static func step(
         _ walk: ZnodeWalk,
-        _ path: [UInt8],
+        path: [UInt8],
         in view: borrowing StateView
     ) throws(StateError) -> [UInt8]? {
         var descends = false
@@ -108,7 +108,7 @@ enum ZnodeHandler {
     private static func write(
         _ path: [UInt8],
         in view: borrowing StateView,
-        _ json: inout JSONWriter
+        to json: inout JSONWriter
     ) throws(StateError) -> Bool? {
         guard let znode = try view.znode(path.rawSpan) else { return nil }
         let isOpen = try isOpen(znode, in: view)

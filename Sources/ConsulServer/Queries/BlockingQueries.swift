@@ -9,7 +9,7 @@ import Watches
 /// the queries that it concerns. Each is evaluated once, and encoded once for all clients that
 /// accept the plain form. As in Consul since 1.12, a query keeps waiting while it still finds
 /// nothing; a query of the catalog also while its result is the same. One that takes long is
-/// evaluated less often; see `QueryRests`.
+/// evaluated less often; see `QueryThrottle`.
 final class BlockingQueries {
     /// One query and its clients.
     private struct Entry {
@@ -26,8 +26,8 @@ final class BlockingQueries {
     private var parked: [ConsulConnection] = []
     private var deadlines: [Int64] = []
     private var nextDeadline = Int64.max
-    private var rests = QueryRests()
-    /// Queries to evaluate when their rests end.
+    private var throttle = QueryThrottle()
+    /// Queries to evaluate when they are no longer throttled.
     private var postponed: Set<BlockingQueryID> = []
     private var timer: Scheduled<Void>?
 
@@ -48,11 +48,7 @@ final class BlockingQueries {
 
     /// The result for a client that may wait; nil while the query is throttled.
     func evaluateUnlessThrottled(_ query: StateQuery, on loop: ConsulLoop) -> QueryResult? {
-        evaluateUnlessResting(query, on: loop)
-    }
-
-    func evaluateUnlessResting(_ query: StateQuery, on loop: ConsulLoop) -> QueryResult? {
-        if rests.end(of: query, now: loop.replica.clock.monotonic()) != nil { return nil }
+        if throttle.end(of: query, now: loop.replica.clock.monotonic()) != nil { return nil }
         if !postponed.isEmpty, let id = byQuery[query], postponed.contains(id) { return nil }
         return evaluate(query, on: loop)
     }
@@ -64,7 +60,7 @@ final class BlockingQueries {
         let began = clock.microseconds()
         let result = Evaluator.evaluate(query, on: loop)
         let took = clock.microseconds() - began
-        rests.evaluated(query, microseconds: took, now: clock.monotonic(), loop.limits)
+        throttle.record(query, microseconds: took, now: clock.monotonic(), limits: loop.limits)
         return result
     }
 
@@ -76,7 +72,7 @@ final class BlockingQueries {
     // MARK: Waiting
 
     /// Makes a client wait for a result whose index exceeds `minIndex`.
-    /// - Parameter latest: the current result, which was not new enough; nil: the query rests.
+    /// - Parameter latest: the current result, which was not new enough; nil: it is throttled.
     /// - Returns: false if there are too many queries.
     func wait(
         _ connection: ConsulConnection,
@@ -89,7 +85,7 @@ final class BlockingQueries {
         guard let id = identifier(of: query, latest: latest, on: loop) else { return false }
         let now = loop.replica.clock.monotonic()
         let deadline = now + milliseconds
-        if latest == nil { postpone(id, until: rests.end(of: query, now: now) ?? now, on: loop) }
+        if latest == nil { postpone(id, until: throttle.end(of: query, now: now) ?? now, on: loop) }
         guard var entry = removeEntry(id) else { return false }
         connection.queryPosition = Position(
             query: id,
@@ -171,7 +167,7 @@ final class BlockingQueries {
         guard Int(id.rawValue) < entries.count, let entry = entries[Int(id.rawValue)] else {
             return
         }
-        if let end = rests.end(of: entry.query, now: loop.replica.clock.monotonic()) {
+        if let end = throttle.end(of: entry.query, now: loop.replica.clock.monotonic()) {
             return postpone(id, until: end, on: loop)
         }
         if !postponed.isEmpty { postponed.remove(id) }
@@ -214,7 +210,7 @@ final class BlockingQueries {
     }
 
     /// Responds to clients whose timeout has passed, with the current result, and evaluates the
-    /// queries whose rests have ended.
+    /// queries that are no longer throttled.
     private func timeOut(on loop: ConsulLoop) {
         timer = nil
         nextDeadline = .max

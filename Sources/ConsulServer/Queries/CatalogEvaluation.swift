@@ -7,8 +7,8 @@ import StateMachine
 enum CatalogEvaluation {
     static func nodes(
         _ selection: StateQuery.Selection,
-        _ query: StateQuery,
-        _ view: borrowing StateView
+        for query: StateQuery,
+        in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
         var list = FilteredList(query, Schemas.node)
         let nodes = query.sorted(try view.nodes()) { $0.definition.name }
@@ -22,8 +22,8 @@ enum CatalogEvaluation {
     /// Names of services with all tags of their instances.
     static func services(
         _ selection: StateQuery.Selection,
-        _ query: StateQuery,
-        _ view: borrowing StateView
+        for query: StateQuery,
+        in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
         var tagsByName: [ByteString: Set<ByteString>] = [:]
         let looksAtNodes = !selection.nodeMetadata.isEmpty || !query.filter.isEmpty
@@ -57,9 +57,9 @@ enum CatalogEvaluation {
 
     static func instances(
         _ name: ByteString,
-        _ selection: StateQuery.Selection,
-        _ query: StateQuery,
-        _ view: borrowing StateView
+        selection: StateQuery.Selection,
+        for query: StateQuery,
+        in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
         var list = FilteredList(query, Schemas.catalogService)
         var index = try view.serviceIndex(name, withChecks: false)
@@ -79,8 +79,8 @@ enum CatalogEvaluation {
 
     static func node(
         _ name: ByteString,
-        _ query: StateQuery,
-        _ view: borrowing StateView
+        for query: StateQuery,
+        in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
         guard let node = try view.node(name) else {
             let index = try view.nodeIndex(name)
@@ -92,7 +92,7 @@ enum CatalogEvaluation {
         json.node(node)
         json.name("Services")
         json.beginObject()
-        for service in try filtered(try view.services(node: name), query) {
+        for service in try filtered(try view.services(node: name), for: query) {
             json.name(escaping: service.definition.id)
             json.service(service)
         }
@@ -103,8 +103,8 @@ enum CatalogEvaluation {
 
     static func nodeServices(
         _ name: ByteString,
-        _ query: StateQuery,
-        _ view: borrowing StateView
+        for query: StateQuery,
+        in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
         var json = JSONWriter()
         json.beginObject()
@@ -126,7 +126,7 @@ enum CatalogEvaluation {
             json.null()
         } else {
             json.beginArray()
-            for service in try filtered(services, query) { json.service(service) }
+            for service in try filtered(services, for: query) { json.service(service) }
             json.endArray()
         }
         json.endObject()
@@ -137,10 +137,10 @@ enum CatalogEvaluation {
     static func agentService(
         _ id: ByteString,
         on node: ByteString,
-        _ view: borrowing StateView
+        in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
         let index = try view.nodeIndex(node)
-        guard let service = try AgentPlacement.service(id, on: node, view) else {
+        guard let service = try AgentPlacement.service(id, on: node, in: view) else {
             return QueryResult(
                 response: AgentHandler.notFound(service: id),
                 index: index,
@@ -165,7 +165,7 @@ enum CatalogEvaluation {
     /// registered with such a kind, or as native.
     static func usage(
         _ datacenter: ByteString,
-        _ view: borrowing StateView
+        in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
         let services = try view.allServices().map(\.definition)
         let plain = services.filter { $0.kind.bytes.isEmpty && $0.name != AgentHandler.ownService }
@@ -198,7 +198,7 @@ enum CatalogEvaluation {
 
     private static func filtered(
         _ services: [ServiceRecord],
-        _ query: StateQuery
+        for query: StateQuery
     ) throws(StateError) -> [ServiceRecord] {
         if query.filter.isEmpty { return services }
         return services.filter { service in

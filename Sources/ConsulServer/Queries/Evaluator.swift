@@ -15,9 +15,9 @@ enum Evaluator {
         query.bytesMax = loop.limits.responseBytesMax
         do throws(StateError) {
             var evaluation = try loop.replica.read { view throws(StateError) in
-                try evaluate(query, view)
+                try evaluate(query, in: view)
             }
-            finish(&evaluation, query, loop)
+            finish(&evaluation, for: query, on: loop)
             return evaluation
         } catch {
             return QueryResult(response: .text(500, "\(error)"), index: 0)
@@ -26,46 +26,53 @@ enum Evaluator {
 
     private static func evaluate(
         _ query: StateQuery,
-        _ view: borrowing StateView
+        in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
         switch query.subject {
-        case .key(let key, let raw): try KeyEvaluation.key(key, raw: raw, view)
-        case .tree(let prefix): try KeyEvaluation.tree(prefix, view)
+        case .key(let key, let raw): try KeyEvaluation.key(key, raw: raw, in: view)
+        case .tree(let prefix): try KeyEvaluation.tree(prefix, in: view)
         case .keys(let prefix, let separator):
-            try KeyEvaluation.keys(prefix, separator: separator, view)
-        case .session(let id): try SessionEvaluation.session(id, view)
-        case .nodeSessions(let node): try SessionEvaluation.sessions(ofNode: node, view)
+            try KeyEvaluation.keys(prefix, separator: separator, in: view)
+        case .session(let id): try SessionEvaluation.session(id, in: view)
+        case .nodeSessions(let node): try SessionEvaluation.sessions(ofNode: node, in: view)
         case .sessions: try SessionEvaluation.sessions(view)
-        case .nodes(let selection): try CatalogEvaluation.nodes(selection, query, view)
-        case .services(let selection): try CatalogEvaluation.services(selection, query, view)
+        case .nodes(let selection): try CatalogEvaluation.nodes(selection, for: query, in: view)
+        case .services(let selection):
+            try CatalogEvaluation.services(selection, for: query, in: view)
         case .serviceInstances(let name, let selection):
-            try CatalogEvaluation.instances(name, selection, query, view)
-        case .node(let name): try CatalogEvaluation.node(name, query, view)
-        case .nodeServices(let name): try CatalogEvaluation.nodeServices(name, query, view)
-        case .nodeHealth(let name): try HealthEvaluation.node(name, query, view)
+            try CatalogEvaluation.instances(name, selection: selection, for: query, in: view)
+        case .node(let name): try CatalogEvaluation.node(name, for: query, in: view)
+        case .nodeServices(let name): try CatalogEvaluation.nodeServices(name, for: query, in: view)
+        case .nodeHealth(let name): try HealthEvaluation.node(name, for: query, in: view)
         case .serviceChecks(let name, let selection):
-            try HealthEvaluation.checks(name, selection, query, view)
+            try HealthEvaluation.checks(name, selection: selection, for: query, in: view)
         case .serviceHealth(let name, let selection, let passingOnly):
-            try HealthEvaluation.service(name, selection, passingOnly, query, view)
+            try HealthEvaluation.service(
+                name,
+                selection: selection,
+                passingOnly: passingOnly,
+                for: query,
+                in: view
+            )
         case .state(let state, let selection):
-            try HealthEvaluation.state(state, selection, query, view)
+            try HealthEvaluation.state(state, selection: selection, for: query, in: view)
         case .agentService(let node, let id):
-            try CatalogEvaluation.agentService(id, on: node, view)
-        case .usage(let datacenter): try CatalogEvaluation.usage(datacenter, view)
-        case .tokens(let selection): try TokenEvaluation.tokens(selection, view)
-        case .token(let accessor): try TokenEvaluation.token(accessor: accessor, view)
-        case .ownToken(let secret): try TokenEvaluation.token(secret: secret, view)
+            try CatalogEvaluation.agentService(id, on: node, in: view)
+        case .usage(let datacenter): try CatalogEvaluation.usage(datacenter, in: view)
+        case .tokens(let selection): try TokenEvaluation.tokens(selection, in: view)
+        case .token(let accessor): try TokenEvaluation.token(accessor: accessor, in: view)
+        case .ownToken(let secret): try TokenEvaluation.token(secret: secret, in: view)
         }
     }
 
     private static func finish(
         _ evaluation: inout QueryResult,
-        _ query: StateQuery,
-        _ loop: ConsulLoop
+        for query: StateQuery,
+        on loop: ConsulLoop
     ) {
         evaluation.index = max(1, evaluation.index)
         evaluation.isComparedByBody = query.subject.isComparedByBody
-        if query.isHidden { Hiding.hide(&evaluation, query) }
+        if query.isHidden { Hiding.hide(&evaluation, for: query) }
         let bytes = evaluation.response.body.count
         if bytes > query.bytesMax {
             evaluation.response = .text(500, ErrorTexts.tooLarge(bytes, loop.limits))

@@ -8,44 +8,44 @@ import StateMachine
 enum HealthEvaluation {
     static func node(
         _ name: ByteString,
-        _ query: StateQuery,
-        _ view: borrowing StateView
+        for query: StateQuery,
+        in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
         let checks = try view.checks(node: name)
         let index = try view.summary.indexes.checks
-        return QueryResult(response: list(checks, query), index: index)
+        return QueryResult(response: list(checks, for: query), index: index)
     }
 
     static func checks(
         _ service: ByteString,
-        _ selection: StateQuery.Selection,
-        _ query: StateQuery,
-        _ view: borrowing StateView
+        selection: StateQuery.Selection,
+        for query: StateQuery,
+        in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
-        let checks = try admitted(try view.checks(service: service), selection, view)
+        let checks = try admitted(try view.checks(service: service), selection: selection, in: view)
         let index = try view.serviceIndex(service, withChecks: true)
-        return QueryResult(response: list(checks, query), index: index)
+        return QueryResult(response: list(checks, for: query), index: index)
     }
 
     static func state(
         _ state: ByteString,
-        _ selection: StateQuery.Selection,
-        _ query: StateQuery,
-        _ view: borrowing StateView
+        selection: StateQuery.Selection,
+        for query: StateQuery,
+        in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
         let all = try state == "any" ? view.allChecks() : view.allChecks(status: CheckStatus(state))
-        let checks = try admitted(all, selection, view)
-        let index = try selection.index(view.summary.indexes.checks, view)
-        return QueryResult(response: list(checks, query), index: index)
+        let checks = try admitted(all, selection: selection, in: view)
+        let index = try selection.index(view.summary.indexes.checks, in: view)
+        return QueryResult(response: list(checks, for: query), index: index)
     }
 
     /// Instances of a service, each with its node, the node's checks and its own.
     static func service(
         _ name: ByteString,
-        _ selection: StateQuery.Selection,
-        _ passingOnly: Bool,
-        _ query: StateQuery,
-        _ view: borrowing StateView
+        selection: StateQuery.Selection,
+        passingOnly: Bool,
+        for query: StateQuery,
+        in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
         var list = FilteredList(query, Schemas.serviceHealth)
         var index = try view.serviceIndex(name, withChecks: true)
@@ -64,7 +64,7 @@ enum HealthEvaluation {
             if passingOnly, checks.contains(where: { $0.definition.status != .passing }) {
                 continue
             }
-            list.append { write(node, service, checks, &$0) }
+            list.append { write(node, service: service, checks: checks, to: &$0) }
         }
         return QueryResult(
             response: .json(list.finished()),
@@ -75,9 +75,9 @@ enum HealthEvaluation {
 
     private static func write(
         _ node: NodeRecord,
-        _ service: ServiceRecord,
-        _ checks: [CheckRecord],
-        _ json: inout JSONWriter
+        service: ServiceRecord,
+        checks: [CheckRecord],
+        to json: inout JSONWriter
     ) {
         json.beginObject()
         json.name("Node")
@@ -93,8 +93,8 @@ enum HealthEvaluation {
 
     private static func admitted(
         _ checks: [CheckRecord],
-        _ selection: StateQuery.Selection,
-        _ view: borrowing StateView
+        selection: StateQuery.Selection,
+        in view: borrowing StateView
     ) throws(StateError) -> [CheckRecord] {
         if selection.nodeMetadata.isEmpty { return checks }
         var result: [CheckRecord] = []
@@ -107,7 +107,7 @@ enum HealthEvaluation {
         return result
     }
 
-    private static func list(_ checks: [CheckRecord], _ query: StateQuery) -> Response {
+    private static func list(_ checks: [CheckRecord], for query: StateQuery) -> Response {
         var list = FilteredList(query, Schemas.check)
         for check in query.sorted(checks, by: { $0.definition.node }) {
             list.append { $0.check(check) }

@@ -9,7 +9,7 @@ enum KeyEvaluation {
     static func key(
         _ key: ByteString,
         raw: Bool,
-        _ view: borrowing StateView
+        in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
         guard let entry = try view.key(key.bytes.rawSpan) else {
             return missing(index: try view.missingKeyIndex)
@@ -19,7 +19,7 @@ enum KeyEvaluation {
             try view.forEachValuePiece(of: entry) { piece in json.out.append(piece) }
         } else {
             json.beginArray()
-            try append(entry, view, &json)
+            try append(entry, in: view, to: &json)
             json.endArray()
         }
         let content: ResponseHead.Content = raw ? .raw : .json
@@ -29,14 +29,14 @@ enum KeyEvaluation {
 
     static func tree(
         _ prefix: ByteString,
-        _ view: borrowing StateView
+        in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
         var json = JSONWriter(reserving: 1024)
         var count = 0
         var highest: UInt64 = 0
         json.beginArray()
         try view.forEachKey(prefix: prefix.bytes.rawSpan) { entry throws(StateError) in
-            try append(entry, view, &json)
+            try append(entry, in: view, to: &json)
             count += 1
             highest = max(highest, entry.modifyIndex)
             return .next
@@ -55,7 +55,7 @@ enum KeyEvaluation {
     static func keys(
         _ prefix: ByteString,
         separator: ByteString,
-        _ view: borrowing StateView
+        in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
         var json = JSONWriter(reserving: 1024)
         var highest: UInt64 = 0
@@ -63,7 +63,12 @@ enum KeyEvaluation {
         json.beginArray()
         try view.forEachKey(prefix: prefix.bytes.rawSpan) { entry throws(StateError) in
             highest = max(highest, entry.modifyIndex)
-            guard let end = Self.end(of: entry.key, after: prefix.bytes.count, separator.bytes)
+            guard
+                let end = Self.end(
+                    of: entry.key,
+                    after: prefix.bytes.count,
+                    separator: separator.bytes
+                )
             else {
                 json.string(entry.key)
                 last = []
@@ -94,8 +99,8 @@ enum KeyEvaluation {
     /// encodes three bytes at a time.
     private static func append(
         _ entry: borrowing KeyEntryView,
-        _ view: borrowing StateView,
-        _ json: inout JSONWriter
+        in view: borrowing StateView,
+        to json: inout JSONWriter
     ) throws(StateError) {
         json.beginKey(entry.key, lockIndex: entry.lockIndex, flags: entry.flags)
         if let value = entry.inlineValue {
@@ -116,7 +121,7 @@ enum KeyEvaluation {
     private static func end(
         of key: RawSpan,
         after prefix: Int,
-        _ separator: [UInt8]
+        separator: [UInt8]
     ) -> Int? {
         guard !separator.isEmpty else { return nil }
         var offset = prefix

@@ -7,28 +7,28 @@ import StateMachine
 enum SessionEvaluation {
     static func session(
         _ id: ByteString,
-        _ view: borrowing StateView
+        in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
         guard let record = try view.consulSession(id) else {
-            return try evaluation([], view, isMissing: true)
+            return try evaluation([], in: view, isMissing: true)
         }
         return QueryResult(response: list([record]), index: record.modifyIndex)
     }
 
     static func sessions(
         ofNode node: ByteString,
-        _ view: borrowing StateView
+        in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
-        try evaluation(try view.consulSessions(node: node), view, isMissing: false)
+        try evaluation(try view.consulSessions(node: node), in: view, isMissing: false)
     }
 
     static func sessions(_ view: borrowing StateView) throws(StateError) -> QueryResult {
-        try evaluation(try view.consulSessions(), view, isMissing: false)
+        try evaluation(try view.consulSessions(), in: view, isMissing: false)
     }
 
     private static func evaluation(
         _ records: [SessionRecord],
-        _ view: borrowing StateView,
+        in view: borrowing StateView,
         isMissing: Bool
     ) throws(StateError) -> QueryResult {
         let index = try view.summary.indexes.sessions

@@ -53,7 +53,7 @@ struct StateQuery: Hashable {
         /// selection.
         func index(
             _ index: UInt64,
-            _ view: borrowing StateView
+            in view: borrowing StateView
         ) throws(StateError) -> UInt64 {
             nodeMetadata.isEmpty ? index : max(index, try view.summary.indexes.nodes)
         }
@@ -67,7 +67,7 @@ struct StateQuery: Hashable {
     /// The client lacks the right to read: it gets the response for an empty result.
     var isHidden = false
     /// The client has a token and is told that rows were hidden from it; an anonymous one is not.
-    var tellsHiding = false
+    var reportsFiltering = false
     /// The node whose rows come first (`?near=`). There are no coordinates to sort the others by.
     var near: ByteString?
     /// A list stops growing beyond this size; `Evaluator` sets it, and refuses such a list.

@@ -7,7 +7,7 @@ import StateMachine
 enum TokenEvaluation {
     static func tokens(
         _ selection: StateQuery.TokenSelection,
-        _ view: borrowing StateView
+        in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
         var tokens: [TokenRecord] = []
         switch selection {
@@ -22,21 +22,21 @@ enum TokenEvaluation {
 
     static func token(
         accessor: ByteString,
-        _ view: borrowing StateView
+        in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
-        try evaluation(try view.token(accessor: accessor), view)
+        try evaluation(try view.token(accessor: accessor), in: view)
     }
 
     static func token(
         secret: ByteString,
-        _ view: borrowing StateView
+        in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
-        try evaluation(try view.token(secret: secret), view)
+        try evaluation(try view.token(secret: secret), in: view)
     }
 
     private static func evaluation(
         _ token: TokenRecord?,
-        _ view: borrowing StateView
+        in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
         let response = token.map { TokenResponses.one($0) } ?? .text(403, ErrorTexts.missingToken)
         return QueryResult(response: response, index: try view.tokenTable.modifyIndex)

@@ -49,21 +49,46 @@ struct Request {
     /// Token from a header; `?token=` takes precedence.
     var headerToken = ""
     var accept = AcceptedFormats()
-    /// Accessor ID of the client's token, once it is known.
-    var accessor: ByteString?
+    /// Set by `TokenGate`; nil if ACLs are disabled, or the endpoint needs no right.
+    var authorizer: Authorizer?
+    /// Whether the request is for a list that the client may not read.
+    var hidesRows = false
     /// Whether the wait of `HandlerAction.wait` is over.
     var hasWaited = false
 
     var suffixName: ByteString { ByteString(suffix) }
 
-    /// Parses the body as JSON; errors are worded as in Go.
-    func json(_ limits: ConsulLimits) throws(DecodeError) -> JSONValue {
-        guard let body else { throw DecodeError("EOF") }
-        return try JSONParser.parse(body.readableBytesSpan, depthMax: limits.jsonDepthMax)
+    /// The rest of the path, which must not be empty.
+    /// - Parameter what: its name in the error.
+    func requiredSuffix(_ what: String) throws(Response) -> ByteString {
+        if suffix.isEmpty { throw Response.text(400, "Missing \(what)") }
+        return suffixName
+    }
+
+    /// Decodes a JSON body. Errors are a 400, worded as in Go after `errorPrefix`.
+    func decodeBody<Body>(
+        on loop: ConsulLoop,
+        errorPrefix: String = "Request decode failed",
+        with decode: (JSONValue) throws(DecodeError) -> Body
+    ) throws(Response) -> Body {
+        do throws(DecodeError) {
+            guard let body else { throw DecodeError("EOF") }
+            let depthMax = loop.limits.jsonDepthMax
+            return try decode(try JSONParser.parse(body.readableBytesSpan, depthMax: depthMax))
+        } catch {
+            throw Response.text(400, "\(errorPrefix): \(error.text)")
+        }
+    }
+
+    /// The wait that the request needs before the state is this fresh; nil: none.
+    func wait(for consistency: Consistency, on loop: ConsulLoop) -> HandlerAction? {
+        if hasWaited { return nil }
+        if case .nothing = loop.wait(for: consistency) { return nil }
+        return .wait(self, consistency)
     }
 
     var commandHeader: CommandHeader {
-        CommandHeader(client: client, token: accessor.flatMap { UUIDValue($0.bytes) })
+        CommandHeader(client: client, token: authorizer?.accessor.flatMap { UUIDValue($0.bytes) })
     }
 
     /// For commands with definitions, whose form depends on the cluster's level.
@@ -74,8 +99,8 @@ struct Request {
     }
 }
 
-/// A complete response.
-struct Response {
+/// A complete response. A decoder throws the one to an invalid request.
+struct Response: Error {
     var head: ResponseHead
     var body: [UInt8] = []
     /// HEAD: Content-Length is sent, the body is not.
@@ -94,6 +119,13 @@ struct Response {
     /// An error, or other plain text whose content type Go guesses.
     static func text(_ status: Int, _ text: String) -> Response {
         Response(head: ResponseHead(status: status, content: .guessedText), body: Array(text.utf8))
+    }
+
+    /// An error of a read. Consul sends the index headers of a result that it never got.
+    static func textWithIndex(_ status: Int, _ text: String) -> Response {
+        var response = Response.text(status, text)
+        response.head.metadata = ResponseMetadata(index: 1, knowsLeader: false)
+        return response
     }
 
     static func empty(_ status: Int) -> Response {

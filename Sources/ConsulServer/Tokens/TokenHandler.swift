@@ -5,57 +5,26 @@ import NIOCore
 import Replica
 import StateMachine
 
-/// /v1/acl/: tokens, and the one policy that exists. All of it requires the management policy,
-/// except the bootstrap, a client's own token, and constant responses.
+/// /v1/acl/: tokens.
 enum TokenHandler {
-    static func step(
-        _ request: Request,
-        _ authority: ClientRole,
-        _ loop: ConsulLoop
-    ) throws(StateError) -> HandlerAction {
-        switch request.endpoint {
-        case .aclBootstrap: return try bootstrap(request, loop)
-        case .aclReplication: return .respond(TokenResponses.replication)
-        case .aclTokenSelf:
-            let secret = request.secret(loop.settings.tokens)
-            return read(request, loop, .ownToken(secret: secret))
-        case .aclTokenCreate: return create(request, authority, loop)
-        case .aclToken: return try one(request, authority, loop)
-        default: break
-        }
-        guard authority.isManagement else { return refused(request, authority, loop) }
-        switch request.endpoint {
-        case .aclTokens: return read(request, loop, .tokens(selection(request)))
-        case .aclPolicies: return try policies(loop)
-        case .aclPolicy where request.method == .get:
-            if request.suffix.isEmpty { return badRequest("Missing policy ID") }
-            if let error = invalidID(request.suffixName, of: "policy") { return error }
-            return try policy(request.suffixName == TokenDefinition.management, loop)
-        case .aclPolicyByName: return try policy(request.suffixName == BuiltinPolicy.name, loop)
-        case .aclEmptyList:
-            return .respond(.json(Array("[]".utf8), metadata: loop.metadata(index: 1)))
-        default:
-            let text = "Roost does not support custom ACL policies, roles or auth methods; use "
-            return .respond(.text(501, text + "the policy \(BuiltinPolicy.name)"))
-        }
-    }
-
-    private static func refused(
-        _ request: Request,
-        _ authority: ClientRole,
-        _ loop: ConsulLoop
-    ) -> HandlerAction {
-        TokenGate.refused(request, authority, lacks: RequiredRight.of(request, loop))
-    }
-
     // MARK: Reading
 
-    private static func read(
-        _ request: Request,
-        _ loop: ConsulLoop,
-        _ subject: StateQuery.Subject
-    ) -> HandlerAction {
-        ReadStep.make(request, loop, subject, saysConsistency: false)
+    static func list(_ request: Request, on loop: ConsulLoop) throws(Response) -> QueryRequest {
+        try .decode(
+            request,
+            on: loop,
+            subject: .tokens(selection(request)),
+            namesConsistency: false
+        )
+    }
+
+    static func own(_ request: Request, on loop: ConsulLoop) throws(Response) -> QueryRequest {
+        let subject = StateQuery.Subject.ownToken(secret: request.secret(loop.settings.tokens))
+        return try .decode(request, on: loop, subject: subject, namesConsistency: false)
+    }
+
+    static func replication(_ request: Request, on loop: ConsulLoop) -> Response {
+        TokenResponses.replication
     }
 
     private static func selection(_ request: Request) -> StateQuery.TokenSelection {
@@ -65,34 +34,7 @@ enum TokenHandler {
         return policy.isEmpty ? .all : .ofPolicy(ByteString(policy))
     }
 
-    private static func policies(_ loop: ConsulLoop) throws(StateError) -> HandlerAction {
-        let index = try firstIndex(loop)
-        var json = JSONWriter()
-        json.beginArray()
-        TokenResponses.policy(createIndex: index, withRules: false, &json)
-        json.endArray()
-        return .respond(.json(json.bytes, metadata: loop.metadata(index: index)))
-    }
-
-    private static func policy(_ isThere: Bool, _ loop: ConsulLoop) throws(StateError)
-        -> HandlerAction
-    {
-        let index = try firstIndex(loop)
-        guard isThere else {
-            var response = Response.text(404, ErrorTexts.missingPolicy)
-            response.head.metadata = loop.metadata(index: index)
-            return .respond(response)
-        }
-        var json = JSONWriter()
-        TokenResponses.policy(createIndex: index, withRules: true, &json)
-        return .respond(.json(json.bytes, metadata: loop.metadata(index: index)))
-    }
-
-    private static func firstIndex(_ loop: ConsulLoop) throws(StateError) -> UInt64 {
-        try table(loop).firstIndex
-    }
-
-    private static func table(_ loop: ConsulLoop) throws(StateError) -> TokenTable {
+    static func table(_ loop: ConsulLoop) throws(StateError) -> TokenTable {
         try loop.replica.read { view throws(StateError) in try view.tokenTable }
     }
 
@@ -101,9 +43,9 @@ enum TokenHandler {
     /// Creates the first management token. No rights are needed, so a request that would fail is
     /// refused before it becomes a log entry. An initial management token of the configuration
     /// counts as the first, even before it is created.
-    private static func bootstrap(
+    static func bootstrap(
         _ request: Request,
-        _ loop: ConsulLoop
+        on loop: ConsulLoop
     ) throws(StateError) -> HandlerAction {
         let settings = loop.settings.tokens
         let last = try table(loop).bootstrapIndex
@@ -119,10 +61,11 @@ enum TokenHandler {
         }
         var secret = loop.newIdentifier()
         if let body = request.body, body.readableBytes > 0 {
-            do throws(DecodeError) {
-                secret = try BootstrapBody(json: request.json(loop.limits)).secret ?? secret
+            do throws(Response) {
+                let body = try request.decodeBody(on: loop, with: BootstrapBody.init(json:))
+                secret = body.secret ?? secret
             } catch {
-                return .respond(.text(400, "Request decode failed: \(error.text)"))
+                return .respond(error)
             }
             if let reason = UUIDText.parseError(secret.bytes) {
                 return .respond(.text(400, "Request decode failed: BootstrapSecret: \(reason)"))
@@ -138,6 +81,9 @@ enum TokenHandler {
             token: token,
             resetIndex: resetIndex
         )
+        // The entry names the client's token, though it needs none.
+        var request = request
+        request.authorizer = try Authorizer.resolve(request, on: loop)
         return .propose([command.encode(request.commandHeader)], .token(hasID: true))
     }
 
@@ -145,68 +91,76 @@ enum TokenHandler {
 
     private static let reserved = Array("00000000-0000-0000-0000-0000000000".utf8)
 
-    private static func badRequest(_ text: String) -> HandlerAction {
-        .respond(.text(400, "Bad request: \(text)"))
+    enum Input {
+        case get(accessor: ByteString, QueryRequest)
+        case create(TokenBody)
+        case update(accessor: ByteString, TokenBody)
+        case clone(accessor: ByteString, TokenBody)
+        case delete(accessor: ByteString)
+    }
+
+    static func decode(_ request: Request, on loop: ConsulLoop) throws(Response) -> Input {
+        let accessor = request.suffixName.lowercased
+        if request.method == .put { return try decodePut(request, on: loop) }
+        if accessor.bytes.isEmpty { throw badRequest("Missing token ID") }
+        guard request.method == .get else { return .delete(accessor: accessor) }
+        let subject = StateQuery.Subject.token(accessor: accessor)
+        return .get(
+            accessor: accessor,
+            try .decode(request, on: loop, subject: subject, namesConsistency: false)
+        )
+    }
+
+    private static func decodePut(
+        _ request: Request,
+        on loop: ConsulLoop
+    ) throws(Response) -> Input {
+        let body = try request.decodeBody(
+            on: loop,
+            errorPrefix: "Bad request: Token decoding failed",
+            with: TokenBody.init(json:)
+        )
+        let bytes = body.description?.bytes.count ?? 0
+        guard bytes <= loop.limits.tokenDescriptionBytesMax else {
+            throw badRequest("Description of \(bytes) bytes too large")
+        }
+        let path = request.suffix
+        if path.isEmpty { return .create(body) }
+        let clone = Array("/clone".utf8)
+        if path.count > clone.count, path.suffix(clone.count).elementsEqual(clone) {
+            return .clone(accessor: ByteString(Array(path.dropLast(clone.count))).lowercased, body)
+        }
+        let accessor = request.suffixName.lowercased
+        guard body.accessor.bytes.isEmpty || body.accessor.lowercased == accessor else {
+            throw badRequest("Token Accessor ID in URL and payload do not match")
+        }
+        return .update(accessor: accessor, body)
+    }
+
+    static func handle(
+        _ input: Input,
+        for request: Request,
+        on loop: ConsulLoop
+    ) throws(StateError) -> HandlerAction {
+        switch input {
+        case .get(let accessor, let query):
+            invalidID(accessor, of: "token").map { .respond($0) } ?? query.action(for: request)
+        case .create(let body): create(body, for: request, on: loop)
+        case .update(let accessor, let body): update(accessor, with: body, for: request)
+        case .clone(let accessor, let body): try clone(accessor, with: body, for: request, on: loop)
+        case .delete(let accessor): delete(accessor, for: request)
+        }
+    }
+
+    private static func badRequest(_ text: String) -> Response {
+        .text(400, "Bad request: \(text)")
     }
 
     private static func failure(_ text: String) -> HandlerAction { .respond(.text(500, text)) }
 
-    private static func body(_ request: Request, _ loop: ConsulLoop) throws(DecodeError)
-        -> TokenBody
-    {
-        let body: TokenBody
-        do throws(DecodeError) {
-            body = try TokenBody(json: request.json(loop.limits))
-        } catch {
-            throw DecodeError("Token decoding failed: \(error.text)")
-        }
-        let bytes = body.description?.bytes.count ?? 0
-        guard bytes <= loop.limits.tokenDescriptionBytesMax else {
-            throw DecodeError("Description of \(bytes) bytes too large")
-        }
-        return body
-    }
-
-    private static func one(
-        _ request: Request,
-        _ authority: ClientRole,
-        _ loop: ConsulLoop
-    ) throws(StateError) -> HandlerAction {
-        if request.suffix.isEmpty {
-            return request.method == .put
-                ? create(request, authority, loop) : badRequest("Missing token ID")
-        }
-        let clone = Array("/clone".utf8)
-        guard request.method == .put, request.suffix.count > clone.count,
-            request.suffix.suffix(clone.count).elementsEqual(clone)
-        else {
-            let accessor = request.suffixName.lowercased
-            return switch request.method {
-            case .get: self.get(accessor, request, authority, loop)
-            case .put: update(accessor, request, authority, loop)
-            default: delete(accessor, request, authority, loop)
-            }
-        }
-        let accessor = ByteString(Array(request.suffix.dropLast(clone.count))).lowercased
-        return try self.clone(accessor, request, authority, loop)
-    }
-
-    private static func get(
-        _ accessor: ByteString,
-        _ request: Request,
-        _ authority: ClientRole,
-        _ loop: ConsulLoop
-    ) -> HandlerAction {
-        guard authority.isManagement else { return refused(request, authority, loop) }
-        return invalidID(accessor, of: "token") ?? read(request, loop, .token(accessor: accessor))
-    }
-
-    /// The error of a read by an ID that is no UUID.
-    private static func invalidID(_ id: ByteString, of resource: String) -> HandlerAction? {
-        guard let reason = UUIDText.lookupError(id.bytes) else { return nil }
-        var response = Response.text(500, lookupFailed(reason, of: resource))
-        response.head.metadata = ResponseMetadata(index: 1, knowsLeader: false)
-        return .respond(response)
+    /// The error of a read by an ID that is not a UUID.
+    static func invalidID(_ id: ByteString, of resource: String) -> Response? {
+        UUIDText.lookupError(id.bytes).map { .textWithIndex(500, lookupFailed($0, of: resource)) }
     }
 
     private static func lookupFailed(_ reason: String, of resource: String = "token") -> String {
@@ -214,18 +168,13 @@ enum TokenHandler {
     }
 
     private static func create(
-        _ request: Request,
-        _ authority: ClientRole,
-        _ loop: ConsulLoop
+        _ body: TokenBody,
+        for request: Request,
+        on loop: ConsulLoop
     ) -> HandlerAction {
-        let body: TokenBody
-        do throws(DecodeError) { body = try self.body(request, loop) } catch {
-            return badRequest(error.text)
-        }
-        guard authority.isManagement else { return refused(request, authority, loop) }
         // Secrets are compared as sent, so the case is kept.
         let (accessor, secret) = (body.accessor.lowercased, body.secret)
-        if let problem = identifierProblem(accessor, secret) { return failure(problem) }
+        if let error = validate(accessor: accessor, secret: secret) { return failure(error) }
         return set(
             TokenDefinition(
                 accessor: accessor.bytes.isEmpty ? loop.newIdentifier() : accessor,
@@ -234,13 +183,13 @@ enum TokenHandler {
                 isLocal: body.isLocal
             ),
             isNew: true,
-            body,
-            request
+            body: body,
+            for: request
         )
     }
 
     /// Validates the IDs that a client has chosen.
-    private static func identifierProblem(_ accessor: ByteString, _ secret: ByteString) -> String? {
+    private static func validate(accessor: ByteString, secret: ByteString) -> String? {
         if !accessor.bytes.isEmpty {
             if let reason = UUIDText.lookupError(accessor.bytes) {
                 return "Failed acl token lookup by accessor: \(lookupFailed(reason))"
@@ -260,18 +209,9 @@ enum TokenHandler {
 
     private static func update(
         _ accessor: ByteString,
-        _ request: Request,
-        _ authority: ClientRole,
-        _ loop: ConsulLoop
+        with body: TokenBody,
+        for request: Request
     ) -> HandlerAction {
-        let body: TokenBody
-        do throws(DecodeError) { body = try self.body(request, loop) } catch {
-            return badRequest(error.text)
-        }
-        guard body.accessor.bytes.isEmpty || body.accessor.lowercased == accessor else {
-            return badRequest("Token Accessor ID in URL and payload do not match")
-        }
-        guard authority.isManagement else { return refused(request, authority, loop) }
         if let reason = UUIDText.lookupError(accessor.bytes) {
             return failure("Failed acl token lookup by accessor: \(lookupFailed(reason))")
         }
@@ -281,16 +221,16 @@ enum TokenHandler {
             description: body.description ?? "",
             isLocal: body.isLocal
         )
-        return set(token, isNew: false, body, request)
+        return set(token, isNew: false, body: body, for: request)
     }
 
     private static func set(
         _ token: TokenDefinition,
         isNew: Bool,
-        _ body: TokenBody,
-        _ request: Request
+        body: TokenBody,
+        for request: Request
     ) -> HandlerAction {
-        if let problem = body.problem() { return failure(problem) }
+        if let error = body.validationError { return failure(error) }
         var token = token
         do throws(DecodeError) { token.policies = try body.policyIDs() } catch {
             return failure(error.text)
@@ -302,15 +242,10 @@ enum TokenHandler {
     /// Creates another token with the same rights.
     private static func clone(
         _ accessor: ByteString,
-        _ request: Request,
-        _ authority: ClientRole,
-        _ loop: ConsulLoop
+        with body: TokenBody,
+        for request: Request,
+        on loop: ConsulLoop
     ) throws(StateError) -> HandlerAction {
-        let body: TokenBody
-        do throws(DecodeError) { body = try self.body(request, loop) } catch {
-            return badRequest(error.text)
-        }
-        guard authority.isManagement else { return refused(request, authority, loop) }
         let found = try loop.replica.read { view throws(StateError) in
             try view.token(accessor: accessor)
         }
@@ -325,22 +260,14 @@ enum TokenHandler {
         return .propose([command.encode(request.commandHeader)], .token(hasID: false))
     }
 
-    private static func delete(
-        _ accessor: ByteString,
-        _ request: Request,
-        _ authority: ClientRole,
-        _ loop: ConsulLoop
-    ) -> HandlerAction {
-        guard case .management(let own) = authority else {
-            return refused(request, authority, loop)
-        }
+    private static func delete(_ accessor: ByteString, for request: Request) -> HandlerAction {
         if UUIDText.lookupError(accessor.bytes) != nil {
             return failure("Accessor ID is missing or an invalid UUID")
         }
         if accessor == TokenDefinition.anonymous {
             return failure("Delete operation not permitted on the anonymous token")
         }
-        if accessor == own {
+        if accessor == request.authorizer?.accessor {
             return failure("Deletion of the request's authorization token is not permitted")
         }
         let command = DeleteToken(accessor: accessor)

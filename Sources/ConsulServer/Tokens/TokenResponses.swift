@@ -9,7 +9,7 @@ enum TokenResponses {
         var json = JSONWriter(reserving: 512)
         json.beginObject()
         if hasID { json.member("ID", token.definition.secret) }
-        write(token, &json)
+        write(token, to: &json)
         json.endObject()
         return .json(json.bytes)
     }
@@ -20,14 +20,14 @@ enum TokenResponses {
         json.beginArray()
         for token in tokens {
             json.beginObject()
-            write(token, &json)
+            write(token, to: &json)
             json.endObject()
         }
         json.endArray()
         return .json(json.bytes)
     }
 
-    private static func write(_ token: TokenRecord, _ json: inout JSONWriter) {
+    private static func write(_ token: TokenRecord, to json: inout JSONWriter) {
         let definition = token.definition
         json.member("AccessorID", definition.accessor)
         json.member("SecretID", definition.secret)
@@ -46,13 +46,13 @@ enum TokenResponses {
         json.member("Local", definition.isLocal)
         let time = HTTPDate.jsonText(milliseconds: token.createTimeMilliseconds)
         json.member("CreateTime", ByteString(time))
-        write(hashOf: [definition.description] + definition.policies, &json)
+        write(hashOf: [definition.description] + definition.policies, to: &json)
         json.member("CreateIndex", token.createIndex)
         json.member("ModifyIndex", token.modifyIndex)
     }
 
     /// Equal for tokens with the same rights. Computed differently from Consul's (BLAKE2b).
-    private static func write(hashOf parts: [ByteString], _ json: inout JSONWriter) {
+    private static func write(hashOf parts: [ByteString], to json: inout JSONWriter) {
         var hash = SHA256()
         for part in parts { hash.update(data: part.bytes + [0]) }
         json.name("Hash")
@@ -60,7 +60,7 @@ enum TokenResponses {
     }
 
     /// - Parameter withRules: lists leave them out.
-    static func policy(createIndex: UInt64, withRules: Bool, _ json: inout JSONWriter) {
+    static func policy(createIndex: UInt64, withRules: Bool, to json: inout JSONWriter) {
         json.beginObject()
         json.member("ID", TokenDefinition.management)
         json.member("Name", BuiltinPolicy.name)
@@ -71,7 +71,7 @@ enum TokenResponses {
             json.name("Datacenters")
             json.null()
         }
-        write(hashOf: [BuiltinPolicy.name, BuiltinPolicy.rules], &json)
+        write(hashOf: [BuiltinPolicy.name, BuiltinPolicy.rules], to: &json)
         json.member("CreateIndex", createIndex)
         json.member("ModifyIndex", createIndex)
         json.endObject()

@@ -1,0 +1,83 @@
+import Bytes
+import ConsulProtocol
+
+/// A decoded read: what it asks of the state, and how fresh the result must be.
+struct QueryRequest {
+    var query: StateQuery
+    var options: ReadOptions
+
+    /// Asks for what the client may see.
+    func action(for request: Request) -> HandlerAction {
+        guard request.hidesRows else { return .ask(query, options) }
+        var query = query
+        query.isHidden = true
+        // Whether rows are hidden does not depend on a filter (Consul 1.20).
+        query.filter = ""
+        query.reportsFiltering = request.reportsFiltering
+        return .ask(query, options)
+    }
+
+    /// Decodes any read but those of KV.
+    /// - Parameter namesConsistency: whether the response names its consistency: true for catalog
+    ///   and health, false for sessions and tokens.
+    static func decode(
+        _ request: Request,
+        on loop: ConsulLoop,
+        subject: StateQuery.Subject,
+        filter schema: FilterSchema? = nil,
+        namesConsistency: Bool = true
+    ) throws(Response) -> QueryRequest {
+        let options = try decodeOptions(request, on: loop)
+        var query = StateQuery(subject: subject)
+        query.effective = namesConsistency ? options.consistency : nil
+        query.isCached = options.isCached && subject.isCacheable
+        query.near = near(request, on: loop)
+        if let schema, !options.filter.isEmpty {
+            do throws(DecodeError) {
+                _ = try Filter(options.filter, schema: schema, limits: loop.limits)
+            } catch {
+                throw Response.textWithIndex(500, error.text)
+            }
+            query.filter = options.filter
+        }
+        return QueryRequest(query: query, options: options)
+    }
+
+    static func decodeOptions(
+        _ request: Request,
+        on loop: ConsulLoop
+    ) throws(Response) -> ReadOptions {
+        do throws(DecodeError) {
+            return try ReadOptions(
+                request.parameters,
+                cacheControl: request.cacheControl,
+                limits: loop.limits
+            )
+        } catch {
+            throw Response.text(400, error.text)
+        }
+    }
+
+    private static func near(_ request: Request, on loop: ConsulLoop) -> ByteString? {
+        let name = request.parameters.isEmpty ? "" : request.parameters.first("near")
+        if name.isEmpty { return nil }
+        return name == "_agent" ? loop.place.node : ByteString(name)
+    }
+
+    static func selection(_ request: Request) -> StateQuery.Selection {
+        var selection = StateQuery.Selection()
+        if request.parameters.isEmpty { return selection }
+        selection.tags = request.parameters.all("tag").map { ByteString($0) }
+        var keys: Set<ByteString> = []
+        // A map in Consul: of two values for one key the later counts.
+        for text in request.parameters.all("node-meta").reversed() {
+            let parts = text.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false)
+            let key = ByteString(String(parts[0]))
+            guard keys.insert(key).inserted else { continue }
+            selection.nodeMetadata.append([
+                key, ByteString(parts.count > 1 ? String(parts[1]) : ""),
+            ])
+        }
+        return selection
+    }
+}

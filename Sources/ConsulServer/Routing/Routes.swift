@@ -1,0 +1,256 @@
+import ConsulProtocol
+import Replica
+
+// swift-format-ignore
+/// The endpoints of the HTTP API, one row each: paths and methods, the right that a client needs,
+/// flags, and the functions that serve it. See `Route`.
+enum Routes {
+    /// The root comes first, as `Endpoint.root` expects.
+    static let all: [Route] = [
+        root, keys, sessions, catalog, health, agent, agentServices, agentChecks, membership,
+        status, admin, tokens, policies,
+    ].flatMap { $0 }
+
+    private static let root: [Route] = [
+        Route(["/"], methods: nil, needs: .nothing, flags: .stateless, respond: StatusHandler.root)
+    ]
+
+    private static let keys: [Route] = [
+        Route(["/v1/kv/"], methods: [.get, .put, .delete],
+            needs: .decoded(KeyHandler.requirement),
+            flags: [.readOptions, .refusesFilter, .errorsBeforeToken],
+            body: .keyValue, metric: .keyWrites,
+            decode: KeyHandler.decode, handler: KeyHandler.handle),
+        Route(["/v1/txn"], methods: .put,
+            needs: .decoded(TransactionHandler.requirement),
+            flags: [.writesDefinitions, .ignoresNamespace],
+            body: .transaction, metric: .transactions,
+            decode: TransactionHandler.decode, handler: TransactionHandler.handle),
+    ]
+
+    private static let sessions: [Route] = [
+        Route(["/v1/session/create"], methods: .put,
+            needs: .decoded(SessionHandler.creationRequirement),
+            flags: .writesDefinitions, metric: .sessionWrites,
+            decode: SessionHandler.decodeBody, handler: SessionHandler.create),
+        Route(["/v1/session/destroy/"], methods: .put,
+            needs: .decoded(SessionHandler.destructionRequirement), metric: .sessionWrites,
+            decode: SessionHandler.decodeID, handler: SessionHandler.destroy),
+        Route(["/v1/session/renew/"], methods: .put,
+            needs: .decoded(SessionHandler.renewalRequirement), metric: .sessionRenewals,
+            decode: SessionHandler.decodeID, handler: SessionHandler.renew),
+        Route(["/v1/session/info/"], needs: .rows(of: .session),
+            flags: .stateRead, query: SessionHandler.info),
+        Route(["/v1/session/node/"], needs: .rows(of: .session),
+            flags: [.stateRead, .refusesFilter], query: SessionHandler.node),
+        Route(["/v1/session/list"], needs: .rows(of: .session),
+            flags: [.stateRead, .refusesFilter], query: SessionHandler.list),
+    ]
+
+    private static let catalog: [Route] = [
+        // These two name their datacenter in the body.
+        Route(["/v1/catalog/register"], methods: .put,
+            needs: .decoded(CatalogHandler.registrationRequirement),
+            flags: [.writesDefinitions, .ignoresDatacenter], metric: .registrations,
+            decode: CatalogHandler.decodeRegistration, handler: CatalogHandler.register),
+        Route(["/v1/catalog/deregister"], methods: .put,
+            needs: .decoded(CatalogHandler.deregistrationRequirement),
+            flags: [.ignoresDatacenter, .errorsBeforeToken], metric: .deregistrations,
+            decode: CatalogHandler.decodeDeregistration, handler: CatalogHandler.deregister),
+        Route(["/v1/catalog/datacenters"], methods: .get, needs: .nothing,
+            flags: .local, respond: CatalogHandler.datacenters),
+        Route(["/v1/catalog/nodes"], needs: .rows(of: .node),
+            flags: [.catalogRead, .ignoresNamespace, .errorsBeforeToken],
+            query: CatalogHandler.nodes),
+        Route(["/v1/catalog/services"], needs: .rows(of: .service),
+            flags: .catalogRead, query: CatalogHandler.services),
+        Route(["/v1/catalog/service/"], needs: .rows(of: .service),
+            flags: .catalogRead, query: CatalogHandler.service),
+        Route(["/v1/catalog/node/"], needs: .rows(of: .node),
+            flags: .catalogRead, query: CatalogHandler.node),
+        Route(["/v1/catalog/node-services/"], needs: .rows(of: .node),
+            flags: .catalogRead, query: CatalogHandler.nodeServices),
+    ]
+
+    private static let health: [Route] = [
+        Route(["/v1/health/node/"], needs: .rows(of: .node),
+            flags: .catalogRead, query: HealthHandler.node),
+        Route(["/v1/health/checks/"], needs: .rows(of: .service),
+            flags: .catalogRead, query: HealthHandler.checks),
+        Route(["/v1/health/service/"], needs: .rows(of: .service),
+            flags: .catalogRead, query: HealthHandler.service),
+        Route(["/v1/health/state/"], needs: .rows(of: .node),
+            flags: .catalogRead, query: HealthHandler.state),
+    ]
+
+    private static let agent: [Route] = [
+        Route(["/v1/agent/self"], methods: .get, needs: .read(.agent, on: .ownNode),
+            flags: .local, respond: AgentIdentity.own),
+        Route(["/v1/agent/version"], methods: .get, needs: .read(.agent, on: .ownNode),
+            flags: [.local, .stateless], respond: AgentIdentity.version),
+        Route(["/v1/agent/host"], methods: .get, needs: .read(.operator),
+            flags: [.local, .stateless], respond: AgentIdentity.host),
+        Route(["/v1/agent/metrics"], methods: .get, needs: .read(.agent, on: .ownNode),
+            flags: [.local, .stateless], handler: AgentHandler.metrics),
+        Route(["/v1/agent/reload"], methods: .put, needs: .write(.agent, on: .ownNode),
+            flags: .local, handler: AgentHandler.reload),
+        Route(["/v1/agent/maintenance"], methods: .put, needs: .write(.node, on: .ownNode),
+            flags: .local,
+            decode: AgentMaintenance.decodeEnable, handler: AgentMaintenance.node),
+    ]
+
+    private static let agentServices: [Route] = [
+        Route(["/v1/agent/services"], methods: .get, needs: .rows(of: .service),
+            flags: .ignoresDatacenter,
+            decode: AgentHandler.decodeServiceFilter, handler: AgentHandler.services),
+        Route(["/v1/agent/service/"], methods: .get,
+            needs: .lookedUp(AgentRequirements.readService), flags: .ignoresDatacenter,
+            decode: AgentHandler.decodeWait, handler: AgentHandler.service),
+        Route(["/v1/agent/health/service/id/"], methods: .get,
+            needs: .lookedUp(AgentRequirements.readHealth), flags: .ignoresDatacenter,
+            respond: AgentHealth.byID),
+        Route(["/v1/agent/health/service/name/"], methods: .get,
+            needs: .read(.service, on: .suffix), flags: .ignoresDatacenter,
+            decode: AgentHealth.decodeName, handler: AgentHealth.byName),
+        Route(["/v1/agent/service/register"], methods: .put,
+            needs: .decoded(AgentRequirements.registerService),
+            flags: [.ignoresDatacenter, .writesDefinitions], metric: .registrations,
+            decode: AgentRegistration.decodeService, handler: AgentRegistration.service),
+        Route(["/v1/agent/service/deregister/"], methods: .put,
+            needs: .lookedUp(AgentRequirements.writeService),
+            flags: .ignoresDatacenter, metric: .deregistrations,
+            decode: AgentRegistration.decodeServiceID,
+            handler: AgentRegistration.deregisterService),
+        Route(["/v1/agent/service/maintenance/"], methods: .put,
+            needs: .lookedUp(AgentRequirements.writeService), flags: .ignoresDatacenter,
+            decode: AgentMaintenance.decodeService, handler: AgentMaintenance.service),
+    ]
+
+    private static let agentChecks: [Route] = [
+        Route(["/v1/agent/checks"], methods: .get, needs: .rows(of: .node),
+            flags: .ignoresDatacenter,
+            decode: AgentHandler.decodeCheckFilter, handler: AgentHandler.checks),
+        Route(["/v1/agent/check/register"], methods: .put,
+            needs: .decoded(AgentRequirements.registerCheck),
+            flags: [.ignoresDatacenter, .writesDefinitions], metric: .registrations,
+            decode: AgentRegistration.decodeCheck, handler: AgentRegistration.check),
+        Route(["/v1/agent/check/deregister/"], methods: .put,
+            needs: .lookedUp(AgentRequirements.writeCheck),
+            flags: .ignoresDatacenter, metric: .deregistrations,
+            handler: AgentRegistration.deregisterCheck),
+        Route(["/v1/agent/check/pass/"], methods: .put,
+            needs: .lookedUp(AgentRequirements.writeCheck), flags: .ignoresDatacenter,
+            handler: AgentChecks.pass),
+        Route(["/v1/agent/check/warn/"], methods: .put,
+            needs: .lookedUp(AgentRequirements.writeCheck), flags: .ignoresDatacenter,
+            handler: AgentChecks.warn),
+        Route(["/v1/agent/check/fail/"], methods: .put,
+            needs: .lookedUp(AgentRequirements.writeCheck), flags: .ignoresDatacenter,
+            handler: AgentChecks.fail),
+        Route(["/v1/agent/check/update/"], methods: .put,
+            needs: .lookedUp(AgentRequirements.writeCheck), flags: .ignoresDatacenter,
+            decode: AgentChecks.decodeUpdate, handler: AgentChecks.update),
+    ]
+
+    private static let membership: [Route] = [
+        Route(["/v1/agent/members"], methods: .get, needs: .rows(of: .node), flags: .local,
+            decode: AgentMembers.decode, handler: AgentMembers.handle),
+        Route(["/v1/agent/leave"], methods: .put, needs: .write(.agent, on: .ownNode),
+            flags: .local, respond: AgentMembership.leave),
+        Route(["/v1/agent/force-leave/"], methods: .put, needs: .write(.operator),
+            flags: [.local, .writesDefinitions], handler: AgentMembership.forceLeave),
+        Route(["/v1/agent/join/"], methods: .put, needs: .write(.agent, on: .ownNode),
+            flags: .local, handler: AgentMembership.join),
+        Route(["/v1/roost/agents/alive"], methods: .put, needs: .write(.node, on: .ownNode),
+            flags: .local, handler: AgentMembership.renew),
+    ]
+
+    private static let status: [Route] = [
+        Route(["/v1/status/leader"], methods: .get, needs: .nothing,
+            flags: [.readOptions, .ignoresNamespace, .stateless],
+            decode: QueryRequest.decodeOptions, handler: StatusHandler.leader),
+        Route(["/v1/status/peers"], methods: .get, needs: .nothing,
+            flags: [.readOptions, .ignoresNamespace, .stateless],
+            decode: QueryRequest.decodeOptions, handler: StatusHandler.peers),
+        Route(["/v1/coordinate/datacenters"], methods: .get, needs: .nothing,
+            respond: StatusHandler.coordinateDatacenters),
+        Route(["/v1/coordinate/nodes"], methods: .get, needs: .rows(of: .node),
+            flags: .indexOnDenial, respond: StatusHandler.coordinateNodes),
+        Route(["/v1/event/list"], methods: .get, needs: .rows(of: .event),
+            respond: StatusHandler.events),
+        Route(["/v1/query"], methods: [.get, .post], needs: .rows(of: .query),
+            flags: .indexOnDenial, respond: StatusHandler.preparedQueries),
+        Route(["/v1/operator/raft/configuration"], methods: .get, needs: .read(.operator),
+            respond: StatusHandler.raftConfiguration),
+        Route(["/v1/operator/usage"], needs: .read(.operator),
+            flags: .stateRead, query: StatusHandler.usage),
+    ]
+
+    private static let admin: [Route] = [
+        Route(["/v1/roost/members"], methods: .get, needs: .read(.operator),
+            flags: .admin, handler: OperatorHandler.ofCluster(.members)),
+        Route(["/v1/roost/members/remove"], methods: .put, needs: .write(.operator),
+            flags: .admin, handler: OperatorHandler.ofMember(.remove)),
+        Route(["/v1/roost/members/promote"], methods: .put, needs: .write(.operator),
+            flags: .admin, handler: OperatorHandler.ofMember(.promote)),
+        Route(["/v1/roost/members/demote"], methods: .put, needs: .write(.operator),
+            flags: .admin, handler: OperatorHandler.ofMember(.demote)),
+        Route(["/v1/roost/leader/transfer"], methods: .put, needs: .write(.operator),
+            flags: .admin, handler: OperatorHandler.ofMember(.transfer)),
+        Route(["/v1/roost/members/refill"], methods: .put, needs: .write(.operator),
+            flags: .admin, handler: OperatorHandler.ofMember(.refill)),
+        Route(["/v1/roost/level/raise"], methods: .put, needs: .write(.operator),
+            flags: .admin, handler: OperatorHandler.ofCluster(.raiseLevel)),
+        Route(["/livez", "/livez/"], methods: nil, needs: .nothing,
+            flags: .stateless, respond: NodeHandler.liveness),
+        Route(["/readyz", "/readyz/"], methods: nil, needs: .nothing,
+            flags: .stateless, respond: NodeHandler.readiness),
+        Route(["/v1/roost/log-level"], methods: [.get, .put], needs: .readOrWrite(.operator),
+            flags: .admin, respond: NodeHandler.logLevel),
+        Route(["/v1/roost/znodes"], methods: .get, needs: .read(.operator),
+            flags: .ignoresDefaultPolicy, respond: ZnodeHandler.page),
+        // A snapshot contains the tokens.
+        Route(["/v1/snapshot"], methods: [.get, .put], needs: .write(.acl),
+            flags: .refusesRestore, handler: SnapshotHandler.export),
+    ]
+
+    private static let tokens: [Route] = [
+        Route(["/v1/acl/bootstrap"], methods: .put, needs: .nothing,
+            flags: .acl, handler: TokenHandler.bootstrap),
+        Route(["/v1/acl/tokens"], needs: .read(.acl),
+            flags: [.acl, .indexOnDenial, .refusesFilter], query: TokenHandler.list),
+        Route(["/v1/acl/token"], methods: .put, needs: .write(.acl), flags: .acl,
+            decode: TokenHandler.decode, handler: TokenHandler.handle),
+        Route(["/v1/acl/token/self"], needs: .nothing, flags: .acl, query: TokenHandler.own),
+        Route(["/v1/acl/token/"], methods: [.get, .put, .delete], needs: .readOrWrite(.acl),
+            flags: [.acl, .indexOnDenial],
+            decode: TokenHandler.decode, handler: TokenHandler.handle),
+        Route(["/v1/acl/replication"], methods: .get, needs: .nothing,
+            flags: .acl, respond: TokenHandler.replication),
+    ]
+
+    private static let policies: [Route] = [
+        Route(["/v1/acl/policies"], methods: .get, needs: .read(.acl),
+            flags: [.acl, .indexOnDenial, .refusesFilter], respond: PolicyHandler.list),
+        Route(["/v1/acl/policy/"], methods: [.get, .put, .delete], needs: .readOrWrite(.acl),
+            flags: [.acl, .indexOnDenial], respond: PolicyHandler.byID),
+        Route(["/v1/acl/policy/name/"], methods: .get, needs: .read(.acl),
+            flags: [.acl, .indexOnDenial], respond: PolicyHandler.byName),
+        Route(["/v1/acl/roles", "/v1/acl/binding-rules", "/v1/acl/auth-methods"],
+            methods: .get, needs: .read(.acl),
+            flags: [.acl, .indexOnDenial], respond: PolicyHandler.emptyList),
+        Route(["/v1/acl/list", "/v1/acl/role/name/", "/v1/acl/info/", "/v1/acl/rules/translate/"],
+            methods: .get, needs: .read(.acl),
+            flags: [.acl, .indexOnDenial], respond: PolicyHandler.unsupported),
+        Route(["/v1/acl/policy", "/v1/acl/role", "/v1/acl/binding-rule", "/v1/acl/auth-method",
+                "/v1/acl/create", "/v1/acl/update", "/v1/acl/destroy/", "/v1/acl/clone/"],
+            methods: .put, needs: .write(.acl),
+            flags: .acl, respond: PolicyHandler.unsupported),
+        Route(["/v1/acl/login", "/v1/acl/logout", "/v1/acl/rules/translate"],
+            methods: .post, needs: .write(.acl),
+            flags: .acl, respond: PolicyHandler.unsupported),
+        Route(["/v1/acl/role/", "/v1/acl/binding-rule/", "/v1/acl/auth-method/"],
+            methods: [.get, .put, .delete], needs: .readOrWrite(.acl),
+            flags: [.acl, .indexOnDenial], respond: PolicyHandler.unsupported),
+    ]
+}

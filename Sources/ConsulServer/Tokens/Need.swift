@@ -1,0 +1,83 @@
+import Bytes
+import Commands
+import ConsulProtocol
+import StateMachine
+
+/// The right that an endpoint's row asks for. `Input` is the decoded request.
+enum Need<Input>: Sendable {
+    /// Everybody is served, also with a token that does not exist.
+    case nothing
+    case read(AccessRight.Resource, on: RightName = .all)
+    case write(AccessRight.Resource, on: RightName = .all)
+    /// Read for GET, write for other methods.
+    case readOrWrite(AccessRight.Resource)
+    /// A list: no client with a valid token is denied, but it gets only what it may read.
+    case rows(of: AccessRight.Resource)
+    /// The right follows from what the path names in the state. The function must not act.
+    case lookedUp(@Sendable (Request, ConsulLoop) throws(StateError) -> Requirement)
+    /// The right follows from the decoded request. The function must not act.
+    case decoded(@Sendable (Input, Request, ConsulLoop) throws(StateError) -> Requirement)
+
+    func requirement(
+        of input: Input,
+        for request: Request,
+        on loop: ConsulLoop
+    ) throws(StateError) -> Requirement {
+        switch self {
+        case .nothing: .nothing
+        case .read(let resource, let name):
+            .right(AccessRight(resource, .read, on: name.value(for: request, on: loop)))
+        case .write(let resource, let name):
+            .right(AccessRight(resource, .write, on: name.value(for: request, on: loop)))
+        case .readOrWrite(let resource):
+            .right(AccessRight(resource, request.method == .get ? .read : .write))
+        case .rows(let resource): .rows(of: resource)
+        case .lookedUp(let lookUp): try lookUp(request, loop)
+        case .decoded(let derive): try derive(input, request, loop)
+        }
+    }
+}
+
+/// What a row's right is for.
+enum RightName {
+    /// The whole resource.
+    case all
+    /// The rest of the path.
+    case suffix
+    /// This server's catalog node.
+    case ownNode
+
+    fileprivate func value(for request: Request, on loop: ConsulLoop) -> ByteString? {
+        switch self {
+        case .all: nil
+        case .suffix: request.suffixName
+        case .ownNode: loop.place.node
+        }
+    }
+}
+
+/// What one request needs, and what a client without it gets.
+enum Requirement {
+    case nothing
+    /// 403 without the right.
+    case right(AccessRight)
+    /// An empty list without the right to read the resource.
+    case rows(of: AccessRight.Resource)
+    /// What the request names does not exist, so there is no name to decide on. A client without
+    /// the right to the whole resource gets `otherwise`: as in Consul, it is told what is missing.
+    indirect case missing(AccessRight, otherwise: HandlerAction)
+    /// The request needs several rights, and this response names those that the client lacks.
+    indirect case denied(Response)
+}
+
+extension AccessRight {
+    /// A check belongs to its service, or else to its node.
+    init(_ access: Access, toCheck check: CheckDefinition) {
+        let isOfNode = check.serviceID.bytes.isEmpty
+        self.init(
+            isOfNode ? .node : .service,
+            access,
+            on: isOfNode ? check.node : check.serviceName
+        )
+    }
+}

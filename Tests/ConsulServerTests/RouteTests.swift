@@ -1,0 +1,186 @@
+import Bytes
+import ConsulProtocol
+import Replica
+import ServerMetrics
+import Synchronization
+import Testing
+import VirtualReplica
+
+@testable import ConsulServer
+
+/// Counts what handlers ask of the rest of the server.
+private final class Calls: Sendable {
+    let count = Mutex(0)
+
+    func add() { count.withLock { $0 += 1 } }
+
+    func attach(to settings: inout ConsulSettings) {
+        let done = AdminResponse(status: 200, body: [])
+        settings.runChecks = { self.add() }
+        settings.inquire = { _ in
+            self.add()
+            return done
+        }
+        settings.operate = { _, _ in self.add() }
+        settings.collect = { _, _ in self.add() }
+        settings.reload = { _ in self.add() }
+        settings.export = { _, _ in self.add() }
+    }
+}
+
+@Suite struct RouteTests {
+    private let calls = Calls()
+
+    /// A node with a key, a service, a check and a session, whose names contain "private".
+    private func populatedNode(allowsByDefault: Bool = false) throws -> (TestNode, String) {
+        let node = try TestNode { [calls] settings in
+            settings.tokens.isEnabled = true
+            settings.tokens.allowsByDefault = allowsByDefault
+            settings.tokens.initialManagement = "root"
+            calls.attach(to: &settings)
+        }
+        try node.raiseLevel()
+        let client = try node.connect()
+        let check = #"{"CheckID":"x","TTL":"30s","Notes":"private"}"#
+        let service = #"{"Name":"x","Tags":["private"],"Check":\#(check)}"#
+        for (path, body) in [("kv/x", "1"), ("kv/x/private", "1"), (Self.register, service)] {
+            try #require(try client.ask("PUT", "/v1/\(path)?token=root", body).status == 200)
+        }
+        let session = try client.ask("PUT", "/v1/session/create?token=root", #"{"Name":"private"}"#)
+        return (node, String(session.body.split(separator: "\"")[3]))
+    }
+
+    private static let register = "agent/service/register"
+
+    private static let bodies = [
+        "/v1/txn": #"[{"KV":{"Verb":"set","Key":"x"}}]"#,
+        "/v1/catalog/register": #"{"Node":"x","Address":"192.0.2.1"}"#,
+        "/v1/catalog/deregister": #"{"Node":"n1"}"#,
+        "/v1/agent/service/register":
+            #"{"Name":"x","Check":{"TCP":"192.0.2.1:1","Interval":"9s"}}"#,
+        "/v1/agent/check/register": #"{"Name":"y","TCP":"192.0.2.1:1","Interval":"9s"}"#,
+        "/v1/agent/check/update/": #"{"Status":"passing"}"#,
+    ]
+
+    /// A valid request for each path and method of the table.
+    private func requests(session: String) -> [(method: String, path: String, body: String)] {
+        let methods: [(Methods, String)] = [
+            (.get, "GET"), (.put, "PUT"), (.delete, "DELETE"), (.post, "POST"),
+        ]
+        var requests: [(method: String, path: String, body: String)] = []
+        for route in Routes.all {
+            for path in route.paths {
+                let namesSession = path.hasPrefix("/v1/session/") && path != "/v1/session/node/"
+                let suffix = !path.hasSuffix("/") || path == "/" ? "" : namesSession ? session : "x"
+                for (method, name) in methods where (route.methods ?? .get).contains(method) {
+                    // Refused for everybody, before its body is read.
+                    if name == "PUT", route.flags.contains(.refusesRestore) { continue }
+                    requests.append((name, path + suffix, Self.bodies[path] ?? "{}"))
+                }
+            }
+        }
+        return requests
+    }
+
+    /// What is served without any right.
+    private static let open: Set<String> = [
+        "/", "/livez", "/livez/x", "/readyz", "/readyz/x", "/v1/status/leader", "/v1/status/peers",
+        "/v1/catalog/datacenters", "/v1/coordinate/datacenters", "/v1/acl/replication",
+    ]
+
+    @Test(arguments: ["", "unknown"])
+    func `no request of a client without rights acts, or shows data`(token: String) throws {
+        let (node, session) = try populatedNode()
+        let index = node.replica.index
+        let all = requests(session: session).filter { !Self.open.contains($0.path) }
+        #expect(all.count > 100)
+        for (method, path, body) in all {
+            let target = "\(path)?enable=true&member=n1&node=n1&level=debug&token=\(token)"
+            let response = try node.connect().ask(method, target, body)
+            let isEmptyList = response.status == 200 && response.body.utf8.count < 32
+            let isHidden = isEmptyList || path == "/v1/txn" || path == "/v1/query"
+            #expect(response.status == 403 || (token.isEmpty && isHidden), "\(method) \(path)")
+            #expect(!response.body.contains("private"), "\(method) \(path)")
+            #expect(node.replica.index == index, "\(method) \(path)")
+            #expect(calls.count.withLock { $0 } == 0, "\(method) \(path)")
+        }
+    }
+
+    @Test func `the default policy grants all but ACLs and Roost's admin requests`() throws {
+        let (node, session) = try populatedNode(allowsByDefault: true)
+        for (method, path, body) in requests(session: session) {
+            let response = try node.connect().ask(method, "\(path)?enable=true", body)
+            let isAdmin = path.hasPrefix("/v1/roost/") && path != "/v1/roost/agents/alive"
+            let isOfACLs = path.hasPrefix("/v1/acl/") && !Self.open.contains(path)
+            let isDenied = isAdmin || isOfACLs || path == "/v1/snapshot"
+            #expect((response.status == 403) == isDenied, "\(method) \(path)")
+        }
+    }
+
+    @Test(arguments: [
+        ("PUT", "/v1/kv/x?cas=1&acquire=y", "", 400, 400),
+        ("PUT", "/v1/kv/x?flags=y", "", 500, 500),
+        ("PUT", "/v1/session/create?", "{", 400, 400),
+        ("PUT", "/v1/session/create?", #"{"TTL":"1s"}"#, 403, 403),
+        ("PUT", "/v1/catalog/register?", "{}", 500, 403),
+        ("PUT", "/v1/agent/service/register?", "{}", 400, 400),
+        ("PUT", "/v1/agent/check/update/x?", "{}", 400, 400),
+        ("PUT", "/v1/agent/check/pass/missing?", "", 404, 403),
+        ("PUT", "/v1/agent/maintenance?", "", 400, 400),
+        ("PUT", "/v1/acl/token?", "{", 400, 400),
+        ("GET", "/v1/health/node/n1?filter=(", "", 500, 403),
+    ])
+    func `errors and denials come in Consul's order`(
+        _ test: (method: String, path: String, body: String, denied: Int, unknown: Int)
+    ) throws {
+        let client = try populatedNode().0.connect()
+        #expect(try client.ask(test.method, test.path, test.body).status == test.denied)
+        let unknown = try client.ask(test.method, test.path + "&token=unknown", test.body)
+        #expect(unknown.status == test.unknown)
+    }
+
+    /// Consul filters a transaction's results, but not its errors.
+    @Test func `a get without the right finds nothing, and fails for a missing key`() throws {
+        let client = try populatedNode().0.connect()
+        let hidden = try client.ask("PUT", "/v1/txn", #"[{"KV":{"Verb":"get","Key":"x"}}]"#)
+        #expect(hidden.status == 200 && hidden.body.hasPrefix(#"{"Results":[],"#))
+        let missing = try client.ask("PUT", "/v1/txn", #"[{"KV":{"Verb":"get","Key":"y"}}]"#)
+        #expect(missing.status == 409)
+    }
+
+    @Test func `each path leads to its row`() {
+        #expect(Endpoint.root.path == "/")
+        for (index, route) in Routes.all.enumerated() {
+            for path in route.paths {
+                let match = RouteTable.match(Array(path.utf8))
+                #expect(match == .found(Endpoint(index: index), suffixStart: path.utf8.count))
+            }
+        }
+    }
+
+    @Test func `requests are counted under Consul's names`() throws {
+        let (node, session) = try populatedNode()
+        let client = try node.connect()
+        _ = try client.ask("PUT", "/v1/session/renew/\(session)?token=root")
+        _ = try client.ask("GET", "/v1/acl/roles")
+        let counts = node.loop.collectCounts(beginsInterval: false)
+        let names = [
+            "PUT.v1.agent.service.register", "PUT.v1.kv._", "PUT.v1.session.create",
+            "PUT.v1.session.renew._",
+        ]
+        #expect(counts.routes.map(\.name).sorted() == names)
+        #expect(counts.keyWrites.count == 2)
+        #expect(counts.sessionWrites.count == 1)
+        #expect(counts.sessionRenewals.count == 1)
+        #expect(counts.registrations.count == 1)
+        #expect(counts.deregistrations.count == 0)
+    }
+
+    @Test(arguments: ["id", "name"])
+    func `the Accept header selects plain text for a service's health`(by: String) throws {
+        let client = try populatedNode().0.connect()
+        let line = "GET /v1/agent/health/service/\(by)/x?token=root HTTP/1.1"
+        try client.send("\(line)\r\nHost: x\r\nAccept: text/plain\r\n\r\n")
+        #expect(TestAnswer(try client.received()).body == "critical")
+    }
+}
