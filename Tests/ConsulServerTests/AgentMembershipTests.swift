@@ -56,7 +56,7 @@ import VirtualReplica
         #expect(try status() == 1)
     }
 
-    @Test func `a server is no agent`() throws {
+    @Test func `a server is not treated as an agent`() throws {
         #expect(try client.ask("PUT", "/v1/roost/agents/alive?node=n1").status == 404)
         #expect(try client.ask("PUT", "/v1/agent/force-leave/n1").status == 409)
         #expect(try client.ask("PUT", "/v1/agent/leave").status == 409)
@@ -79,7 +79,7 @@ import VirtualReplica
         #expect(try status() == nil)
     }
 
-    @Test func `whoever is a member already has joined`() throws {
+    @Test func `joining an existing member succeeds`() throws {
         #expect(try client.ask("PUT", "/v1/agent/join/127.0.0.1").status == 200)
         #expect(try client.ask("PUT", "/v1/agent/join/127.0.0.1:8301").status == 200)
         #expect(try client.ask("PUT", "/v1/agent/join/10.9.9.9").status == 500)

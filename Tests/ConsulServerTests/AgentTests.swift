@@ -68,7 +68,7 @@ struct AgentTests {
     }
 
     /// A live node that was deregistered stayed out of the catalog until its server restarted.
-    @Test("what is taken from the server's own entry is back within half a minute")
+    @Test("deregistered parts of the server's entry return within 30 seconds")
     func ownEntry() throws {
         #expect(try isInCatalog())
         for part in ["", ",\"CheckID\":\"serfHealth\"", ",\"ServiceID\":\"consul\""] {
@@ -88,7 +88,7 @@ struct AgentTests {
         #expect(node.replica.index == index)
     }
 
-    @Test("a server that the leader took for dead does not say itself that it is alive")
+    @Test("a server does not override the leader's critical serfHealth")
     func silentMember() throws {
         #expect(try isInCatalog())
         let silence = UpdateCheck(
@@ -107,7 +107,7 @@ struct AgentTests {
         #expect(try !isInCatalog())
     }
 
-    @Test("an agent's service is deregistered by its id to the letter")
+    @Test("deregistering an agent's service is case-sensitive")
     func spelling() throws {
         let body = "{\"Name\":\"s1\"}"
         #expect(try client.ask("PUT", "/v1/agent/service/register", body).status == 200)

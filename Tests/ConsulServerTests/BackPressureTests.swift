@@ -101,7 +101,7 @@ struct BackPressureTests {
     }
 
     /// A response of 4 GiB ended the process: no buffer can be that long.
-    @Test func `an response that is too long is refused, also to who waited for it`() throws {
+    @Test func `an oversized response is refused, also for a blocking query`() throws {
         let node = try TestNode { $0.limits.responseBytesMax = 200 }
         let (reader, writer) = (try node.connect(), try node.connect())
         _ = try writer.ask("PUT", "/v1/kv/a", "1")

@@ -48,7 +48,7 @@ struct BlockingTests {
         #expect(try writer.ask("PUT", "/v1/catalog/register", body).status == 200)
     }
 
-    @Test("a query that takes long sees the changes of its rest together")
+    @Test("a throttled query sees several changes in one evaluation")
     func rest() throws {
         slowDown()
         let (client, _) = try block("/v1/catalog/services")
@@ -68,7 +68,7 @@ struct BlockingTests {
         #expect(TestAnswer(try client.received()).body.contains("three"))
     }
 
-    @Test("a change after a query's rest is told at once")
+    @Test("a change after throttling has ended is reported at once")
     func rested() throws {
         slowDown()
         let (client, _) = try block("/v1/catalog/services")
@@ -77,7 +77,7 @@ struct BlockingTests {
         #expect(TestAnswer(try client.received()).body.contains("one"))
     }
 
-    @Test("a client that saw a result which was undone within a rest is told")
+    @Test("a client is woken when its result is undone during throttling")
     func undone() throws {
         slowDown()
         let (early, _) = try block("/v1/catalog/services")
@@ -103,7 +103,7 @@ struct BlockingTests {
     }
 
     /// Rows were looked up without regard to case, but changes were matched with regard to it.
-    @Test("a name in another spelling wakes too")
+    @Test("a name in another case wakes the query too")
     func spelling() throws {
         for name in ["x1", "x2"] {
             let node = "{\"Node\":\"\(name)\",\"Address\":\"127.0.0.1\"}"
@@ -137,7 +137,7 @@ struct BlockingTests {
         #expect(TestAnswer(try client.received()).status == 200)
     }
 
-    @Test("an old index is answered at once, and time ends a wait with the same index")
+    @Test("an old index returns at once, and a timeout returns the same index")
     func times() throws {
         _ = try writer.ask("PUT", "/v1/kv/a", "1")
         #expect(try writer.ask("GET", "/v1/kv/a?index=1").status == 200)
@@ -150,7 +150,7 @@ struct BlockingTests {
         #expect(response.index == index)
     }
 
-    @Test("many clients share one question, and all are told")
+    @Test("many clients share one query, and all are woken")
     func many() throws {
         _ = try writer.ask("PUT", "/v1/kv/a", "1")
         let clients = try (0..<200).map { _ in try block("/v1/kv/a").0 }
@@ -170,7 +170,7 @@ struct BlockingTests {
         #expect(TestAnswer(try other.received()).status == 200)
     }
 
-    @Test("a service that is not there yet wakes its question when it comes")
+    @Test("a query for a missing service wakes when it is registered")
     func services() throws {
         let (client, _) = try block("/v1/health/service/web")
         _ = try writer.ask("PUT", "/v1/agent/service/register", "{\"Name\":\"other\"}")
@@ -179,7 +179,7 @@ struct BlockingTests {
         #expect(TestAnswer(try client.received()).body.contains("\"Service\":\"web\""))
     }
 
-    @Test("who asked for some instances does not hear of the others")
+    @Test("a query for some instances is not woken by others")
     func unchanged() throws {
         func register(_ id: Int, _ tag: String, port: Int) throws {
             let body =
@@ -203,7 +203,7 @@ struct BlockingTests {
     }
 
     /// The queries did not wake, and their index did not change.
-    @Test("what is chosen by the metadata of nodes wakes when a node has other metadata")
+    @Test("a query by node metadata wakes when the metadata changes")
     func metadata() throws {
         let node = "\"Node\":\"m1\",\"Address\":\"127.0.0.1\""
         let service = "\"Service\":{\"Service\":\"web\"}"
@@ -264,7 +264,7 @@ struct BlockingTests {
         #expect(TestAnswer(try client.received()).body.contains("\"Port\":2"))
     }
 
-    @Test("who asked for ?pretty gets it, beside others that wait for the same")
+    @Test("?pretty applies to one client of a shared query")
     func pretty() throws {
         _ = try writer.ask("PUT", "/v1/kv/a", "1")
         let (plain, index) = try block("/v1/kv/a")
@@ -319,7 +319,7 @@ struct BlockingTests {
         #expect(earlier == "[]")
     }
 
-    @Test("a proxy is not taken in silence, and none is what is answered for none")
+    @Test("a proxy is never dropped silently, and an absent one stays absent")
     func proxies() throws {
         let none = "{\"MeshGateway\":{},\"Expose\":{}}"
         let some = "{\"DestinationServiceName\":\"web\"}"
@@ -338,7 +338,7 @@ struct BlockingTests {
 
     /// The second request was sent after the response to another client's write, while the first
     /// one's snapshot was still open.
-    @Test("a request that was sent ahead sees what was acknowledged before it was sent")
+    @Test("a pipelined request sees writes acknowledged before it was sent")
     func sentAhead() throws {
         _ = try writer.ask("PUT", "/v1/kv/a", "1")
         let client = try node.connect()

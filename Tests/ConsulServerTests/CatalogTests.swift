@@ -64,7 +64,7 @@ struct CatalogTests {
     }
 
     @Test(
-        "what would narrow an answer and cannot is refused by name",
+        "an unsupported parameter that would narrow a result is refused by name",
         arguments: [
             ("/v1/catalog/services?filter=Nope==1", 500), ("/v1/catalog/services?peer=x", 400),
             ("/v1/health/service/web?sg=x", 400), ("/v1/kv/?recurse&filter=Key==x", 400),
@@ -115,7 +115,7 @@ struct CatalogTests {
         }
     }
 
-    @Test("how many nodes and services there are")
+    @Test("usage counts nodes and services")
     func usage() throws {
         let response = try client.ask("GET", "/v1/operator/usage")
         let counts =

@@ -30,7 +30,7 @@ struct FollowerTests {
         try node.replica.leaderProposes(CreateConsulSession(session).encode(CommandHeader()))
     }
 
-    @Test func `a transaction that reads waits for the leader's word`() throws {
+    @Test func `a read-only transaction waits for the leader's commit index`() throws {
         let (node, client) = try follower()
         try client.request("PUT", "/v1/txn", Self.read)
         #expect(try client.received() == "")
@@ -43,13 +43,13 @@ struct FollowerTests {
         #expect(response.body.contains("\"Value\":\"MQ==\""))
     }
 
-    @Test func `a stale one waits for nobody`() throws {
+    @Test func `a stale transaction does not wait`() throws {
         let (_, client) = try follower()
         let response = try client.ask("PUT", "/v1/txn?stale", Self.read)
         #expect(response.body.hasPrefix("{\"Results\":[],\"Errors\":null"))
     }
 
-    @Test func `a leader responses one by itself, but for a consistent one`() throws {
+    @Test func `a leader serves a read-only transaction locally unless it is consistent`() throws {
         let node = try TestNode()
         let client = try node.connect()
         #expect(try client.ask("GET", "/v1/kv/a").status == 404)
@@ -61,7 +61,7 @@ struct FollowerTests {
         #expect(TestAnswer(try client.received()).status == 200)
     }
 
-    @Test func `a session that is not found is asked for before it is called gone`() throws {
+    @Test func `a session is reported missing only after a barrier`() throws {
         let (node, client) = try follower()
         try client.request("PUT", "/v1/session/renew/\(id)")
         #expect(try client.received() == "")
@@ -84,7 +84,7 @@ struct FollowerTests {
         #expect(TestAnswer(try client.received()).status == 404)
     }
 
-    @Test func `a session that is nowhere is gone`() throws {
+    @Test func `an unknown session is reported missing`() throws {
         let (node, client) = try follower()
         try node.replica.resume()
         #expect(try client.ask("PUT", "/v1/session/renew/\(id)").status == 404)
@@ -117,7 +117,7 @@ struct FollowerTests {
 
     /// The check had become critical on the leader, but still passed on this node: the heartbeat
     /// was acknowledged and lost.
-    @Test func `a sign of life is compared with what there is now`() throws {
+    @Test func `a heartbeat is compared with the newest state`() throws {
         let (node, client) = try follower()
         try node.replica.resume()
         let body = "{\"Name\":\"c\",\"TTL\":\"10s\",\"Status\":\"passing\"}"

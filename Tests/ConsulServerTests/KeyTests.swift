@@ -15,7 +15,7 @@ struct KeyTests {
         client = try node.connect()
     }
 
-    @Test("a value is written and read, to the byte")
+    @Test("a value is read back byte for byte")
     func writeAndRead() throws {
         #expect(try client.ask("PUT", "/v1/kv/a/b", "he<>&llo").body == "true")
         let response = try client.ask("GET", "/v1/kv/a/b")
@@ -91,7 +91,7 @@ struct KeyTests {
         #expect(try client.ask("GET", "/v1/kv/d?keys").status == 404)
     }
 
-    @Test("what is refused before it is tried")
+    @Test("invalid requests are refused before they are proposed")
     func refusals() throws {
         #expect(try client.ask("GET", "/v1/kv/").body == "Missing key name")
         #expect(

@@ -38,12 +38,12 @@ struct LeadershipTests {
         return try !client.received().isEmpty
     }
 
-    @Test func `while its word is recent it responses by itself`() throws {
+    @Test func `a leader with a valid lease reads locally`() throws {
         node.replica.isPaused = true
         #expect(try hasResponse("/v1/kv/a"))
     }
 
-    @Test func `after a pause of the process, or a jump of its clock, it asks the others first`()
+    @Test func `a leader confirms its lease after a pause or a clock jump`()
         throws
     {
         try node.replica.advance(milliseconds: ReplicaLimits.leaderWordMilliseconds)
@@ -53,7 +53,7 @@ struct LeadershipTests {
         #expect(try client.received().hasPrefix("HTTP/1.1 200 OK"))
     }
 
-    @Test func `a new leader responses nothing before it has applied what others acknowledged`()
+    @Test func `a new leader serves no read before it has applied earlier entries`()
         throws
     {
         node.replica.sharedStatus.update { $0.term += 1 }
@@ -68,7 +68,7 @@ struct LeadershipTests {
     }
 
     @Test
-    func `what the leader has told others to be committed, it has applied before it responses`()
+    func `a leader applies what it reported as committed before it serves a read`()
         throws
     {
         node.replica.sharedStatus.update { $0.commit = node.replica.index + 1 }

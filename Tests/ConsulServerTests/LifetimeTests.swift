@@ -51,7 +51,7 @@ struct LifetimeTests {
         return response
     }
 
-    @Test("a connection is answered and closes well when it alone has the loop")
+    @Test("a connection that outlives its loop's owner responds and closes")
     func connectionKeepsLoop() throws {
         let channel = try connect()
         try replica.settle()

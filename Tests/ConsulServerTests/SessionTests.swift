@@ -21,7 +21,7 @@ struct SessionTests {
         return String(response.body.dropFirst(7).prefix(36))
     }
 
-    @Test("a session is made, told, renewed and ended")
+    @Test("a session is created, read, renewed and destroyed")
     func life() throws {
         let id = try create("{\"Name\":\"x\",\"TTL\":\"11s\"}")
         let info = try client.ask("GET", "/v1/session/info/\(id)")
@@ -40,7 +40,7 @@ struct SessionTests {
         )
     }
 
-    @Test("a lock is held until it is let go, and a plain write keeps it")
+    @Test("a lock is held until it is released, and a plain write keeps it")
     func locks() throws {
         let one = try create("{\"LockDelay\":\"0s\"}")
         let two = try create("{\"LockDelay\":\"0s\"}")
@@ -59,7 +59,7 @@ struct SessionTests {
 
     /// If a session was renewed in upper case, the leader did not recognize it and let it expire. A
     /// lock acquired in upper case had no known holder, and stayed locked after the session's end.
-    @Test("a session is the same in every spelling of its identifier")
+    @Test("session IDs are case-insensitive")
     func spelling() throws {
         let id = try create("{\"TTL\":\"11s\",\"LockDelay\":\"0s\"}")
         let capitals = id.uppercased()

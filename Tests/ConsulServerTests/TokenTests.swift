@@ -20,7 +20,7 @@ import VirtualReplica
         return try TestNode(isPaused: isPaused) { $0.tokens = tokens }
     }
 
-    @Test("a bootstrap that is refused is no entry of the log", arguments: [0, 1, 1_000_000])
+    @Test("a refused bootstrap writes no log entry", arguments: [0, 1, 1_000_000])
     func refusedBootstraps(reset: UInt64) throws {
         let node = try node(reset: reset)
         let client = try node.connect()
@@ -95,7 +95,7 @@ import VirtualReplica
     }
 
     @Test(
-        "who may not is told what the token lacks, as since Consul 1.12",
+        "a denial names the missing right, as since Consul 1.12",
         arguments: [
             ("GET", "/v1/kv/a", "", "'key:read' on \"a\""),
             ("PUT", "/v1/kv/a/b", "x", "'key:write' on \"a/b\""),
@@ -144,7 +144,7 @@ import VirtualReplica
         )
     }
 
-    @Test("a token is told that rows are hidden from it; without one nobody is")
+    @Test("filtering is reported to a token, but not to an anonymous client")
     func hidden() throws {
         let node = try node(initialManagement: "root")
         let client = try node.connect()
@@ -198,7 +198,7 @@ import VirtualReplica
         }
     }
 
-    @Test("a token's description has a bound, however the token is made or changed")
+    @Test("a token's description is limited on create, update and clone")
     func longDescription() throws {
         let node = try node(initialManagement: "root")
         let client = try node.connect()
