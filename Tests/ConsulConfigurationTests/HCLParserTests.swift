@@ -51,7 +51,7 @@ import Testing
         ("a = 5s", "column 5: text must be in double quotes"),
         ("a = 'x'", "column 5: text must be in double quotes"),
         ("a = 08", "column 5: text must be in double quotes"),
-        ("a: 1", "column 2: write = instead of :"), ("a = 1;", "column 6: ; is no key"),
+        ("a: 1", "column 2: write = instead of :"), ("a = 1;", "column 6: ; is not a key"),
         ("a\nb = 1", "line 1, column 2: = is missing after a"),
         ("server", "column 7: the value of server is missing"),
         ("= 5", "a key is missing before ="),
@@ -65,12 +65,43 @@ import Testing
         ("a = 1 /* b", "column 7: the closing */ is missing"),
         ("a = <<EOF\nb\n", "column 5: a line with only EOF is missing"),
         ("a = <<EOF b", "column 5: the text must begin in the line after <<EOF"),
-        ("true = 1", "column 1: true is no key"),
+        ("true = 1", "column 1: true is not a key"),
     ])
-    func `a slip is told with its line and column`(_ text: String, _ told: String) throws {
+    func `an error has its line and column`(_ text: String, _ wanted: String) throws {
         let error = #expect(throws: TextError.self) { _ = try HCLParser.parse(text) }
         let description = try #require(error).description
-        #expect(description.contains(told), "\(description)")
+        #expect(description.contains(wanted), "\(description)")
+    }
+
+    /// A second sign was accepted, and negating the smallest integer trapped.
+    @Test(
+        arguments: [
+            ("-0x-8000000000000000", nil), ("0x-1", nil), ("0x+1", nil), ("-0x", nil), ("--1", nil),
+            ("0x8000000000000000", nil), ("-0x8000000000000001", nil), ("1e999", nil), ("0٣", nil),
+            ("-0x8000000000000000", Int.min), ("-01000000000000000000000", Int.min), ("-0x1F", -31),
+            ("-9223372036854775808", Int.min), ("0x7fffffffffffffff", Int.max),
+        ] as [(String, Int?)]
+    )
+    func `a number has one sign and fits 64 bits`(_ text: String, _ wanted: Int?) {
+        #expect(SourceNumber.hcl(text) == wanted.map { "\($0)" })
+    }
+
+    /// Each repeated block copied all earlier ones. Growing in place moves a list only when its
+    /// capacity doubles.
+    @Test func `a repeated block is appended in place`() {
+        var members = MemberList()
+        var moves = 0
+        var last = 0
+        for _ in 0..<4_096 {
+            members.add(.init(name: "services", value: SourceValue(.block([]))))
+            let place = unsafe members.all[0].value.elements.withUnsafeBytes {
+                Int(bitPattern: $0.baseAddress)
+            }
+            if place != last { moves += 1 }
+            last = place
+        }
+        #expect(members.all[0].value.elements.count == 4_096)
+        #expect(moves < 32)
     }
 
     @Test func `values know where they begin`() throws {

@@ -74,14 +74,14 @@ package struct HCLParser {
     private mutating func identifier() throws(TextError) -> String {
         let start = reader.position
         if let first = reader.next, first != "_", !first.properties.isAlphabetic {
-            throw failure("\(first) is no key")
+            throw failure("\(first) is not a key")
         }
         let name = reader.read { character in
             character.properties.isAlphabetic || character.properties.numericType == .decimal
                 || ["_", "-", "."].contains(character)
         }
         guard name != "true", name != "false" else {
-            throw failure("\(name) is no key; write it in double quotes (\")", at: start)
+            throw failure("\(name) is not a key; write it in double quotes (\")", at: start)
         }
         return name
     }
@@ -244,7 +244,7 @@ package struct HCLParser {
         while reader.next != nil {
             let line = reader.read { $0 != "\n" }
             let indentation = String(line.prefix(while: \.isWhitespace))
-            if line == indentation + mark {
+            if line.utf8.dropFirst(indentation.utf8.count).elementsEqual(mark.utf8) {
                 return Self.text(lines, indentation, isIndented: isIndented)
             }
             reader.take()

@@ -58,6 +58,14 @@ package struct SourceValue: Equatable, Sendable {
         return elements
     }
 
+    /// Makes it a list with these elements at the end, without copying the earlier ones.
+    mutating func append(contentsOf added: [SourceValue]) {
+        var list = elements
+        content = .null
+        list += added
+        content = .list(list)
+    }
+
     /// Whether it asks for nothing: off, zero or negative, or empty.
     var isUnset: Bool {
         switch content {
@@ -85,12 +93,11 @@ struct MemberList {
     /// Repeated blocks and lists become one list, as in HCL; other values replace the earlier one.
     mutating func add(_ member: SourceValue.Member) {
         guard let index = indexes[member.name] else { return append(member) }
-        let earlier = all[index].value
-        guard earlier.isCollection, member.value.isCollection else {
+        guard all[index].value.isCollection, member.value.isCollection else {
             all[index] = member
             return
         }
-        all[index].value.content = .list(earlier.elements + member.value.elements)
+        all[index].value.append(contentsOf: member.value.elements)
     }
 
     private mutating func append(_ member: SourceValue.Member) {
@@ -134,8 +141,9 @@ enum SourceNumber {
         } else {
             return decimal(text)
         }
-        return Int(digits.dropFirst(radix == 16 ? 2 : 1), radix: radix).map { number in
-            "\(isNegative ? -number : number)"
-        }
+        // `Int` would accept a second sign.
+        let magnitude = digits.dropFirst(radix == 16 ? 2 : 1)
+        guard magnitude.allSatisfy(\.isHexDigit) else { return nil }
+        return Int((isNegative ? "-" : "") + magnitude, radix: radix).map { "\($0)" }
     }
 }
