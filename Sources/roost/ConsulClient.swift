@@ -1,8 +1,10 @@
 import AsyncHTTPClient
+import Console
 import Foundation
 import NIOCore
 import NIOHTTP1
 import NIOPosix
+import NIOSSL
 import Synchronization
 import TransportSecurity
 
@@ -189,18 +191,34 @@ struct ConsulClient {
         return parts.isEmpty ? "" : "?" + parts.joined(separator: "&")
     }
 
+    /// Why a request failed, without the names of the libraries' types.
     static func reason(of error: any Error) -> String {
-        if let client = error as? HTTPClientError { return "\(client)" }
-        if TLSErrorText.isOne(error) {
+        switch error {
+        case let error as HTTPClientError: return reason(ofClient: error)
+        case let error as NIOConnectionError:
+            return error.connectionErrors.first.map { reason(of: $0.error) }
+                ?? "unknown host \(error.host)"
+        case let error as IOError: return SystemError(code: error.errnoCode).text
+        case ChannelError.connectTimeout: return "timed out while connecting"
+        case HTTPParserError.invalidEOFState, is ChannelError, NIOSSLError.uncleanShutdown:
+            return "connection closed"
+        case is HTTPParserError: return "the response is not HTTP"
+        case is NIOTooManyBytesError: return "the response is too long"
+        case SocketAddressError.unixDomainSocketPathTooLong: return "the socket's path is too long"
+        case is SocketAddressError: return "unknown host"
+        case is CancellationError: return "cancelled"
+        case _ where TLSErrorText.isOne(error):
             return "TLS: \(TLSErrorText.text(error, of: .server))"
+        default: return "\(error)"
         }
-        if let connection = error as? NIOConnectionError {
-            return connection.connectionErrors.first.map { reason(of: $0.error) }
-                ?? "unknown host \(connection.host)"
+    }
+
+    private static func reason(ofClient error: HTTPClientError) -> String {
+        switch error {
+        case .deadlineExceeded, .readTimeout, .writeTimeout: return "timed out"
+        case .connectTimeout, .getConnectionFromPoolTimeout: return "timed out while connecting"
+        case .remoteConnectionClosed, .uncleanShutdown: return "connection closed"
+        default: return error.shortDescription
         }
-        if let system = error as? IOError, let code = POSIXErrorCode(rawValue: system.errnoCode) {
-            return CommandFailure.reason(of: POSIXError(code))
-        }
-        return "\(error)"
     }
 }

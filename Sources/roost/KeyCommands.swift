@@ -21,7 +21,9 @@ struct KeyGet: AsyncParsableCommand {
         commandName: "get",
         abstract: "Print the value of a key.",
         discussion: """
-            Prints the exact bytes; adds a line break only on a terminal.
+            Writes the exact bytes to a pipe or file. On a terminal, escapes control characters \
+            other than line breaks and tabs, and ends the line.
+
             Exit code 1: key not found.
 
             EXAMPLES
@@ -50,12 +52,9 @@ struct KeyGet: AsyncParsableCommand {
                 throw CommandFailure.absent("key '\(key)'")
             }
             if options.json { return try Terminal.json(record) }
-            Terminal.write(record.bytes)
-            if isTerminal, record.bytes.last != 0x0a { Terminal.write(Data("\n".utf8)) }
+            Terminal.value(record.bytes)
         }
     }
-
-    private var isTerminal: Bool { isatty(STDOUT_FILENO) == 1 }
 }
 
 struct KeyPut: AsyncParsableCommand {
@@ -63,7 +62,7 @@ struct KeyPut: AsyncParsableCommand {
         commandName: "put",
         abstract: "Set the value of a key.",
         discussion: """
-            VALUE is text, @FILE to read a file, or - to read stdin; default: empty. To set text
+            VALUE is text, @FILE to read a file, or - to read stdin; default: empty. To set text \
             that begins with @, pipe it: echo -n @x | roost kv put k -
 
             EXAMPLES

@@ -62,7 +62,7 @@ struct KeyTree {
             let isLast = name == names.last
             let own = next.key == nil ? 0 : 1
             let cut = depth == 1 && next.count > own ? "  (\(next.count - own) below)" : ""
-            let shown = Terminal.printable(String(decoding: name, as: UTF8.self))
+            let shown = String(decoding: name, as: UTF8.self)
             let text = start + (isLast ? "└── " : "├── ") + shown + cut
             lines.append(Line(text: text, key: next.key))
             append(next, start + (isLast ? "    " : "│   "), depth - 1, &lines)

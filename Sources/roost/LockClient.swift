@@ -29,7 +29,7 @@ struct LockClient {
         let what = "creating the lock session"
         let body: Data
         do { body = try JSONEncoder().encode(wanted) } catch {
-            throw .unexpectedResponse("\(error)", what: what)
+            throw .unexpectedResponse(CommandFailure.reason(of: error), what: what)
         }
         let response = try await client.send(.put, "/v1/session/create", body: body, what: what)
         let created = try ConsulClient.decode([String: String].self, response, what: what)

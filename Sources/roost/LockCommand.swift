@@ -9,15 +9,15 @@ struct LockCommand: AsyncParsableCommand {
         commandName: "lock",
         abstract: "Run a command while holding a lock.",
         discussion: """
-            Waits for lock NAME, runs the command and releases the lock when it exits. The lock is
-            the key NAME/.lock, as with `consul lock NAME`, and also works with Consul. If the lock
-            is lost (session ended, key released, or no server reachable for --ttl), the command
-            gets SIGTERM, then SIGKILL after --kill-after. Signals (HUP, INT, QUIT, TERM, USR1,
-            USR2) are forwarded to the command and its children; children of a command that a
-            signal ended get --kill-after to exit. The command's environment has
+            Waits for lock NAME, runs the command and releases the lock when it exits. The lock is \
+            the key NAME/.lock, as with `consul lock NAME`, and also works with Consul. If the \
+            lock is lost (session ended, key released, or no server reachable for --ttl), the \
+            command gets SIGTERM, then SIGKILL after --kill-after. Signals (HUP, INT, QUIT, TERM, \
+            USR1, USR2) are forwarded to the command and its children; children of a command that \
+            a signal ended get --kill-after to exit. The command's environment has \
             CONSUL_LOCK_HELD=true and ROOST_LOCK_SESSION. Options come before NAME.
 
-            Exit code: the command's (128 + signal number if a signal ended it); 125: lock not
+            Exit code: the command's (128 + signal number if a signal ended it); 125: lock not \
             acquired or lost; 126: command cannot be run; 127: command not found.
 
             EXAMPLES

@@ -6,7 +6,7 @@ struct LogLevelCommand: AsyncParsableCommand {
         commandName: "log-level",
         abstract: "Show or change the log level of a running server.",
         discussion: """
-            Without LEVEL, prints the current level. A new level applies to one server until it
+            Without LEVEL, prints the current level. A new level applies to one server until it \
             restarts; with --for, the configured level is restored after that time.
 
             EXAMPLES

@@ -6,10 +6,10 @@ struct MembersCommand: AsyncParsableCommand {
         commandName: "members",
         abstract: "Show the members of the cluster and their state.",
         discussion: """
-            Ask any member; without a leader it reports its own view. LAG is the number of log
-            entries the member has not confirmed, CONTACT the time since its last response. DATA is
-            good (EQUAL is the last index compared), wrong (corrupt from that index on; see roost
-            raft refill), disputed (waiting for more members' digests) or unknown.
+            Ask any member; without a leader it reports its own view. LAG is the number of log \
+            entries the member has not confirmed, CONTACT the time since its last response. DATA \
+            is good (EQUAL is the last index compared), wrong (corrupt from that index on; see \
+            roost raft refill), disputed (waiting for more members' digests) or unknown.
 
             EXAMPLES
               roost members
@@ -36,8 +36,8 @@ struct RaftCommands: AsyncParsableCommand {
         commandName: "raft",
         abstract: "Change the cluster's members and leader.",
         discussion: """
-            To add a node, start it with roost server --join HOST:PORT of any member. It joins as a
-            learner and becomes a voter when it has caught up.
+            To add a node, start it with roost server --join HOST:PORT of any member. It joins as \
+            a learner and becomes a voter when it has caught up.
 
             EXAMPLES
               roost raft transfer n2
@@ -102,7 +102,7 @@ struct RaftCommands: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Replace a member's corrupt state with the leader's snapshot.",
             discussion: """
-                Returns when the refill has started; roost members shows good when it is done. The
+                Returns when the refill has started; roost members shows good when it is done. The \
                 member's log is kept.
                 """
         )

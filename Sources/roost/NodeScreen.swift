@@ -1,27 +1,33 @@
 import Foundation
+import SafeText
 
-/// A server and its cluster, formatted for one screen.
+/// A server and its cluster, formatted for one screen. The lines are escaped and may have colours.
 struct NodeScreen {
     private let report: NodeReport
     private let paint: Paint
 
-    init(_ report: NodeReport, _ paint: Paint) {
+    init(_ report: NodeReport, paint: Paint) {
         self.report = report
         self.paint = paint
     }
 
     var lines: [String] {
         var lines = [
-            row("server", report.address), row("node", node), row("leader", leader),
+            row("server", plain: report.address), row("node", plain: node), row("leader", leader),
         ]
         if let problems = report.problems { lines.append(row("ready", ready(problems))) }
         if report.members == nil {
-            lines.append(row("peers", report.peers.joined(separator: ", ")))
+            lines.append(row("peers", plain: report.peers.joined(separator: ", ")))
         }
         if let figures = report.figures { lines += rows(figures) }
         if let rates = report.rates { lines.append(row("rates", text(rates))) }
         if let members = report.members { lines += [""] + rows(members) }
         return lines
+    }
+
+    /// For text from the server that has no colour.
+    private func row(_ name: String, plain text: String) -> String {
+        row(name, PrintableText.escaping(text))
     }
 
     private func row(_ name: String, _ text: String) -> String {

@@ -1,4 +1,5 @@
 import Foundation
+import SafeText
 
 /// Colours text on terminals, unless NO_COLOR is set (no-color.org).
 struct Paint {
@@ -21,8 +22,10 @@ struct Paint {
         return Paint(isOn: isWanted && environment["TERM"] != "dumb" && Terminal.isOutput)
     }
 
-    func callAsFunction(_ colour: Colour, _ text: String) -> String {
-        isOn && !text.isEmpty ? "\u{1b}[\(colour.rawValue)m\(text)\u{1b}[0m" : text
+    /// The text is escaped, so calls do not nest.
+    func callAsFunction(_ colour: Colour, _ given: String) -> String {
+        let text = PrintableText.escaping(given)
+        return isOn && !text.isEmpty ? "\u{1b}[\(colour.rawValue)m\(text)\u{1b}[0m" : text
     }
 }
 

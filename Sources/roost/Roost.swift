@@ -32,9 +32,14 @@ struct Roost: AsyncParsableCommand {
               roost snapshot save monday.snap
 
             EXIT CODES
-              0 success, 1 not found or condition not met, 2 refused by the server, 3 server
-              unreachable, 4 local file or configuration error, 5 damaged file, 6 wrong kind of
-              file or newer format, 64 wrong usage
+              0   success
+              1   not found, or condition not met
+              2   refused by the server
+              3   server unreachable
+              4   local file or configuration error
+              5   damaged file
+              6   wrong kind of file, or newer format
+              64  wrong usage
             """,
         version: "0.7.0",
         subcommands: [

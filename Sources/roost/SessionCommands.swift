@@ -64,7 +64,7 @@ struct SessionCreate: AsyncParsableCommand {
         commandName: "create",
         abstract: "Create a session and print its ID.",
         discussion: """
-            A session with --ttl expires if not renewed within that time (at most twice the time).
+            A session with --ttl expires if not renewed within that time (at most twice the time). \
             Without --ttl it lasts until it is destroyed or its node or a check fails.
 
             EXAMPLES

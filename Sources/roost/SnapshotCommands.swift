@@ -20,9 +20,13 @@ struct SnapshotCommands: AsyncParsableCommand {
               roost snapshot restore monday.snap --data-dir /var/lib/roost
 
             EXIT CODES
-              0 success; 2 refused by the server; 3 server unreachable; 4 file cannot be read or
-              written; 5 damaged or incomplete snapshot; 6 not a Roost snapshot, or newer format;
-              64 wrong usage
+              0   success
+              2   refused by the server
+              3   server unreachable
+              4   file cannot be read or written
+              5   damaged or incomplete snapshot
+              6   not a Roost snapshot, or newer format
+              64  wrong usage
             """,
         subcommands: [Save.self, Inspect.self, Verify.self, Restore.self]
     )
@@ -31,11 +35,11 @@ struct SnapshotCommands: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Save the state of a running cluster.",
             discussion: """
-                Ask any node; writes continue meanwhile. The snapshot has every write acknowledged
-                before it. FILE appears when it is complete and verified; until then it is
+                Ask any node; writes continue meanwhile. The snapshot has every write acknowledged \
+                before it. FILE appears when it is complete and verified; until then it is \
                 FILE.unfinished.
 
-                With --stale the node sends its own state without a leader, for a cluster that has
+                With --stale the node sends its own state without a leader, for a cluster that has \
                 lost its quorum.
 
                 EXAMPLES
@@ -126,11 +130,11 @@ struct SnapshotCommands: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Check a whole snapshot, including the state in it.",
             discussion: """
-                Checks lengths, checksums (gzip, SHA-256), the state's pages, index and counts, and
-                the references between its records.
+                Checks lengths, checksums (gzip, SHA-256), the state's pages, index and counts, \
+                and the references between its records.
 
                 EXAMPLES
-                  roost snapshot verify monday.snap && echo well
+                  roost snapshot verify monday.snap && echo ok
                 """
         )
 
@@ -151,8 +155,8 @@ struct SnapshotCommands: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Create the data directory of a new cluster from a snapshot.",
             discussion: """
-                Verifies the snapshot, then creates a new single-node cluster in an empty or new
-                directory. Run this as the server's user. Start the node with `roost server
+                Verifies the snapshot, then creates a new single-node cluster in an empty or new \
+                directory. Run this as the server's user. Start the node with `roost server \
                 --data-dir DIR` and the others with --join and empty directories.
 
                 Sessions are restored and expire unless their clients reconnect. Stop the old

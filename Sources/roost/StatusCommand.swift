@@ -6,8 +6,8 @@ struct StatusCommand: AsyncParsableCommand {
         commandName: "status",
         abstract: "Show the status of a server and its cluster.",
         discussion: """
-            Shows the leader, readiness (/readyz), log, state, disk, clients, request rates and
-            members with their lag; for a Consul server, what it reports. NO_COLOR turns colors
+            Shows the leader, readiness (/readyz), log, state, disk, clients, request rates and \
+            members with their lag; for a Consul server, what it reports. NO_COLOR turns colors \
             off.
 
             Exit code 1: no leader. Exit code 3: server unreachable.
@@ -33,7 +33,7 @@ struct StatusCommand: AsyncParsableCommand {
             if options.json {
                 try Terminal.json(report)
             } else {
-                for line in NodeScreen(report, .output).lines { Terminal.line(line) }
+                for line in NodeScreen(report, paint: .output).lines { Terminal.paintedLine(line) }
             }
             guard !report.leader.isEmpty else {
                 throw CommandFailure.conditionNotMet("no leader")

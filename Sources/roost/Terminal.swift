@@ -2,9 +2,10 @@ import ArgumentParser
 import Bytes
 import Disk
 import Foundation
-import RoostServer
+import SafeText
 
-/// Writes results to stdout and errors to stderr.
+/// Writes results to stdout and errors to stderr. All text is escaped here, since most of it comes
+/// from clients and servers; only `write` and `paintedLine` pass control characters.
 enum Terminal {
     static func write(_ bytes: Data) {
         let bytes = Array(bytes)
@@ -25,20 +26,28 @@ enum Terminal {
 
     static var isOutput: Bool { isatty(STDOUT_FILENO) == 1 }
 
-    static func line(_ text: String) {
-        write(Data((text + "\n").utf8))
+    static func line(_ text: String) { paintedLine(PrintableText.escaping(text)) }
+
+    /// Prints a line with colours. The caller has escaped what `Paint` has not.
+    static func paintedLine(_ text: String) { write(Data((text + "\n").utf8)) }
+
+    /// Prints a value that the user asked for: exactly, unless a terminal would obey it.
+    static func value(_ bytes: Data) {
+        guard isOutput else { return write(bytes) }
+        let text = PrintableText.escapingLines(String(decoding: bytes, as: UTF8.self))
+        write(Data((bytes.last == UInt8(ascii: "\n") ? text : text + "\n").utf8))
     }
 
     /// Prints one JSON object on a line.
     static func json(_ value: some Encodable) throws {
         let encoder = JSONEncoder()
         encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
-        write(try encoder.encode(value) + Data("\n".utf8))
+        line(PrintableText.escapingJSON(String(decoding: try encoder.encode(value), as: UTF8.self)))
     }
 
     static func printError(_ text: String) {
         // There is nowhere to report that stderr failed.
-        try? StandardStream.error.write("roost: \(text)\n")
+        try? StandardStream.error.write("roost: \(PrintableText.escaping(text))\n")
     }
 
     /// Prints aligned columns.
@@ -46,8 +55,9 @@ enum Terminal {
         for text in lines(of: [names] + rows) { line(text) }
     }
 
-    /// The lines of a table, without trailing spaces.
-    static func lines(of rows: [[String]]) -> [String] {
+    /// The escaped lines of a table, without trailing spaces.
+    static func lines(of given: [[String]]) -> [String] {
+        let rows = given.map { $0.map(PrintableText.escaping) }
         let widths = (rows.first ?? []).indices.map { column in
             rows.map { $0[column].count }.max() ?? 0
         }
@@ -60,13 +70,9 @@ enum Terminal {
         }
     }
 
-    /// Escapes control characters in a name.
-    static func printable(_ name: String) -> String { PrintableText.escaping(name) }
-
-    /// A value as text, with other bytes escaped.
+    /// A value for a table: itself if it is printable text, else its size.
     static func shown(_ value: Data) -> String {
-        guard let text = String(validating: value, as: UTF8.self),
-            !text.unicodeScalars.contains(where: { $0.properties.generalCategory == .control })
+        guard let text = String(validating: value, as: UTF8.self), PrintableText.isPrintable(text)
         else { return "(\(value.count) bytes)" }
         return text
     }

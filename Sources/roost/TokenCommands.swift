@@ -10,7 +10,7 @@ struct TokenFamily: AsyncParsableCommand {
 
             EXAMPLES
               roost acl bootstrap
-              roost acl token create --description ci --management --token-file /etc/roost.token
+              roost acl token create --description ci --management --token-file admin.token
               roost acl token list
             """,
         subcommands: [TokenBootstrap.self, TokenCommands.self]
@@ -108,7 +108,7 @@ struct TokenBootstrap: AsyncParsableCommand {
         commandName: "bootstrap",
         abstract: "Create the first management token; works once per cluster.",
         discussion: """
-            Needs no token. If all management tokens are lost, write the index from the error into
+            Needs no token. If all management tokens are lost, write the index from the error into \
             the file acl-bootstrap-reset in a node's data directory and retry on that node.
 
             EXAMPLES

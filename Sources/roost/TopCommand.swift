@@ -1,12 +1,13 @@
 import ArgumentParser
 import Foundation
+import SafeText
 
 struct TopCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "top",
         abstract: "Show live status of a server and its cluster.",
         discussion: """
-            Repeats roost status every --interval seconds, with the rates since the last update.
+            Repeats roost status every --interval seconds, with the rates since the last update. \
             Press q, Escape or Ctrl-C to quit. With --once, or without a terminal, prints once.
 
             EXAMPLES
@@ -47,12 +48,12 @@ struct TopCommand: AsyncParsableCommand {
         if earlier != nil { try await Task.sleep(for: .seconds(1)) }
         let report = try await NodeReport.read(client, since: earlier).report
         if options.json { return try Terminal.json(report) }
-        for line in NodeScreen(report, .output).lines { Terminal.line(line) }
+        for line in NodeScreen(report, paint: .output).lines { Terminal.paintedLine(line) }
     }
 
     /// Draws until a key or signal ends it; returns the signal.
     private func follow(_ client: ConsulClient, on screen: LiveScreen) async -> Int32? {
-        var lines = ["connecting to \(client.address)"]
+        var lines = ["connecting to \(PrintableText.escaping(client.address))"]
         screen.draw(lines)
         let gathering = Task { [events = screen.continuation] in await gather(client, events) }
         defer { gathering.cancel() }
@@ -93,7 +94,7 @@ struct TopCommand: AsyncParsableCommand {
             do throws(CommandFailure) {
                 let current = try await NodeReport.read(client, since: earlier)
                 earlier = current.scrape
-                head += NodeScreen(current.report, .output).lines
+                head += NodeScreen(current.report, paint: .output).lines
             } catch {
                 earlier = nil
                 head.append(Paint.output(.red, "\(error)"))

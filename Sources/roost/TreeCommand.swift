@@ -1,14 +1,15 @@
 import ArgumentParser
 import Foundation
+import SafeText
 
 struct TreeCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "tree",
         abstract: "Show ZooKeeper znodes or Consul keys as a tree.",
         discussion: """
-            Sizes are data sizes. The children of znodes that not everyone may read are hidden. A
-            large tree is read in pages, so concurrent changes may show in part. With --kv, slashes
-            separate the levels of keys; this also works with Consul.
+            Sizes are data sizes. The children of znodes that not everyone may read are hidden. A \
+            large tree is read in pages, so concurrent changes may show in part. With --kv, \
+            slashes separate the levels of keys; this also works with Consul.
 
             Exit code 1: znode or key not found.
 
@@ -79,10 +80,7 @@ struct TreeCommand: AsyncParsableCommand {
         let name = depth == 0 ? node.path : String(node.path.split(separator: "/").last ?? "")
         let start = branches.prefix(depth, children: node.children)
         let paint = Paint.output
-        let shownName =
-            node.children > 0
-            ? paint(.bold, Terminal.printable(name))
-            : Terminal.printable(name)
+        let shownName = node.children > 0 ? paint(.bold, name) : PrintableText.escaping(name)
         var parts = [start + shownName]
         if node.bytes > 0 { parts.append(Figure.bytes(Double(node.bytes))) }
         let isCut = node.children > 0 && (depth == self.depth || node.isHidden)
@@ -92,7 +90,7 @@ struct TreeCommand: AsyncParsableCommand {
             parts.append("v\(node.version) #\(node.modifyIndex) \(node.modifiedText)")
         }
         if !node.owner.isEmpty { parts.append(paint(.yellow, "ephemeral 0x\(node.owner)")) }
-        Terminal.line(parts.joined(separator: "  "))
+        Terminal.paintedLine(parts.joined(separator: "  "))
     }
 
     // MARK: Keys

@@ -6,8 +6,8 @@ struct WatchCommand: AsyncParsableCommand {
         commandName: "watch",
         abstract: "Print changes of a key or prefix.",
         discussion: """
-            Prints the current keys, then a line for each change: index, set or deleted, key and
-            value (base64 with --json). Rapid changes may be combined. If the server is
+            Prints the current keys, then a line for each change: index, set or deleted, key and \
+            value (base64 with --json). Rapid changes may be combined. If the server is \
             unreachable, retries with pauses of up to 10 seconds.
 
             EXAMPLES

@@ -19,7 +19,7 @@ import Testing
         #expect(said.contains("standard output: write: No space left"), "\(said)")
     }
 
-    @Test func `a reader that has read enough is none`() async {
+    @Test func `a closed pipe exits with 141`() async {
         await #expect(processExitsWith: .exitCode(141)) {
             signal(SIGPIPE, SIG_IGN)
             let pipe = Pipe()
@@ -30,7 +30,7 @@ import Testing
     }
 
     /// systemd restarted such a server forever: only exit code 4 says that a restart is useless.
-    @Test func `TLS that cannot begin is a configuration that is wrong`() async {
+    @Test func `missing TLS files are a configuration error`() async {
         await #expect(processExitsWith: .exitCode(4)) {
             let folder = FileManager.default.temporaryDirectory
                 .appendingPathComponent("roost-start-\(UUID())").path
@@ -45,7 +45,7 @@ import Testing
     }
 
     /// Saving a snapshot from Consul was reported as damage.
-    @Test func `what a server sends that is no snapshot of Roost is foreign`() throws {
+    @Test func `a snapshot of another product exits with 6`() throws {
         let path = FileManager.default.temporaryDirectory
             .appendingPathComponent("roost-writing-\(UUID())").path
         defer { try? FileManager.default.removeItem(atPath: path) }

@@ -39,10 +39,6 @@ import Testing
                 ].map { Array($0.utf8) }
         )
     }
-
-    @Test func `control characters in names are escaped`() {
-        #expect(Terminal.printable("a\u{1b}[31mb\n") == "a\\u{1b}[31mb\\u{a}")
-    }
 }
 
 @Suite struct ScreenTests {
@@ -93,7 +89,7 @@ import Testing
             peers: [],
             figures: NodeReport.Figures(scrape)
         )
-        let screen = NodeScreen(report, .plain).lines.joined(separator: "\n")
+        let screen = NodeScreen(report, paint: .plain).lines.joined(separator: "\n")
         #expect(screen.contains("up 1m1s"))
         #expect(screen.contains("4 znodes (? ephemeral), 1 key, 1 service;"))
         #expect(screen.contains("1 watch, 1 blocked query"))
@@ -114,7 +110,7 @@ import Testing
     }
 
     @Test(arguments: ["", "10", "s", "-1s", "10 s", "ten s", "infs"])
-    func `what is no time is none`(_ text: String) {
+    func `other texts are not times`(_ text: String) {
         #expect(LockCommand.seconds(text) == nil)
     }
 }

@@ -100,13 +100,6 @@ import Testing
 }
 
 @Suite struct EntryTextTests {
-    @Test func `what a client chose cannot break a line or pass for a field`() {
-        #expect(EntryTable.shown("app/a") == "app/a")
-        #expect(EntryTable.shown("a\nb\u{1b}[2J") == #""a\u{a}b\u{1b}[2J""#)
-        #expect(EntryTable.shown(#"a" b="#) == #""a\" b=""#)
-        #expect(EntryTable.shown("") == #""""#)
-    }
-
     @Test func `a payload of an unknown kind is shown as such`() {
         let entry = DescribedEntry(
             Entry(index: LogIndex(1), term: Term(1), payload: [1, 250, 3])

@@ -11,10 +11,11 @@ struct CopyCommand: ParsableCommand {
         commandName: "copy",
         abstract: "Copy the data directory of a running server.",
         discussion: """
-            The copy equals what a crash would leave, and every other command can read it. Do not
-            use cp on a running server's files; if the server is stopped, use cp -a --sparse=always.
+            The copy equals what a crash would leave, and every other command can read it. Do not \
+            use cp on a running server's files; if the server is stopped, use cp -a \
+            --sparse=always.
 
-            Do not start a server on the copy while the original runs: both would be the same
+            Do not start a server on the copy while the original runs: both would be the same \
             member. Use `roost-log state --write-directory` to create a new cluster from it.
 
             EXAMPLES
@@ -22,7 +23,9 @@ struct CopyCommand: ParsableCommand {
               roost-log history /config --data-dir /var/tmp/n1
 
             EXIT CODES
-              0 success, 1 read or write error, 64 wrong usage
+              0   success
+              1   read or write error
+              64  wrong usage
             """
     )
 

@@ -8,8 +8,8 @@ struct DowngradeCommand: ParsableCommand {
         commandName: "downgrade",
         abstract: "Prepare a data directory for an older version.",
         discussion: """
-            For a node that returns to an older version while the cluster's level is held
-            (--hold-level). Stop the server, run this, and start the older one. It checks that the
+            For a node that returns to an older version while the cluster's level is held \
+            (--hold-level). Stop the server, run this, and start the older one. It checks that the \
             older version can use the directory, and for 0.5.0 writes the log in its format.
 
             EXAMPLES
@@ -17,12 +17,15 @@ struct DowngradeCommand: ParsableCommand {
               roost-log downgrade --data-dir /var/lib/roost --to 0.5.0
 
             EXIT CODES
-              0 success; 1 refused or failed, the log is as it was; 3 damaged log; 64 wrong usage
+              0   success
+              1   refused or failed; the log is unchanged
+              3   damaged log
+              64  wrong usage
 
             LIMITS
-              It refuses if the cluster's level has risen above that version's; for 0.5.0 also if
-              the cluster began with --first-index, or the log has an entry above 2 MiB. For 0.5.0
-              it needs free space for a second log.
+              It refuses if the cluster's level has risen above that version's; for 0.5.0
+              also if the cluster began with --first-index, or the log has an entry above
+              2 MiB. For 0.5.0 it needs free space for a second log.
             """
     )
 

@@ -18,10 +18,11 @@ struct DumpCommand: ParsableCommand {
               roost-log dump --session 0x10000abcd0001
 
             LIMITS
-              The server drops entries that snapshots cover. An entry is a request; whether it
-              succeeded depends on the state before it. Values are shown as sizes. Uncommitted
-              entries are included; see the commit index in status. Times are the leader's
-              clock; a time filter omits entries without a time (empty, membership).
+              The server drops entries that snapshots cover. An entry is a request;
+              whether it succeeded depends on the state before it. Values are shown as
+              sizes. Uncommitted entries are included; see the commit index in status.
+              Times are the leader's clock; a time filter omits entries without a time
+              (empty, membership).
             """
     )
 

@@ -1,5 +1,6 @@
 import Commands
 import Raft
+import SafeText
 
 /// Entries as table rows. Column widths are fixed, because rows are printed immediately.
 enum EntryTable {
@@ -48,30 +49,13 @@ enum EntryTable {
     static func what(_ entry: DescribedEntry) -> String {
         switch entry.content {
         case .command(let summary):
-            summary.fields.map { "\($0.name)=\(shown($0.value))" }.joined(separator: " ")
+            summary.fields.map { "\($0.name)=\(PrintableText.field($0.value))" }.joined(
+                separator: " "
+            )
         case .empty: "first entry of a leader"
         case .membership(let membership): membership.text
-        case .undecodable(let reason): "\(entry.payloadBytes) bytes: \(shown(reason))"
+        case .undecodable(let reason): "\(entry.payloadBytes) bytes: \(PrintableText.field(reason))"
         }
     }
 
-    static func shownOrEmpty(_ text: String) -> String { text.isEmpty ? "" : shown(text) }
-
-    /// Escapes a client's text, so that it cannot break a line, move the cursor or imitate another
-    /// field.
-    static func shown(_ text: String) -> String {
-        let isPlain = text.utf8.allSatisfy { $0 > 0x20 && $0 < 0x7f && $0 != UInt8(ascii: "\"") }
-        if isPlain, !text.isEmpty { return text }
-        var shown = "\""
-        for scalar in text.unicodeScalars {
-            switch scalar.properties.generalCategory {
-            case .control, .format, .lineSeparator, .paragraphSeparator, .surrogate, .unassigned:
-                shown += "\\u{\(String(scalar.value, radix: 16))}"
-            default:
-                if scalar == "\"" || scalar == "\\" { shown += "\\" }
-                shown.unicodeScalars.append(scalar)
-            }
-        }
-        return shown + "\""
-    }
 }

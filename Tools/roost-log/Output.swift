@@ -1,9 +1,10 @@
 import Bytes
 import ConsulProtocol
 import Disk
+import SafeText
 
 /// Buffered standard output. After a failed write nothing more is written, and `flush` reports the
-/// error.
+/// error. All text is escaped here, since most of it comes from clients.
 final class Output {
     private var pending: [UInt8] = []
     private var failure: DiskError?
@@ -11,7 +12,7 @@ final class Output {
     private static let pieceBytes = 1 << 16
 
     func line(_ text: String) {
-        pending.append(contentsOf: text.utf8)
+        pending.append(contentsOf: PrintableText.escaping(text).utf8)
         end()
     }
 
@@ -21,7 +22,8 @@ final class Output {
         writer.beginObject()
         fill(&writer)
         writer.endObject()
-        pending.append(contentsOf: writer.bytes)
+        let text = String(decoding: writer.bytes, as: UTF8.self)
+        pending.append(contentsOf: PrintableText.escapingJSON(text).utf8)
         end()
     }
 
@@ -48,7 +50,8 @@ final class Output {
     }
 
     /// Prints aligned columns; for tables that fit in memory.
-    func table(_ names: [String], _ rows: [[String]]) {
+    func table(_ names: [String], _ given: [[String]]) {
+        let rows = given.map { $0.map(PrintableText.escaping) }
         let widths = names.indices.map { column in
             ([names] + rows).map { $0[column].count }.max() ?? 0
         }
@@ -63,7 +66,7 @@ final class Output {
 
     static func printError(_ text: String) {
         // There is nowhere to report that stderr failed.
-        try? StandardStream.error.write("roost-log: \(text)\n")
+        try? StandardStream.error.write("roost-log: \(PrintableText.escaping(text))\n")
     }
 }
 

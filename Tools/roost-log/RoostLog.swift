@@ -36,8 +36,12 @@ struct RoostLog: ParsableCommand {
               roost-log recover /var/lib/roost
 
             EXIT CODES
-              0 success, 1 read error, 3 damaged entries, 6 different (diff), 64 wrong usage;
-              verify, snapshots, repair and recover: see their help
+              0   success
+              1   read error
+              3   damaged entries
+              6   different (diff)
+              64  wrong usage
+              verify, snapshots, repair and recover have more; see their help.
             """,
         subcommands: [
             StatusCommand.self, DumpCommand.self, HistoryCommand.self, StateCommand.self,

@@ -10,7 +10,9 @@ struct SnapshotsCommand: ParsableCommand {
         abstract: "List the node's snapshots.",
         discussion: """
             EXIT CODES
-              0 success, 1 read error, 4 damaged or missing snapshot
+              0   success
+              1   read error
+              4   damaged or missing snapshot
 
             EXAMPLES
               roost-log snapshots

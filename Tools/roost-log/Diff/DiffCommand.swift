@@ -4,6 +4,7 @@ import ConsulProtocol
 import Disk
 import Raft
 import RaftStore
+import SafeText
 import StateMachine
 
 struct DiffCommand: ParsableCommand {
@@ -11,10 +12,10 @@ struct DiffCommand: ParsableCommand {
         commandName: "diff",
         abstract: "Compare two nodes, snapshots or points in time.",
         discussion: """
-            A and B are data directories, snapshot files, or points (index, time or age) in the
-            history of --data-dir, in any combination. For two directories, compares the logs, then
-            the states after the same entry. If only the states differ, prints the first entry with
-            a different effect, and whether each state matches a replay of its own log.
+            A and B are data directories, snapshot files, or points (index, time or age) in the \
+            history of --data-dir, in any combination. For two directories, compares the logs, \
+            then the states after the same entry. If only the states differ, prints the first \
+            entry with a different effect, and whether each state matches a replay of its own log.
 
             EXAMPLES
               roost-log diff /backup/n1 /backup/n2
@@ -23,7 +24,11 @@ struct DiffCommand: ParsableCommand {
               roost-log diff 1h 5m --kind key
 
             EXIT CODES
-              0 equal, 1 read error, 3 damaged entries, 6 different, 64 wrong usage
+              0   equal
+              1   read error
+              3   damaged entries
+              6   different
+              64  wrong usage
 
             LIMITS
               Differences that were later overwritten with equal records are not found.
@@ -228,7 +233,7 @@ struct DifferenceText {
     }
 
     var lines: [String] {
-        let head = "\(kind) \(EntryTable.shown(name))"
+        let head = "\(kind) \(PrintableText.field(name))"
         return [
             head, "  < \(Self.text(difference.left))", "  > \(Self.text(difference.right))",
         ]

@@ -7,13 +7,13 @@ struct HistoryCommand: ParsableCommand {
         commandName: "history",
         abstract: "Print the history of a znode, key, session, service or node.",
         discussion: """
-            A leading slash means a znode, 0x... or a UUID a session, anything else a key; --as
-            overrides this. Each row shows the request, its client, its result and the value
+            A leading slash means a znode, 0x... or a UUID a session, anything else a key; --as \
+            overrides this. Each row shows the request, its client, its result and the value \
             before and after.
 
-            By default only entries that name the subject are read, and RESULT is "likely" if it
-            depends on other entries (sessions, access lists, transactions). --exact replays all
-            entries: slower, but exact, and it includes indirect changes such as expired sessions
+            By default only entries that name the subject are read, and RESULT is "likely" if it \
+            depends on other entries (sessions, access lists, transactions). --exact replays all \
+            entries: slower, but exact, and it includes indirect changes such as expired sessions \
             and deregistered nodes.
 
             EXAMPLES
@@ -24,12 +24,14 @@ struct HistoryCommand: ParsableCommand {
               roost-log history app/mode --kind deleteKeyTree
 
             EXIT CODES
-              0 success, 1 read error, 3 damaged entries (reported; the rest is printed), 64
-              wrong usage
+              0   success
+              1   read error
+              3   damaged entries (reported; the rest is printed)
+              64  wrong usage
 
             LIMITS
-              History starts at the oldest snapshot that the log continues, or at entry 1. Only
-              --exact finds the numbers of sequential znodes.
+              History starts at the oldest snapshot that the log continues, or at entry 1.
+              Only --exact finds the numbers of sequential znodes.
             """
     )
 

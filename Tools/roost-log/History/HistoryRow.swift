@@ -2,6 +2,7 @@ import Bytes
 import Commands
 import ConsulProtocol
 import Raft
+import SafeText
 import StateMachine
 
 /// An entry in a subject's history: the request, its client and the result.
@@ -51,7 +52,7 @@ struct HistoryRow {
             "\(entry.index.rawValue)",
             summary.map { TimeText.text(milliseconds: $0.timeMilliseconds) } ?? "",
             entry.kind,
-            session.isEmpty ? EntryTable.shownOrEmpty(consul) : session,
+            session.isEmpty && !consul.isEmpty ? PrintableText.field(consul) : session,
             summary.map(EntryTable.client) ?? "",
             result.text,
             change

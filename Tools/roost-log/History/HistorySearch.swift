@@ -1,5 +1,6 @@
 import Bytes
 import Commands
+import ConsulProtocol
 import Raft
 import RaftStore
 import StateMachine
@@ -131,10 +132,10 @@ struct HistorySearch {
         case .znode(.sessionRefused): return .refused("unknown session or wrong password")
         case .znode(.expiryOutdated), .consul(.expiryOutdated):
             return .refused("sent by a previous leader")
-        case .consul(.failed(let error)): return .refused("\(error)")
+        case .consul(.failed(let error)): return .refused(ErrorTexts.text(error))
         case .consul(.key(false)): return .refused("condition not met")
         case .consul(.transaction(let outcome)) where !outcome.failures.isEmpty:
-            return .refused("\(outcome.failures[0].error)")
+            return .refused(ErrorTexts.text(outcome.failures[0].error))
         default: return .unchanged
         }
     }

@@ -8,15 +8,15 @@ struct RecoverCommand: ParsableCommand {
         commandName: "recover",
         abstract: "Create a new cluster from the last surviving node.",
         discussion: """
-            For a cluster that has permanently lost its quorum. If a quorum can be restored, do
-            that instead: nothing is lost. Without --yes this only shows what would be recovered
-            and what may be lost. The original directory is never changed. The new cluster has a
+            For a cluster that has permanently lost its quorum. If a quorum can be restored, do \
+            that instead: nothing is lost. Without --yes this only shows what would be recovered \
+            and what may be lost. The original directory is never changed. The new cluster has a \
             new ID and rejects nodes of the old one.
 
-            Includes entries not known to be committed, because clients may have received their
+            Includes entries not known to be committed, because clients may have received their \
             acknowledgment; --committed-only omits them.
 
-            If the node's state is corrupt, the new state is rebuilt from an earlier snapshot and
+            If the node's state is corrupt, the new state is rebuilt from an earlier snapshot and \
             the log; if that is impossible, use --use-diverged.
 
             EXAMPLES
@@ -25,12 +25,15 @@ struct RecoverCommand: ParsableCommand {
               roost server --data-dir /var/lib/roost-new
 
             EXIT CODES
-              0 success; 1 failed; 3 damaged log; 7 nothing changed, --yes not given; 64 wrong
-              usage
+              0   success
+              1   failed
+              3   damaged log
+              7   nothing changed: --yes not given
+              64  wrong usage
 
             LIMITS
-              Stop the server first. If several nodes survive, use the one whose last entry has
-              the highest term, then the highest index.
+              Stop the server first. If several nodes survive, use the one whose last
+              entry has the highest term, then the highest index.
             """
     )
 

@@ -9,8 +9,8 @@ struct RepairCommand: ParsableCommand {
         commandName: "repair",
         abstract: "Remove an incomplete, unacknowledged last write from the log.",
         discussion: """
-            A crash may leave the last write incomplete before it is acknowledged. This removes
-            that write and nothing else, as a server does at startup. Without --apply it only
+            A crash may leave the last write incomplete before it is acknowledged. This removes \
+            that write and nothing else, as a server does at startup. Without --apply it only \
             shows what would be removed.
 
             EXAMPLES
@@ -18,12 +18,15 @@ struct RepairCommand: ParsableCommand {
               roost-log repair --data-dir /var/lib/roost --apply
 
             EXIT CODES
-              0 intact or repaired; 1 failed; 2 incomplete write found, --apply not given; 3 other
-              damage, nothing changed; 64 wrong usage
+              0   intact or repaired
+              1   failed
+              2   incomplete write found, --apply not given
+              3   other damage; nothing changed
+              64  wrong usage
 
             LIMITS
-              Stop the server first. Other damage may affect acknowledged entries and is not
-              removed: verify says what to do.
+              Stop the server first. Other damage may affect acknowledged entries and is
+              not removed: verify says what to do.
             """
     )
 

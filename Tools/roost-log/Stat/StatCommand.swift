@@ -4,6 +4,7 @@ import ConsulProtocol
 import LMDB
 import Raft
 import RaftStore
+import SafeText
 import StateMachine
 
 struct StatCommand: ParsableCommand {
@@ -11,7 +12,7 @@ struct StatCommand: ParsableCommand {
         commandName: "stat",
         abstract: "Print sizes, most frequent writes and page statistics.",
         discussion: """
-            Prints state sizes by subtree and key prefix, the largest values, log entries by kind
+            Prints state sizes by subtree and key prefix, the largest values, log entries by kind \
             and minute, the most frequent names, and LMDB pages.
 
             EXAMPLES
@@ -21,8 +22,9 @@ struct StatCommand: ParsableCommand {
               roost-log stat --only pages
 
             LIMITS
-              Filters apply to entries, not to state sizes. Counts of names may be too high by up
-              to ERROR. State sizes are those of names and values, without table overhead.
+              Filters apply to entries, not to state sizes. Counts of names may be too
+              high by up to ERROR. State sizes are those of names and values, without
+              table overhead.
             """
     )
 
@@ -244,7 +246,7 @@ struct StatPrint {
                 rows.map { cells in
                     cells.map { cell in
                         switch cell {
-                        case .text(let text): EntryTable.shown(text)
+                        case .text(let text): PrintableText.field(text)
                         case .number(let number): "\(number)"
                         }
                     }

@@ -1,6 +1,7 @@
 import Bytes
 import Commands
 import ConsulProtocol
+import SafeText
 import StateMachine
 
 /// Records of a state as table rows.
@@ -12,7 +13,7 @@ enum ItemTable {
             item.kind.rawValue,
             item.newestIndex == 0 ? "" : "\(item.newestIndex)",
             item.value.map { "\($0.count)" } ?? "",
-            EntryTable.shown(item.name.text),
+            PrintableText.field(item.name.text),
             item.detail
         )
     }
@@ -37,7 +38,7 @@ enum ItemTable {
         let isText = String(validating: start, as: UTF8.self) != nil || value.count > start.count
         let text =
             isText && !start.contains(0)
-            ? EntryTable.shown(String(decoding: start, as: UTF8.self))
+            ? PrintableText.field(String(decoding: start, as: UTF8.self))
             : "0x\(Hexadecimal.text(start))"
         return value.count > start.count ? text + "..." : text
     }
@@ -51,21 +52,21 @@ extension StateItem {
         case .key(let key): Self.detail(key)
         case .zooKeeperSession(let session): "timeout=\(session.timeoutMilliseconds)ms"
         case .consulSession(let session):
-            "node=\(EntryTable.shown(session.definition.node.text)) "
-                + "ttl=\(EntryTable.shown(session.definition.ttlText.text)) "
+            "node=\(PrintableText.field(session.definition.node.text)) "
+                + "ttl=\(PrintableText.field(session.definition.ttlText.text)) "
                 + "behavior=\(session.definition.behavior)"
-        case .node(let node): "address=\(EntryTable.shown(node.definition.address.text))"
+        case .node(let node): "address=\(PrintableText.field(node.definition.address.text))"
         case .service(let service):
-            "name=\(EntryTable.shown(service.definition.name.text)) "
+            "name=\(PrintableText.field(service.definition.name.text)) "
                 + "port=\(service.definition.port)"
-        case .check(let check): "status=\(EntryTable.shown(check.definition.status.text.text))"
+        case .check(let check): "status=\(PrintableText.field(check.definition.status.text.text))"
         case .member(let member):
-            "name=\(EntryTable.shown(member.name.text)) "
-                + "address=\(EntryTable.shown(member.address.text))"
+            "name=\(PrintableText.field(member.name.text)) "
+                + "address=\(PrintableText.field(member.address.text))"
         // Without the secret.
         case .token(let token):
             "management=\(token.isManagement) "
-                + "description=\(EntryTable.shown(token.definition.description.text))"
+                + "description=\(PrintableText.field(token.definition.description.text))"
         }
     }
 
@@ -93,7 +94,7 @@ extension StateItem {
         let entries = acl.map { entry in
             "\(entry.identity.scheme):\(entry.identity.id):\(entry.permissions.rawValue)"
         }
-        return EntryTable.shown(entries.joined(separator: ","))
+        return PrintableText.field(entries.joined(separator: ","))
     }
 }
 

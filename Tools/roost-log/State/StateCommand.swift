@@ -10,7 +10,7 @@ struct StateCommand: ParsableCommand {
         commandName: "state",
         abstract: "Print or export the state at any point in the log.",
         discussion: """
-            Rebuilds the state from the newest snapshot or state before the point and the log. A
+            Rebuilds the state from the newest snapshot or state before the point and the log. A \
             time includes all entries up to that time.
 
             EXAMPLES
@@ -22,14 +22,15 @@ struct StateCommand: ParsableCommand {
               roost server --data-dir /var/lib/roost-before
 
             EXPORT
-              --write-directory creates the data directory of a new single-node cluster; add
-              nodes with --join and empty directories. Sessions are kept and expire unless
-              their clients reconnect. --write-snapshot creates INDEX-TERM.mdb and its manifest.
+              --write-directory creates the data directory of a new single-node cluster;
+              add nodes with --join and empty directories. Sessions are kept and expire
+              unless their clients reconnect. --write-snapshot creates INDEX-TERM.mdb and
+              its manifest.
 
             LIMITS
               Only points covered by the remaining snapshots and log can be rebuilt, from
-              committed entries. The table shortens values; JSON lines do not. A corrupt state
-              and its snapshots are ignored unless --use-diverged is set.
+              committed entries. The table shortens values; JSON lines do not. A corrupt
+              state and its snapshots are ignored unless --use-diverged is set.
             """
     )
 

@@ -7,9 +7,9 @@ struct VerifyCommand: ParsableCommand {
         abstract:
             "Check the log, snapshots and state for damage.",
         discussion: """
-            Checks every page and entry of the log, the checksum and pages of each snapshot, the
-            pages of the state, gaps between them, and the references between records (znodes,
-            sessions, keys, access lists). Prints each damage with its entry or page. --replay
+            Checks every page and entry of the log, the checksum and pages of each snapshot, the \
+            pages of the state, gaps between them, and the references between records (znodes, \
+            sessions, keys, access lists). Prints each damage with its entry or page. --replay \
             also rebuilds the state from the oldest snapshot and the log and compares it.
 
             EXIT CODES (the most severe: 3, 5, 4, 2)

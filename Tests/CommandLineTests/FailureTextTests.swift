@@ -1,0 +1,21 @@
+import AsyncHTTPClient
+import NIOCore
+import NIOHTTP1
+import Testing
+
+@testable import roost
+
+@Suite struct FailureTextTests {
+    @Test func `a failed request is explained without the names of types`() {
+        let failures: [(error: any Error, text: String)] = [
+            (HTTPClientError.deadlineExceeded, "timed out"),
+            (HTTPClientError.remoteConnectionClosed, "connection closed"),
+            (HTTPClientError.invalidURL, "Invalid URL"),
+            (ChannelError.connectTimeout(.seconds(5)), "timed out while connecting"),
+            (ChannelError.ioOnClosedChannel, "connection closed"),
+            (HTTPParserError.invalidConstant, "the response is not HTTP"),
+            (IOError(errnoCode: 111, reason: "connect(descriptor:)"), "Connection refused"),
+        ]
+        for (error, text) in failures { #expect(ConsulClient.reason(of: error) == text) }
+    }
+}
