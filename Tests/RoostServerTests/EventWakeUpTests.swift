@@ -2,7 +2,7 @@ import Disk
 import Foundation
 import Testing
 
-@Suite struct AutoResetEventTests {
+@Suite struct EventWakeUpTests {
     /// A wait that misses its signal ends after this time, which no busy machine needs otherwise.
     private static let timeoutMilliseconds: Int64 = 60_000
 
