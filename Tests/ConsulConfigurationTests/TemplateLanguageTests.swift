@@ -45,6 +45,7 @@ private enum TemplateHost {
 }
 
 /// Consul 1.8.7 gives the same on such a host, unless a test says otherwise.
+/// Only later versions have `math "mask"`.
 @Suite struct InterfaceFunctionTests {
     @Test(arguments: [
         ("GetPrivateIP", "10.0.0.5"), ("GetPublicIP", "203.0.114.9"),

@@ -169,7 +169,7 @@ struct TemplateEvaluator {
         var values: [TemplateValue] = []
         for argument in arguments {
             let value = try evaluate(argument, dot: dot)
-            if case .builtin(let builtin) = operand.base, builtin.isDecided(by: value) {
+            if case .builtin(let builtin) = operand.source, builtin.isDecided(by: value) {
                 return value
             }
             values.append(value)
@@ -191,7 +191,7 @@ struct TemplateEvaluator {
         dot: TemplateValue
     ) throws(TemplateError) -> TemplateValue {
         let position = operand.position
-        switch operand.base {
+        switch operand.source {
         case .builtin(let builtin):
             do throws(EvaluationError) { return try builtin.call(arguments, budget: &budget) } catch
             { throw TemplateError("\(builtin.rawValue): \(error.reason)", at: position) }

@@ -37,7 +37,7 @@ struct TemplatePipeline {
     }
 
     struct Operand {
-        enum Base {
+        enum Source {
             case literal(TemplateValue)
             case dot
             case variable(String)
@@ -46,7 +46,7 @@ struct TemplatePipeline {
             case pipeline(TemplatePipeline)
         }
 
-        var base: Base
+        var source: Source
         /// `.Interface.Name`
         var fields: [String]
         var position: TextPosition

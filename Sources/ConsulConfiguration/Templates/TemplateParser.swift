@@ -157,16 +157,16 @@ struct TemplateParser {
 
     private mutating func operand() throws(TemplateError) -> Operand {
         let token = take()
-        var operand = Operand(base: .dot, fields: [], position: token.position)
+        var operand = Operand(source: .dot, fields: [], position: token.position)
         switch token.kind {
-        case .literal(let value): operand.base = .literal(value)
+        case .literal(let value): operand.source = .literal(value)
         case .symbol("."): break
         case .field(let name): operand.fields = [name]
-        case .variable(let name): operand.base = .variable(name)
-        case .word(let name): operand.base = try Self.function(name, at: token.position)
+        case .variable(let name): operand.source = .variable(name)
+        case .word(let name): operand.source = try Self.function(name, at: token.position)
         case .symbol("("):
             try descend()
-            operand.base = .pipeline(try pipeline())
+            operand.source = .pipeline(try pipeline())
             depth -= 1
             try expect(")")
         case .symbol(let symbol):
@@ -183,7 +183,7 @@ struct TemplateParser {
     private static func function(
         _ name: String,
         at position: TextPosition
-    ) throws(TemplateError) -> Operand.Base {
+    ) throws(TemplateError) -> Operand.Source {
         if let builtin = BuiltinFunction(rawValue: name) { return .builtin(builtin) }
         if let function = InterfaceFunction(rawValue: name) { return .function(function) }
         let names =
