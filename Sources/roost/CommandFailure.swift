@@ -40,7 +40,7 @@ enum CommandFailure: Error, CustomStringConvertible {
             "\(what) failed: unexpected response: \(response)"
         case .file(let path, let reason), .damaged(let path, let reason),
             .foreign(let path, let reason):
-            "\(path): \(reason)"
+            reason.hasPrefix("\(path): ") ? reason : "\(path): \(reason)"
         case .configuration(let problem): problem
         case .server(let reason): "server stopped: \(reason)"
         }

@@ -18,4 +18,10 @@ import Testing
         ]
         for (error, text) in failures { #expect(ConsulClient.reason(of: error) == text) }
     }
+
+    @Test(arguments: ["open: Permission denied", "a.snap: open: Permission denied"])
+    func `a file is named once`(_ reason: String) {
+        let failure = CommandFailure.file(path: "a.snap", reason: reason)
+        #expect(failure.description == "a.snap: open: Permission denied")
+    }
 }
