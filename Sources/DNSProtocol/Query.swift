@@ -41,7 +41,7 @@ public struct Query: Sendable {
         case query(Query)
         /// Respond with a header, and the question if it could be parsed.
         case refusal([UInt8], ResponseCode)
-        /// Do not respond: it is no query, or shorter than a header.
+        /// Do not respond: it is not a query, or shorter than a header.
         case silence
     }
 

@@ -100,7 +100,7 @@ extension Response {
             if case .cname(let alias) = record.data { alias.lowercased == target } else { false }
         }
         let found = Record.chain(from: target, in: Record.answers(in: message)).prefix(recordsMax)
-        // Nobody may keep an address for longer than the record that led to it.
+        // An address must not be cached for longer than the record that led to it.
         let seconds = answers.first?.secondsToLive ?? 0
         let records = found.map { record in
             var record = record

@@ -22,7 +22,7 @@ package struct ApplyDriver: ~Copyable {
     package func begin() { replica.post(.report(applier.firstReport)) }
 
     /// Adds tasks for `performAll`.
-    /// - Parameter entriesMax: consecutive batches are joined up to so many entries.
+    /// - Parameter entriesMax: consecutive batches are joined up to this many entries.
     package mutating func add(_ tasks: [ApplyTask], entriesMax: Int) {
         self.tasks.append(contentsOf: Applier.join(tasks, entriesMax: entriesMax))
     }

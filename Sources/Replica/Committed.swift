@@ -79,7 +79,7 @@ package struct ApplyReport: Sendable {
     package var marks: [StateMark] = []
     /// Set in the first report about a state: `StateSummary.digestSince`.
     package var beginsSince: UInt64?
-    /// Set if the digest began anew with a new level: the same.
+    /// Set if the digest restarted with a new level: `StateSummary.digestSince`.
     package var digestSince: UInt64?
     /// Set in the first report about a state, and when an entry raised it.
     package var level: ClusterLevel?

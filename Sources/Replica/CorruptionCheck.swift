@@ -77,7 +77,7 @@ struct CorruptionCheck {
         if let divergence { state = .catchingUp(divergence, target: max(index, commit)) }
     }
 
-    /// Each leader compares the states anew.
+    /// Each leader compares the states from scratch.
     mutating func leadershipChanged() {
         checker = CorruptionChecker()
         equalAt = .zero

@@ -32,7 +32,7 @@ package struct ExpiryClock<Lease: Hashable> {
     package var count: Int { timers.count }
 
     /// Starts a lease, or restarts it if its duration or holder has changed. Otherwise does
-    /// nothing: this is no renewal.
+    /// nothing: this is not a renewal.
     package mutating func start(
         _ lease: Lease,
         duration: Int64,

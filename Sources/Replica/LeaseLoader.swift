@@ -39,8 +39,8 @@ enum LeaseLoader {
                 found.append(.ended(.consul(id)))
             }
         case .check(let node, _, let id, let isRemoved):
-            // A check that exists although it was removed has been registered anew, and starts
-            // anew.
+            // A check that exists although it was removed has been registered again, and
+            // restarts.
             if !isRemoved, let record = try view.check(node: node, id: id) {
                 found += check(record)
             } else {

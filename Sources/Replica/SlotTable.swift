@@ -3,7 +3,7 @@ import Watches
 
 /// The connections of one event loop, and the ZooKeeper sessions that they hold.
 ///
-/// Methods return whom to notify instead of doing it, as a notified connection uses the table.
+/// Methods return the connections to notify, since a notified connection uses the table.
 struct SlotTable {
     private struct Connection {
         var client: (any LoopClient)?

@@ -17,7 +17,7 @@ struct SpaceControl {
     /// What the leader knows of another voter that it hears from.
     struct Voter {
         var id: NodeID
-        /// Nil if it has not told. An older version never does, nor does it hand leadership back.
+        /// Nil if not reported. An older version never reports, nor hands leadership back.
         var hasSpace: Bool?
         /// It has the log, and would start an election.
         var mayLead: Bool

@@ -90,7 +90,7 @@ struct DigestHistory {
         marks.append(mark)
     }
 
-    /// Starts anew for another state.
+    /// Restarts for another state.
     mutating func begin(since: UInt64) {
         self.since = since
         checkpoints.removeAll(keepingCapacity: true)

@@ -119,7 +119,7 @@ extension Consensus {
         node.compacted(upTo: target)
     }
 
-    /// Frees some of the room of dropped entries; call it when idle. A full disk is no error: a
+    /// Frees some of the room of dropped entries; call it when idle. A full disk is tolerated: a
     /// later call tries again.
     package mutating func collectGarbage() throws(ReplicaError) {
         do { try log.collectGarbage() } catch {

@@ -173,7 +173,7 @@ final class ZooKeeperConnection {
     }
 
     /// The session is unknown, or the password is wrong; the client takes it for expired.
-    /// Whoever holds the session loses its connection, as in the real server; the session stays.
+    /// The session's holder loses its connection, as in the real server; the session stays.
     func refuseSession() {
         recordCloseReason(.unknownSession)
         replica.dropHolder(of: session.id, otherThan: slot)

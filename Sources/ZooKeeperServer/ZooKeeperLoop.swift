@@ -172,7 +172,7 @@ final class ZooKeeperLoop {
         buffers.popLast() ?? ByteBufferAllocator().buffer(capacity: 512)
     }
 
-    /// Returns a buffer to the pool. If the channel still uses its memory, `clear` allocates anew.
+    /// Returns a buffer to the pool. If the channel still uses its memory, `clear` allocates more.
     func giveBack(_ buffer: inout ByteBuffer) {
         guard buffers.count < limits.pooledBuffers else { return }
         guard buffer.capacity <= limits.pooledBufferBytesMax else { return }

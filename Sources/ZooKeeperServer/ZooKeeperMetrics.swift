@@ -12,7 +12,7 @@ package struct ZooKeeperMetrics: Sendable {
 }
 
 extension ZooKeeperFrontEnd {
-    /// - Parameter beginsInterval: whether the extremes of recent times start anew.
+    /// - Parameter beginsInterval: whether the extremes of recent times are reset.
     package func metrics(beginsInterval: Bool) async throws -> ZooKeeperMetrics {
         var all = ZooKeeperMetrics()
         for bound in loops {

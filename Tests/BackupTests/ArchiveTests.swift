@@ -111,7 +111,7 @@ import Testing
 
     /// A negative size trapped the reader.
     @Test(arguments: ["-0000000001", "+0000000001", "0000000008 ", "           "])
-    func `a size that is no octal number is damage`(_ size: String) {
+    func `a size that is not an octal number is damage`(_ size: String) {
         var head = TarHead(name: "state.bin", size: 1).encoded(seconds: 1_800_000_000)
         head.replaceSubrange(124..<135, with: Array(size.utf8))
         var sum = 8 * 0x20
@@ -189,7 +189,7 @@ import Testing
     }
 
     /// Pruning deleted the new backup, and kept those of a clock that had been ahead.
-    @Test func `a backup that was just written stays, whatever the names of others say`() throws {
+    @Test func `the backup just written is kept, even if others have later names`() throws {
         let path = "/tmp/roost-shelf-\(Hexadecimal.text(UInt64.random(in: .min ... .max)))"
         try FileSystem.makeDirectory(path)
         defer { try? FileSystem.removeDirectory(path) }

@@ -4,7 +4,7 @@ import Testing
 
 @Suite("Names and addresses are read as RFC 1035 and Go read them")
 struct NameTests {
-    @Test("labels stand between dots, and one dot at the end says nothing")
+    @Test("labels are separated by dots, and a trailing dot is ignored")
     func labels() throws {
         let name = try #require(DomainName("web.Node.consul."))
         #expect(name.labels == ["web", "Node", "consul"])

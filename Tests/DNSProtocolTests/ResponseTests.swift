@@ -42,7 +42,7 @@ struct ResponseTests {
     private let silent = Response.DatagramBounds(plainAnswersMax: 3, saysTruncated: false)
     private let frank = Response.DatagramBounds(plainAnswersMax: 3, saysTruncated: true)
 
-    @Test("without EDNS: three, each with one record of its target, and a word of it if wanted")
+    @Test("without EDNS: three answers, each with one record of its target, and TC if enabled")
     func plain() throws {
         let response = try instances(20)
         for (bounds, says) in [(silent, false), (frank, true)] {
@@ -70,13 +70,13 @@ struct ResponseTests {
         #expect(told.additional == told.answers + 1)
     }
 
-    @Test("all of them, where they fit")
+    @Test("all answers are sent if they fit")
     func whole() throws {
         let message = try instances(3).datagram(to: query(4096), frank)
         #expect(head(message) == (3, 7, false))
     }
 
-    @Test("what cannot be divided loses what comes besides, and is truncated if that is no help")
+    @Test("an indivisible response drops additional records, then is truncated")
     func indivisible() throws {
         var response = Response()
         let address = Record(name, secondsToLive: 0, .address(.v4(1)))
@@ -119,7 +119,7 @@ struct ResponseTests {
         #expect(head(part).isTruncated == false)
     }
 
-    @Test("a text of more than 255 bytes is told in several strings")
+    @Test("a text of more than 255 bytes is split into several strings")
     func longText() throws {
         var response = Response()
         let text = [UInt8](repeating: 97, count: 300)

@@ -45,7 +45,7 @@ import Testing
     }
 
     @Test(arguments: [1, 2, 3, 4] as [UInt64])
-    func `a log of format 1 holds the same when it is carried over`(seed: UInt64) throws {
+    func `a log of format 1 has the same contents after conversion`(seed: UInt64) throws {
         let directory = ScratchDirectory()
         let state = try Self.make(directory.path, seed: seed)
         let inspected = try InspectedDirectory(directory.path)
@@ -60,7 +60,7 @@ import Testing
     }
 
     /// Its newest commit, which only repeats the one before, is torn as a power failure does it.
-    @Test func `of a torn newest commit the one before is carried over`() throws {
+    @Test func `if the newest commit is torn, the one before is converted`() throws {
         let directory = ScratchDirectory()
         let path = "\(directory.path)/wal"
         let state = try Self.make(directory.path, seed: 5)
@@ -95,7 +95,7 @@ import Testing
 }
 
 extension PowerCutTests {
-    @Test func `a power cut while a log is carried over loses nothing`() throws {
+    @Test func `a power cut while a log is converted loses nothing`() throws {
         try Self.scratch { path in
             let recorded = "\(path)/recorded"
             let state = try FirstFormatTests.make(recorded, seed: 9)

@@ -124,7 +124,7 @@ import Testing
         #expect(try fixture.leftovers.isEmpty)
     }
 
-    @Test func `a snapshot that there is no room for is not begun`() throws {
+    @Test func `a snapshot is not started without disk space for it`() throws {
         let fixture = try Fixture()
         var huge = fixture.manifest
         huge.byteCount = 1 << 60
@@ -142,7 +142,7 @@ import Testing
 
     // MARK: A state that is wrong
 
-    @Test func `the mark of a wrong state outlives a rebuilding and goes with the state`() throws {
+    @Test func `the corruption marker survives a rebuild and is removed with the state`() throws {
         let fixture = try Fixture()
         let marker = DivergenceMarker(directory: fixture.state)
         #expect(try marker.read() == nil)
@@ -161,7 +161,7 @@ import Testing
         #expect(try marker.read() == nil)
     }
 
-    @Test func `an unreadable mark is a mark`() throws {
+    @Test func `an unreadable corruption marker still counts`() throws {
         let fixture = try Fixture()
         for text in ["", "roost-diverged 2\nequal 1\ndifferent 2\n", "roost-diverged 1\n"] {
             try FileSystem.replace(
@@ -174,7 +174,7 @@ import Testing
         }
     }
 
-    @Test func `snapshots of a wrong state go, older and newer ones`() throws {
+    @Test func `all snapshots of a corrupt state are deleted, older and newer ones`() throws {
         let fixture = try Fixture()
         let own = try fixture.open()
         for index in [UInt64(60), 80] {
@@ -195,7 +195,7 @@ import Testing
     }
 
     /// Written, synced, and other bytes on the disk: the log must not be dropped for it.
-    @Test func `a copy that is damaged before it is verified is no snapshot`() throws {
+    @Test func `a copy that is damaged before it is verified does not become a snapshot`() throws {
         let fixture = try Fixture()
         let own = try fixture.open()
         let copy = "\(fixture.snapshots.directory)/copy.tmp"

@@ -107,7 +107,7 @@ import Testing
         #expect(try open(applied: applied).recovery.outcome == .fellBack)
     }
 
-    @Test func `nonsense in a torn state keeps no node from starting`() throws {
+    @Test func `garbage in a torn state does not stop the start`() throws {
         _ = try crash(lastBytes: 40)
         for (index, term) in [(UInt64.max, 1), (3, UInt64.max), (3, 0)] as [(UInt64, UInt64)] {
             let applied = AppliedPosition(index: LogIndex(index), term: Term(term), mayBeTorn: true)

@@ -36,7 +36,7 @@ import Testing
     }
 
     /// What is read back is the disk's and not the page cache's, and is compared to the byte.
-    @Test func `a copy that the disk has otherwise is found`() throws {
+    @Test func `a copy that differs on the disk is detected`() throws {
         let (made, manifest) = try file("a state of a few bytes")
         try SnapshotStore.verifyStored(manifest(1), at: made, bytesPerSecondMax: 1 << 20)
         try File(made, .readWrite).write([UInt8(ascii: "A")].rawSpan, at: 0)
@@ -52,7 +52,7 @@ import Testing
     }
 
     /// The later one took the first one's place, which was on record: the node did not start again.
-    @Test func `two leaders' snapshots of one index stand beside each other`() throws {
+    @Test func `two leaders' snapshots of one index are both kept`() throws {
         let (first, second) = (try adopt("first", at: 20), try adopt("second", at: 20))
         #expect(first.name == second.name && first != second)
         let store = try store()
@@ -75,11 +75,11 @@ import Testing
         let store = try store()
         #expect(try store.list() == [old] && store.newestVerified() == old)
         try store.remove(old)
-        // That there is none is no reason to begin with nothing.
+        // A missing snapshot must not lead to an empty state.
         #expect(throws: SnapshotError.self) { _ = try store.newestVerified() }
     }
 
-    @Test func `a copy without a manifest goes only when leftovers are removed`() throws {
+    @Test func `a copy without a manifest is deleted only with the leftovers`() throws {
         let kept = try adopt("kept", at: 20)
         let left = ["30-3.mdb", "30-3-00000000.mdb", "copy.tmp"]
         for name in left { try File("\(path)/\(name)", .replace).write([1].rawSpan, at: 0) }
@@ -91,17 +91,17 @@ import Testing
         #expect(try FileSystem.list(path).sorted() == ["20-3.manifest", "20-3.mdb"])
     }
 
-    @Test func `a copy whose manifest cannot be written does not stay`() throws {
+    @Test func `a copy whose manifest cannot be written is deleted`() throws {
         let (made, manifest) = try file("lost")
         let store = try store()
-        // To whoever writes the manifest, a directory there is as bad as a disk without room.
+        // A directory at the manifest's path fails the write, as a full disk would.
         #expect(try FileSystem.makeDirectory("\(path)/20-3.manifest.tmp"))
         #expect(throws: SnapshotError.self) { try store.adopt(made, as: manifest(20)) }
         #expect(try FileSystem.list(path) == ["20-3.manifest.tmp"])
     }
 
     /// Its bytes stayed, and the next offer of the snapshot found them whole in the page cache.
-    @Test func `what could not be made durable is not gone on with`() throws {
+    @Test func `work does not continue after a failed sync`() throws {
         let (_, manifest) = try file("whole")
         let (store, encoded) = (try store(), try manifest(20).encoded())
         try FileSystem.replace("\(path)/incoming.manifest.tmp", with: encoded, in: path)

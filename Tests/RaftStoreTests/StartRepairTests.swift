@@ -53,7 +53,7 @@ import Testing
         #expect(due(nil) == .keep)
     }
 
-    @Test func `a state of the same index and another term is no snapshot's of this index`() {
+    @Test func `a state does not match a snapshot of the same index and another term`() {
         let repair = StartRepair.due(
             applied: (LogIndex(25), Term(3)),
             first: LogIndex(10),

@@ -52,7 +52,7 @@ func write(_ entries: [Entry], term: UInt64 = 1, id: UInt64 = 1) -> LogWrite {
         }
     }
 
-    /// A node was taken in that could not note who the others are, and stayed a dead learner.
+    /// A node that could not store the other members was admitted, and stayed a dead learner.
     @Test func `whether the members fit in a node's record is known before`() throws {
         for count in [20, 60] {
             let members = (1...count).map { number in
@@ -110,7 +110,7 @@ func write(_ entries: [Entry], term: UInt64 = 1, id: UInt64 = 1) -> LogWrite {
         #expect(bounded == [small[499]])
     }
 
-    /// The server ended by SIGBUS, which nobody can catch.
+    /// The server ended by SIGBUS, which cannot be caught.
     @Test func `a log whose file became shorter is damaged`() throws {
         let directory = ScratchDirectory()
         try Sample.withNewLog(directory) { log in try log.write(write(entries(1...5_000))) }
@@ -274,7 +274,7 @@ func write(_ entries: [Entry], term: UInt64 = 1, id: UInt64 = 1) -> LogWrite {
 
     /// `roost-log status` asked whether someone serves by holding a shared lock for a moment; a
     /// server that started just then said that the directory was in use.
-    @Test func `asking whether a directory is served is in nobody's way`() throws {
+    @Test func `checking whether a directory is in use does not block a server`() throws {
         let directory = ScratchDirectory()
         let path = "\(directory.path)/LOCK"
         _ = try File(path, .create)
@@ -337,7 +337,7 @@ func write(_ entries: [Entry], term: UInt64 = 1, id: UInt64 = 1) -> LogWrite {
 
     /// A server that was killed could not start again on a full disk, because it marked its data
     /// as open, which they were marked as, in a new file.
-    @Test func `a mark of trust is written over in place when the data are opened`() throws {
+    @Test func `the integrity marker is overwritten in place when the data is opened`() throws {
         let directory = ScratchDirectory()
         let before = IntegrityMarker(directory: directory.path, bootID: "a boot with a longer name")
         try before.markOpen()
@@ -356,7 +356,7 @@ func write(_ entries: [Entry], term: UInt64 = 1, id: UInt64 = 1) -> LogWrite {
 
     /// A server whose disk was full ended with an error when it was told to stop, because it marked
     /// its data as closed in a new file (found by Tools/faults, five nodes, seed 401).
-    @Test func `a mark of trust is written over in place when the data are closed`() throws {
+    @Test func `the integrity marker is overwritten in place when the data is closed`() throws {
         let directory = ScratchDirectory()
         let marker = IntegrityMarker(directory: directory.path, bootID: "boot")
         try marker.markOpen()
@@ -368,7 +368,7 @@ func write(_ entries: [Entry], term: UInt64 = 1, id: UInt64 = 1) -> LogWrite {
 
     /// What a failed flush did not write is in the page cache only. A log that was opened again
     /// with it counted, and then acknowledged, entries that no disk held.
-    @Test func `after a failed flush the disk is believed, not the page cache`() throws {
+    @Test func `after a failed flush the log is read from the disk, not the page cache`() throws {
         let directory = ScratchDirectory()
         let path = "\(directory.path)/wal"
         try Sample.withNewLog(directory) { log in
@@ -390,7 +390,7 @@ func write(_ entries: [Entry], term: UInt64 = 1, id: UInt64 = 1) -> LogWrite {
         #expect(try marker.verdict() == .sameBoot)
     }
 
-    @Test func `a state whose log could not be flushed is not believed either`() throws {
+    @Test func `a state whose log could not be flushed is not trusted either`() throws {
         let scratch = ScratchDirectory()
         try Sample.withNewLog(scratch) { log in try log.write(write(entries(1...10))) }
         let directory = try DataDirectory(scratch.path)

@@ -14,7 +14,7 @@ import Testing
 
     static let steps = environment["ROOST_STEPS"].flatMap { Int($0) } ?? 30_000
 
-    @Test func `no fault breaks a promise, and without faults the cluster lives`() throws {
+    @Test func `no fault violates safety, and without faults the cluster makes progress`() throws {
         var (applied, reads, changes) = (0, 0, 0)
         for seed in ChaosTests.seeds {
             do {

@@ -18,7 +18,7 @@ import Testing
         #expect(Membership(encoded: Membership().encoded()[...]) == Membership())
     }
 
-    @Test func `no damaged encoding of a membership is taken for one, nor crashes`() {
+    @Test func `a damaged encoding of a membership is rejected without a crash`() {
         let bytes = membership.encoded()
         for length in 0..<bytes.count { #expect(Membership(encoded: bytes[..<length]) == nil) }
         #expect(Membership(encoded: (bytes + [0])[...]) == nil)
@@ -32,7 +32,7 @@ import Testing
         }
     }
 
-    @Test func `a node that a list of changes takes in cannot be made a voter by the same list`() {
+    @Test func `one list of changes cannot both add a node and promote it`() {
         let two = Membership(voters: [NodeID(1), NodeID(2)], learners: [NodeID(3)])
         let promoted = try? two.changed(by: [.promote(NodeID(3))])
         #expect(promoted?.incoming.contains(NodeID(3)) == true)
@@ -146,7 +146,7 @@ import Testing
         #expect(tail.copy(from: LogIndex(3_003), to: LogIndex(3_004)) == [entry(3_003, 4)])
     }
 
-    @Test func `a window forgets what was answered and grows to its bound`() {
+    @Test func `a window drops acknowledged messages and grows to its limit`() {
         var inflights = Inflights()
         for index in 1...20 { inflights.add(last: LogIndex(UInt64(index)), bytes: 10) }
         #expect(inflights.isFull(countMax: 20, bytesMax: 1_000))

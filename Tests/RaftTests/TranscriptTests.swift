@@ -15,7 +15,7 @@ import Testing
     }
 
     @Test(arguments: names)
-    func `a scenario happens as it is written`(_ name: String) throws {
+    func `a scenario matches its transcript`(_ name: String) throws {
         let file = TranscriptTests.folder.appending(path: name)
         let written = try String(contentsOf: file, encoding: .utf8)
         let happened = TranscriptTests.play(written)

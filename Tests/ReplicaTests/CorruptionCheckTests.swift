@@ -22,7 +22,7 @@ import Testing
         return DigestReply(equalAt: LogIndex(300), difference: difference)
     }
 
-    @Test func `a follower believes only evidence that differs from its own digest`() {
+    @Test func `a follower accepts only evidence that differs from its own digest`() {
         var check = CorruptionCheck()
         _ = check.stateApplied(report([256, 300, 512]))
         let same = check.replyReceived(reply(digest: 512))

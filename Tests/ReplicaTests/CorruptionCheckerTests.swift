@@ -4,7 +4,7 @@ import Testing
 
 @testable import Replica
 
-/// Who is wrong, and from where on, is decided by digests alone.
+/// Digests alone decide which member is corrupt, and from which index.
 @Suite struct CorruptionCheckerTests {
     private let leader = NodeID(1)
     private let voters = (1...UInt64(3)).map { NodeID($0) }
@@ -30,7 +30,7 @@ import Testing
 
     private static let indexes: [UInt64] = [256, 300, 512, 768, 900]
 
-    @Test func `a follower that differs from leader and majority is told from where on`() {
+    @Test func `a follower that differs from leader and majority learns from which index`() {
         let own = history(Self.indexes)
         var checker = CorruptionChecker()
         checker.record(report(marks(Self.indexes)), from: NodeID(2), history: own)
@@ -49,7 +49,7 @@ import Testing
         )
     }
 
-    @Test func `a leader that differs from a majority is wrong itself`() {
+    @Test func `a leader that differs from a majority is corrupt itself`() {
         let own = history(Self.indexes, wrongFrom: 500)
         var checker = CorruptionChecker()
         checker.record(report(marks(Self.indexes)), from: NodeID(2), history: own)
@@ -62,7 +62,7 @@ import Testing
         )
     }
 
-    @Test func `without a majority the leader's word counts, after a while`() {
+    @Test func `without a majority the leader's digest wins after a timeout`() {
         let own = history(Self.indexes)
         let wrong = report(marks(Self.indexes, wrongFrom: 500))
         var checker = CorruptionChecker()
@@ -78,10 +78,10 @@ import Testing
         #expect(result.replies.first?.reply.difference?.first == LogIndex(512))
     }
 
-    /// Of three nodes one was away, the leader's state went wrong, and the leader's word counted
+    /// Of three nodes one was away, the leader's state became corrupt, and its digest won
     /// against a node that was right. The one that came back was alone against the leader again,
     /// and was stopped too, though the two were the majority.
-    @Test func `whoever the leader's word stopped still has a voice when others say the same`() {
+    @Test func `a member that the leader overruled still counts when others agree with it`() {
         let own = history(Self.indexes, wrongFrom: 500)
         var checker = CorruptionChecker()
         checker.record(report(marks(Self.indexes)), from: NodeID(3), history: own)
@@ -103,8 +103,8 @@ import Testing
     }
 
     /// A node that was disputed and then away kept the clock of the dispute running: the next one
-    /// to differ was stopped at once by the leader's word alone.
-    @Test func `each dispute has its own time`() {
+    /// to differ was stopped at once by the leader's digest alone.
+    @Test func `each dispute has its own timeout`() {
         let own = history(Self.indexes)
         var checker = CorruptionChecker()
         let other = marks(Self.indexes, wrongFrom: 500, as: 1 << 50)
@@ -120,7 +120,7 @@ import Testing
         #expect(later.replies.first?.reply.difference?.first == LogIndex(900))
     }
 
-    @Test func `the earliest difference is kept, whenever it comes to light`() {
+    @Test func `the earliest difference is kept, whenever it is found`() {
         let own = history(Self.indexes)
         var checker = CorruptionChecker()
         for index in [900, 512] as [UInt64] {
@@ -144,7 +144,7 @@ import Testing
         #expect(result.replies.allSatisfy { $0.reply.difference == nil })
     }
 
-    @Test func `a learner is judged and has no vote`() {
+    @Test func `a learner is checked and has no vote`() {
         let own = history(Self.indexes)
         let wrong = report(marks(Self.indexes, wrongFrom: 500))
         var checker = CorruptionChecker()
@@ -170,7 +170,7 @@ import Testing
         #expect(result.replies.first?.reply.difference?.first == LogIndex(512))
     }
 
-    @Test func `digests of different making are not compared`() {
+    @Test func `digests that began at different indexes are not compared`() {
         let own = history(Self.indexes)
         let wrong = marks(Self.indexes, wrongFrom: 1)
         var checker = CorruptionChecker()
@@ -181,7 +181,7 @@ import Testing
         #expect(result.replies.allSatisfy { $0.reply == DigestReply(equalAt: .zero) })
     }
 
-    @Test func `a node that knows it is wrong is shown so, and good again when it was refilled`() {
+    @Test func `a node that reports corruption is shown as corrupt until it is refilled`() {
         let own = history(Self.indexes)
         var checker = CorruptionChecker()
         var report = DigestReport(since: 0, equalAt: LogIndex(300), marks: [])
@@ -219,7 +219,7 @@ import Testing
         #expect(history.marks(after: history.newest).isEmpty)
     }
 
-    @Test func `a history that begins anew knows nothing of the state before`() {
+    @Test func `a history that restarts has no digests of the earlier state`() {
         var history = history(Self.indexes)
         history.begin(since: 7)
         #expect(history.since == 7 && history.newest == .zero)

@@ -8,7 +8,7 @@ struct ExpiryClockTests {
         clock.expired(now: now)
     }
 
-    @Test("a lease that nobody renews ends after its time, and not before")
+    @Test("a lease that is not renewed ends after its TTL, and not before")
     func ends() {
         var clock = ExpiryClock<Int>()
         clock.start(1, duration: 1_000, now: 0)
@@ -27,7 +27,7 @@ struct ExpiryClockTests {
         #expect(ended(&clock, 1_950) == [1])
     }
 
-    @Test("renewing what is not there does nothing")
+    @Test("renewing an unknown lease does nothing")
     func unknown() {
         var clock = ExpiryClock<Int>()
         let isThere = clock.renew(1, now: 0)
@@ -44,7 +44,7 @@ struct ExpiryClockTests {
         #expect(ended(&clock, 100_000) == [])
     }
 
-    @Test("an ended lease that stays is told again after its full time")
+    @Test("an expired lease that is not removed is reported again after its TTL")
     func toldAgain() {
         var clock = ExpiryClock<Int>()
         clock.start(1, duration: 1_000, now: 0)
@@ -87,7 +87,7 @@ struct ExpiryClockTests {
         #expect(clock.holder(of: 1) == 8)
     }
 
-    @Test func `a lease that is begun anew over and over keeps one entry of a time`() {
+    @Test func `a lease that is restarted many times keeps one entry per deadline`() {
         var clock = ExpiryClock<Int>()
         for number in 1...10_000 { clock.start(1, duration: Int64(10_000 + number % 2), now: 0) }
         #expect(clock.entryCount < 2_000)

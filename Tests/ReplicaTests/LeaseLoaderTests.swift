@@ -8,7 +8,7 @@ import VirtualReplica
 
 @testable import Replica
 
-/// What the leader is told of leases when entries are applied.
+/// The lease changes that the leader gets when entries are applied.
 @Suite struct LeaseLoaderTests {
     private final class Node {
         private let path: String
@@ -41,7 +41,7 @@ import VirtualReplica
             try applier.perform(.chores(CleanupScan(critical: checks)))?.due ?? []
         }
 
-        /// What is told of leases of this kind when these are applied in one batch.
+        /// The changes to leases of this kind when these are applied in one batch.
         func leases(
             _ payloads: [UInt8]...,
             of lease: Lease = LeaseLoaderTests.lease
@@ -87,7 +87,7 @@ import VirtualReplica
     }
 
     /// It inherited the time that was left of the old one.
-    @Test func `a check that is registered anew begins anew, in one batch too`() throws {
+    @Test func `a check that is registered again restarts its TTL, within one batch too`() throws {
         let node = try Node()
         _ = try node.leases(Self.check(ttl: 5_000))
         let changes = try node.leases(Self.removal, Self.check(ttl: 5_000))

@@ -3,7 +3,7 @@ import ServerMetrics
 import Testing
 
 @Suite struct LoopCountsTests {
-    @Test func `a wake is measured once, for each whom it concerned`() {
+    @Test func `a wake-up is measured once for each client that it concerned`() {
         var counts = LoopCounts()
         counts.events = 3
         counts.measureWakes(since: 100) { 150 }
@@ -18,7 +18,7 @@ import Testing
         #expect(counts.queryTimes.count == 1 && counts.queryTimes.sum == 0)
     }
 
-    @Test func `refusals are counted by why`() {
+    @Test func `refusals are counted by reason`() {
         var counts = RefusalCounts()
         counts.add(.noLeader, times: 2)
         counts.add(.diskFull("full"), times: 1)

@@ -17,7 +17,7 @@ import Testing
         inbox.drain(upTo: transaction).map(\.transaction)
     }
 
-    @Test func `a refusal does not let out what stands before it`() {
+    @Test func `a refusal does not release the events before it`() {
         let inbox = LoopInbox {}
         inbox.announce(notice(101))
         inbox.post(refusal())
@@ -26,7 +26,7 @@ import Testing
         #expect(taken(inbox, 101).isEmpty)
     }
 
-    @Test func `notices come in their order, as far as the snapshot goes`() {
+    @Test func `events come in order, up to the snapshot's transaction`() {
         let inbox = LoopInbox {}
         for transaction: UInt64 in [3, 3, 4, 5] { inbox.post(notice(transaction)) }
         #expect(taken(inbox, 4) == [3, 3, 4])
@@ -59,7 +59,7 @@ import Testing
         #expect(rings.withLock { $0 } == 2)
     }
 
-    @Test func `a loop that nothing concerns sleeps until much has gathered`() {
+    @Test func `a loop is not woken for others' events until many are queued`() {
         let rings = Mutex(0)
         let inbox = LoopInbox { rings.withLock { $0 += 1 } }
         for number in 1..<ReplicaLimits.quietEventsMax {
@@ -73,7 +73,7 @@ import Testing
         #expect(taken(inbox, 100).count == ReplicaLimits.quietEventsMax)
     }
 
-    @Test func `a loop that begins to listen is told of what came meanwhile`() {
+    @Test func `a loop that begins to listen gets the events queued meanwhile`() {
         let rings = Mutex(0)
         let inbox = LoopInbox { rings.withLock { $0 += 1 } }
         inbox.announce(notice(1))

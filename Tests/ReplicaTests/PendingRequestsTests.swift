@@ -24,7 +24,7 @@ import Watches
         Entry(index: LogIndex(index), term: Term(term))
     }
 
-    @Test func `an entry of the term responses, one of another term tells of the loss`() {
+    @Test func `an entry of the same term completes a request, one of another term fails it`() {
         var table = PendingRequests(firstForward: 0)
         var lost: [Origin] = []
         let result1 = table.place(Self.origin(1), at: LogIndex(5), term: Term(2), until: 100)
@@ -55,7 +55,7 @@ import Watches
         #expect(lost == [Self.origin(1)])
     }
 
-    @Test func `a place below what was handed out is refused`() {
+    @Test func `an index below the entries that were handed out is refused`() {
         var table = PendingRequests(firstForward: 0)
         var lost: [Origin] = []
         _ = table.complete(Self.entry(8, 1), &lost)
@@ -144,7 +144,7 @@ import Watches
         #expect(afterwards, "the first was sent before it, and may stay there")
     }
 
-    @Test func `what is held is taken once and in order`() {
+    @Test func `held requests are taken once and in order`() {
         var table = PendingRequests(firstForward: 0)
         table.hold(Self.request(1, until: 50))
         table.hold(Self.request(2, until: 60))
@@ -171,7 +171,7 @@ import Watches
         #expect(last.leaderless == [Self.origin(2)] && last.unknown.isEmpty)
     }
 
-    @Test func `a snapshot ends what it covers`() {
+    @Test func `a snapshot ends the requests that it covers`() {
         var table = PendingRequests(firstForward: 0)
         let result18 = table.place(Self.origin(1), at: LogIndex(3), term: Term(1), until: 10)
         #expect(result18)

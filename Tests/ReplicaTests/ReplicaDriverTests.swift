@@ -95,7 +95,7 @@ import Watches
             inbox.post(.requests(requests))
         }
 
-        /// What the loop was told since the last call.
+        /// The loop's events since the last call.
         func events() -> [String] {
             loop.drain(upTo: 0).map { event in
                 switch event.body {

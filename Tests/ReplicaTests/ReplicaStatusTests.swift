@@ -4,8 +4,8 @@ import Testing
 @testable import Replica
 
 @Suite struct ReplicaStatusTests {
-    /// A lone node that had stepped down over a stalled disk told of 550 ms for the rest of a tick.
-    @Test func `who leads again is in contact with itself at once`() {
+    /// A lone node that had resigned over a stalled disk reported 550 ms for the rest of a tick.
+    @Test func `a node that leads again is in contact with itself at once`() {
         var status = ReplicaStatus(node: NodeID(1), name: "n1")
         status.lastContactMilliseconds = 550
         status.update(
@@ -16,7 +16,7 @@ import Testing
         #expect(status.isLeader)
     }
 
-    @Test func `a leader that hands over has no word until leadership changes`() {
+    @Test func `a leader that transfers leadership has no lease until leadership changes`() {
         var status = ReplicaStatus(node: NodeID(1), name: "n1")
         status.update(
             Leadership(role: .leader, term: Term(2), leader: NodeID(1)),
@@ -39,7 +39,7 @@ import Testing
 
     /// A leader that is to leave a cluster of two took itself for one that has nobody to ask, and
     /// served what it had by a word of any age, also while the other one led already.
-    @Test func `only a leader that is the one voter needs nobody's word`() {
+    @Test func `only a leader that is the only voter needs no lease`() {
         var status = ReplicaStatus(node: NodeID(1), name: "n1")
         status.role = .leader
         status.update(confirmedAt: 1_000)

@@ -46,7 +46,7 @@ import Testing
     }
 
     @Test(arguments: [[false, false], [true, false], [true]] as [[Bool?]])
-    func `it stays if no quorum has space`(_ others: [Bool?]) {
+    func `a full leader stays if no quorum has space`(_ others: [Bool?]) {
         var leader = Leader()
         #expect(leader.pass(60_000, others: others) == [])
     }

@@ -15,7 +15,7 @@ import Testing
 
     /// A machine began with its clock an hour ahead. After the clock was set right and the server
     /// restarted, a lock stayed refused for that hour instead of its delay of seconds.
-    @Test func `a clock that was ahead before the start binds nobody for longer than his delay`() {
+    @Test func `a clock that was ahead before the start extends no delay`() {
         var clock = StampClock(newest: 10 * hour)
         #expect(clock.time(now: 77 * hour) == 10 * hour, "no time is known to have passed")
         clock.beginTerm(now: 77 * hour, wall: 9 * hour)

@@ -64,7 +64,7 @@ import Testing
         #expect(verdict(old, new, read(2, 30, 40), read(1, 50, 60)) == .violated)
     }
 
-    @Test func `a write without an response may have happened or not, and only once`() {
+    @Test func `a write without a response may have happened or not, and only once`() {
         #expect(verdict(write(1, 0, 10), write(2, 20, nil), read(1, 30, 40)) == .linearizable)
         #expect(verdict(write(1, 0, 10), write(2, 20, nil), read(2, 30, 40)) == .linearizable)
         let (lost, newer) = (write(2, 20, nil), write(3, 50, 60))

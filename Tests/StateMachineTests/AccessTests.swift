@@ -12,7 +12,7 @@ import Testing
         [ACLEntry(permissions: .all, identity: identity)]
     }
 
-    @Test func `a digest list lets in who has proved it, and super`() throws {
+    @Test func `a digest ACL admits clients with that identity, and super`() throws {
         let state = try StateFixture()
         try state.create("/a", acl: all(alice))
         #expect(try state.setData("/a", "x") == .failed(.noAuth))
@@ -21,7 +21,7 @@ import Testing
         #expect(try state.setData("/a", "x", as: [superuser]).error == nil)
     }
 
-    @Test func `create and delete are the parent's to allow`() throws {
+    @Test func `create and delete are allowed by the parent's ACL`() throws {
         let state = try StateFixture()
         let createOnly = [ACLEntry(permissions: [.create, .read], identity: .anyone)]
         try state.create("/p", acl: createOnly)
@@ -31,7 +31,7 @@ import Testing
         #expect(try state.create("/q/a") == .failed(.noAuth))
     }
 
-    @Test func `auth stands for all that the client has proved`() throws {
+    @Test func `the auth scheme stands for all identities of the client`() throws {
         let state = try StateFixture()
         let auth = all(Identity(scheme: "auth", id: ""))
         #expect(try state.create("/a", acl: auth) == .failed(.invalidACL))

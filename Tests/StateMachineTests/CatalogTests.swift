@@ -63,7 +63,7 @@ import Testing
         #expect(try state.read { try $0.services(named: "web") }.isEmpty)
     }
 
-    @Test func `a name belongs to the node that lives under it`() throws {
+    @Test func `a name belongs to the live node that has it`() throws {
         let state = try StateFixture()
         let passing = state.check("serfHealth", .passing)
         try state.register("n", id: uuid, address: "1.1.1.1", checks: [passing])
@@ -133,7 +133,7 @@ import Testing
         #expect(try index("db") == 2)
     }
 
-    @Test func `the last instance's end is what an unknown service's index says`() throws {
+    @Test func `an unknown service has the index of the last instance's removal`() throws {
         let state = try StateFixture()
         try state.register("n1", service: state.web())
         try state.register("n2", service: state.web("web2"))

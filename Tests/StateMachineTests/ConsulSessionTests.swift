@@ -81,7 +81,7 @@ import Testing
         #expect(try state.key(.lock, "k", "w", session: next) == .key(true))
     }
 
-    @Test func `a check that turns critical or goes ends the sessions that name it`() throws {
+    @Test func `a check that turns critical or is removed ends the sessions that name it`() throws {
         let state = try StateFixture()
         try state.register("n1", checks: [state.check("c"), state.check("d")])
         try state.openConsulSession(id, checks: ["c"])
@@ -95,7 +95,7 @@ import Testing
         #expect(try state.read { try $0.consulSessions() }.isEmpty)
     }
 
-    @Test func `a node's end ends its sessions`() throws {
+    @Test func `removing a node ends its sessions`() throws {
         let state = try StateFixture()
         try state.register("n1")
         try state.openConsulSession(id)

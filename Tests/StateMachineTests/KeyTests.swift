@@ -46,7 +46,7 @@ import Testing
         #expect(try state.entry("k")?.modifyIndex == 4 && state.entry("k")?.createIndex == 2)
     }
 
-    @Test func `delete-cas needs the index, and is content when nothing is there`() throws {
+    @Test func `delete-cas needs the index, and succeeds for a missing key`() throws {
         let state = try StateFixture()
         #expect(try state.key(.deleteIfUnchanged, "k", index: 9) == .key(true))
         try state.key(.set, "k", "v")
@@ -77,7 +77,7 @@ import Testing
         #expect(entry.session == s1 && entry.lockIndex == 0)
     }
 
-    @Test func `a lock names the session that is not there`() throws {
+    @Test func `a lock with an unknown session names it in the error`() throws {
         let state = try StateFixture()
         #expect(try state.key(.lock, "k", session: s1) == .failed(.invalidSession(s1)))
         #expect(try state.key(.lock, "k") == .failed(.missingSession))

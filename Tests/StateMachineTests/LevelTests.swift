@@ -10,7 +10,7 @@ import Testing
         #expect(try state.apply(.raiseLevel(RaiseLevel(to: level))) == .none)
     }
 
-    @Test func `the level rises by one, once, and the digest begins anew`() throws {
+    @Test func `the level rises by one, once, and the digest restarts`() throws {
         let state = try StateFixture()
         try state.key(.set, "a")
         #expect(state.machine.summary.level == .one)
@@ -141,7 +141,7 @@ import Testing
         #expect(state.changes.isEmpty)
     }
 
-    @Test func `an agent that stays silent is said to be unreachable from level 2 on`() throws {
+    @Test func `a silent agent is marked unreachable from level 2 on`() throws {
         let state = try StateFixture()
         let alive = CheckDefinition(
             node: "n1",

@@ -126,7 +126,8 @@ import Testing
 
     /// Closing a session takes a few bytes in the log, but changes everything that the session
     /// created.
-    @Test func `an entry that touches much asks for room on its way, and is given up whole`() throws
+    @Test func `a large entry asks for space while it is applied, and is aborted as a whole`()
+        throws
     {
         let state = try StateFixture()
         let session = StateFixture.session

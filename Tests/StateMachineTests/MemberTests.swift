@@ -82,7 +82,7 @@ import Testing
         #expect(try names(state) == ["2  "])
     }
 
-    @Test func `the number of a first voter that was removed is spent`() throws {
+    @Test func `the number of a removed initial voter is not reused`() throws {
         let state = try StateFixture()
         try state.apply(.dismissMember(RemoveMember(node: 3)))
         #expect(try admit(state, "n4", least: 3) == .member(.admitted(4)))

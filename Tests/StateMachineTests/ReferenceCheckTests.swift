@@ -48,7 +48,7 @@ import Testing
         return state
     }
 
-    @Test func `a whole state has no flaw`() throws {
+    @Test func `an intact state passes the check`() throws {
         let state = try filled()
         #expect(try flaws(state) == [])
         try state.znode(.closeSession(CloseSession()), session: StateFixture.session)
@@ -56,7 +56,7 @@ import Testing
         #expect(try flaws(state) == [])
     }
 
-    @Test func `a record that goes is missed`() throws {
+    @Test func `a missing record is detected`() throws {
         let state = try filled()
         var tried = 0
         for record in try state.dump() where Self.isChecked(record) {

@@ -44,7 +44,7 @@ import Testing
         #expect(try flaws(state).isEmpty)
     }
 
-    @Test func `there is one bootstrap, and one more for whoever names the last one's index`()
+    @Test func `bootstrap works once, and again with the index of the last one`()
         throws
     {
         let state = try StateFixture()
@@ -71,7 +71,7 @@ import Testing
         #expect(try state.read { view in try view.tokenTable }.bootstrapIndex == 4)
     }
 
-    @Test func `a token given at the start leaves no bootstrap`() throws {
+    @Test func `a configured token disables the bootstrap`() throws {
         let state = try StateFixture()
         try state.apply(.initializeTokens(InitializeTokens(accessor: "a", secret: "root")))
         #expect(
@@ -80,7 +80,7 @@ import Testing
         )
     }
 
-    @Test func `accessors and secrets are one token's each`() throws {
+    @Test func `accessors and secrets are unique`() throws {
         let state = try StateFixture()
         try state.apply(.setToken(SetToken(token("a", "s"), isNew: true)))
         let sameAccessor = SetToken(token("a", "t"), isNew: true)
@@ -92,7 +92,7 @@ import Testing
         #expect(try secrets(state) == ["s"])
     }
 
-    @Test func `an update replaces what a token says and never who it is`() throws {
+    @Test func `an update replaces a token's contents, never its identity`() throws {
         let state = try StateFixture()
         try state.apply(.setToken(SetToken(token("a", "s"), isNew: true)))
         var weaker = token("a", "")
@@ -135,7 +135,7 @@ import Testing
         #expect(try flaws(state).isEmpty)
     }
 
-    @Test func `a difference tells no secret, and no hash to find one by`() throws {
+    @Test func `a diff shows neither a secret nor a hash that could confirm one`() throws {
         let (one, other) = (try StateFixture(), try StateFixture())
         let first = InitializeTokens(accessor: "a", secret: "hush")
         try one.apply(.initializeTokens(first))
@@ -164,7 +164,7 @@ import Testing
         #expect(try flaws(state).isEmpty)
     }
 
-    @Test func `there are so many tokens and no more, whoever makes them`() throws {
+    @Test func `the limit of tokens holds for every way to create one`() throws {
         let state = try StateFixture()
         let most = TokenTable.countMax
         let entries = (1...most).map { number in

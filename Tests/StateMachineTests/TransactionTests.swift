@@ -31,7 +31,7 @@ import Testing
         return result
     }
 
-    @Test func `operations see each other and response in order`() throws {
+    @Test func `operations see each other, and their results are in order`() throws {
         let state = try StateFixture()
         let outcome = try run(
             state,
@@ -55,7 +55,7 @@ import Testing
         )
     }
 
-    @Test func `every failure is told and nothing is done`() throws {
+    @Test func `every failure is reported and nothing is applied`() throws {
         let state = try StateFixture()
         try state.key(.set, "old", "x")
         let before = try state.dump().filter { $0.table != "meta" }
@@ -87,7 +87,7 @@ import Testing
         #expect(try state.dump().filter { $0.table != "meta" } == before)
     }
 
-    @Test func `a key under lock-delay is told as such, whoever asks for it`() throws {
+    @Test func `a key under lock-delay is reported as such to every session`() throws {
         let state = try StateFixture()
         try state.register("n1")
         try state.openConsulSession("s", lockDelayNanoseconds: 5_000_000_000)
@@ -145,7 +145,8 @@ import Testing
 
     /// A small command may read a large tree many times. Every node applies it, but only one needs
     /// the results.
-    @Test func `what is read is collected only where it is answered, and within a bound`() throws {
+    @Test func `results of reads are collected only on the responding node, up to a limit`() throws
+    {
         let state = try StateFixture()
         let value = String(repeating: "v", count: 400 << 10)
         for number in 0..<8 { try state.key(.set, "t/\(number)", value) }

@@ -78,7 +78,7 @@ import Testing
         ("/a/\u{0}", .badArguments), ("/a/\u{7f}", .badArguments), ("/a/\u{85}", .badArguments),
         ("/a/\u{e000}", .badArguments), ("/a/\u{1F600}", .badArguments), ("a/b", .noNode),
     ])
-    func `a create with a path that is none is refused`(_ path: String, _ error: ZnodeError)
+    func `a create with an invalid path is refused`(_ path: String, _ error: ZnodeError)
         throws
     {
         let state = try StateFixture()
@@ -86,7 +86,7 @@ import Testing
         #expect(try state.create(path) == .failed(error))
     }
 
-    @Test func `letters of all scripts are good in paths`() throws {
+    @Test func `letters of all scripts are valid in paths`() throws {
         let state = try StateFixture()
         #expect(try state.create("/größe-日本").error == nil)
         #expect(try state.children("/") == ["größe-日本", "zookeeper"])
@@ -175,7 +175,7 @@ import Testing
     }
 
     /// Each piece took a page: values of 500 kB, 238 MiB in total, made a state of 491 MiB.
-    @Test func `large values fill their pages, also after some went`() throws {
+    @Test func `large values fill their pages, also after deletes`() throws {
         let state = try StateFixture()
         func check(_ count: Int, line: Int = #line) throws {
             let found = try state.read { view in

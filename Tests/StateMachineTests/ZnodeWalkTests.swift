@@ -64,7 +64,7 @@ import Testing
         }
     }
 
-    @Test func `a walk goes on where what it stood on is gone`() throws {
+    @Test func `a walk continues when its last node was deleted`() throws {
         let state = try StateFixture()
         for path in ["/a", "/a/1", "/a/2", "/a/2/x", "/a/3"] { try state.create(path) }
         try state.delete("/a/2/x")
@@ -80,7 +80,11 @@ import Testing
         ("/", "/a", true), ("/a", "/a", true), ("/a", "/a/b", true), ("/a", "/ab", false),
         ("/a/b", "/a", false), ("/", "/", true),
     ])
-    func `what belongs to a tree`(_ root: String, _ path: String, _ isInside: Bool) {
+    func `a tree contains its root and the paths below it`(
+        _ root: String,
+        _ path: String,
+        _ isInside: Bool
+    ) {
         let walk = ZnodeWalk(root: Array(root.utf8), depthMax: 1)
         #expect(walk.contains(Array(path.utf8)) == isInside)
     }

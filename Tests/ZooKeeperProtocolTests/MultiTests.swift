@@ -79,7 +79,7 @@ struct MultiTests {
         #expect(last.flags == 5)
     }
 
-    @Test("cut anywhere, it is an error")
+    @Test("a multi that is cut off anywhere is an error")
     func truncated() {
         for count in 0..<whole.count {
             let cut = Array(whole.prefix(count))
@@ -98,7 +98,7 @@ struct MultiTests {
         #expect(try read(step(opcode) { $0.text("/a") } + end) == nil)
     }
 
-    @Test("an unknown mode spoils the whole multi", arguments: [Int32(-1), 5, 6, 7, 99])
+    @Test("an unknown mode fails the whole multi", arguments: [Int32(-1), 5, 6, 7, 99])
     func unknownMode(_ flags: Int32) {
         for opcode in [Int32(1), 15, 19] {
             #expect(throws: JuteError.self) {

@@ -47,7 +47,7 @@ struct RequestTests {
         return true
     }
 
-    @Test("a request's header and its opcode, which may be none")
+    @Test("a request's header is read, also with an unknown opcode")
     func headers() throws {
         let bytes = Written {
             $0.int(7)
@@ -259,7 +259,7 @@ struct RequestTests {
         }
     }
 
-    @Test("a connect request of every age, and its reply")
+    @Test("connect requests of all client versions, and their reply")
     func connect() throws {
         for readOnly in [nil, false, true] {
             let request = ConnectRequest(

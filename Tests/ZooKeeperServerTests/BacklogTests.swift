@@ -31,7 +31,7 @@ struct BacklogTests {
         #expect(timeout(bytes: 100 << 20, rate: 400_000, eventBytesPerSecond: 100) == nil)
     }
 
-    @Test("who takes nothing is given up after 30 s, and after 3 s where events pile up")
+    @Test("a client that does not read is closed after 30 s, or 3 s if events pile up")
     func stalled() {
         #expect(timeout(bytes: 1 << 20, rate: 0) == 30)
         #expect(timeout(bytes: 1 << 20, rate: 0, eventBytesPerSecond: 100) == 30)

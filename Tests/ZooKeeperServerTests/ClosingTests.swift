@@ -62,7 +62,7 @@ struct ClosingTests {
         #expect(line.contains("from=127.0.0.1:1"))
     }
 
-    @Test("a client that goes by itself is no news")
+    @Test("a client that disconnects by itself is not logged")
     func farewell() throws {
         let node = try TestNode()
         let client = try node.open()
@@ -72,7 +72,7 @@ struct ClosingTests {
         #expect(node.lines.isEmpty)
     }
 
-    @Test("of a flood ten lines in ten seconds, then how many there were")
+    @Test("a flood logs ten lines in ten seconds, then the number of suppressed ones")
     func flood() throws {
         let node = try TestNode()
         for _ in 0..<30 { try Self.cases[0].act(node) }

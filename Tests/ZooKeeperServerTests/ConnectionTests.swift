@@ -37,7 +37,7 @@ struct ConnectionTests {
 
     /// A client that disconnected before its channel became active was counted forever: its address
     /// had one connection less each time, until none was left.
-    @Test("a connection counts for its address until it closes, also one that never came to be")
+    @Test("a connection counts for its address until it closes, also if it never became active")
     func addressesCount() throws {
         var limits = ZooKeeperLimits()
         limits.connectionsPerAddressMax = 2
@@ -76,7 +76,10 @@ struct ConnectionTests {
         #expect(try client.frames().map(\.header.xid) == [1, 2, 3])
     }
 
-    @Test("a frame beyond the bound, or none at all, closes", arguments: [0, -1, 0x100000])
+    @Test(
+        "a frame with an invalid or excessive length closes the connection",
+        arguments: [0, -1, 0x100000]
+    )
     func badLength(_ length: Int32) throws {
         let node = try TestNode()
         let client = try node.open()
@@ -108,7 +111,7 @@ struct ConnectionTests {
         #expect(!client.isOpen)
     }
 
-    @Test("who never says hello is closed after ten seconds")
+    @Test("a client that sends no connect request is closed after ten seconds")
     func silent() throws {
         let node = try TestNode()
         let client = try node.connect()

@@ -48,7 +48,7 @@ struct SessionStateTests {
         #expect(state.willSend(hasRequests: false) == .sendLast)
     }
 
-    @Test("a session's end is told once, with the reason that the client can act on")
+    @Test("a session's end is reported once, with a reason that the client can act on")
     func sessionEnd() {
         for (end, isServing, reason) in [
             (SessionEnd.closed, true, CloseReason.sessionEnded), (.moved, true, .sessionMoved),
@@ -61,7 +61,7 @@ struct SessionStateTests {
         }
     }
 
-    @Test("only who has no session is closed for being late")
+    @Test("only a client without a session is closed by the handshake timeout")
     func sessionless() {
         var state = SessionState()
         #expect(state.sweep(age: 9_999, timeout: 10_000) == .wait)

@@ -4,7 +4,7 @@
 // - The leader reports with each heartbeat what the follower has acknowledged. A follower whose log
 //   ends earlier has forgotten entries. Its own report makes the leader probe, and send them again.
 // - Every report has the sender's last committed entry, and nodes without a leader report at each
-//   tick. Who has heard of a committed entry elects no log that lacks it. This refuses no candidate
+//   tick. A node that knows of a commit elects no log that lacks it. This refuses no candidate
 //   that could win if every disk were intact, since each leader has all committed entries.
 // - After its start a node takes part in no election before the voters that it can reach have
 //   reported, or a leader is heard.

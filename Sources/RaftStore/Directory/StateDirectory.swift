@@ -288,7 +288,7 @@ package final class StateDirectory {
 
     // MARK: Shrinking
 
-    /// Writes the state anew without its free pages, if they are most of the file and the disk has
+    /// Rewrites the state without its free pages, if they are most of the file and the disk has
     /// no room for a snapshot, or half of the map is used. LMDB never shortens a file, so only this
     /// turns deletes into space.
     /// - Returns: nil if it is not due. Otherwise this state stays readable, and must not be
@@ -369,7 +369,7 @@ package enum StateOrigin: Hashable, Sendable, CustomStringConvertible {
     case rebuilt(from: SnapshotManifest, reason: String)
     /// A snapshot replaced it.
     case installed(SnapshotManifest)
-    /// It was written anew without its free pages.
+    /// It was rewritten without its free pages.
     case shrunk
     /// It was deleted and there is no snapshot: it is rebuilt from the log alone.
     case begunAnew(reason: String)
@@ -398,7 +398,7 @@ package struct StateSettings: Hashable, Sendable {
     package var stepBytes = 16 << 20
     /// Allowance for what a transaction needs beyond the stored bytes.
     package var marginPages = 512
-    /// What a file that is written anew must leave free on the disk, and gain at least.
+    /// What a rewritten file must leave free on the disk, and gain at least.
     package var shrinkingBytesMin = 32 << 20
     /// Size of LMDB's map; nil: that of the file system.
     package var mapBytes: Int?

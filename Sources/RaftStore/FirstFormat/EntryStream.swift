@@ -41,9 +41,6 @@ struct EntryStream {
         return LogKey(era: era, index: LogIndex(first > back ? first - back : 0)).bytes
     }
 
-    /// The next entry, where a later scan can resume; nil within an entry or a loss.
-    var resumption: LogIndex? { open == nil && losses.isEmpty ? expected : nil }
-
     mutating func add(
         _ span: RawSpan,
         _ value: RawSpan,

@@ -41,7 +41,7 @@ package enum FirstFormat {
         return digest
     }
 
-    /// Writes the log of format 1 in `directory` anew, and replaces it by one rename: until then it
+    /// Rewrites the log of format 1 in `directory`, and replaces it by one rename: until then it
     /// stays as it was, and the next start begins again.
     /// - Parameter mayBeTorn: whether the newest commit may be incomplete.
     static func carryOver(
@@ -139,7 +139,7 @@ package enum FirstFormat {
             throw .system("\(path): the log has format 1 already")
         }
         try WriteAheadLog.recover(directory, applied: applied)
-        // Writes are numbered anew, so the marker must not name one.
+        // Writes are renumbered, so the marker must not name one.
         try IntegrityMarker(directory: path).markClean()
         let log = try InspectedLog(directory: path, isServed: false)
         let count = try replace(path) { target throws(StoreError) in try write(log, to: target) }

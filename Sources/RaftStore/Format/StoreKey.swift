@@ -5,7 +5,7 @@ internal import Raft
 ///
 ///     byte 0       what
 ///     01           for versions that know format 1 only (`FirstFormat.seal`)
-///     02           who the node is
+///     02           the node's identity
 ///     04 I*8 T*8   the manifest of the snapshot of index I and term T
 ///     06           the node's standing in its cluster
 ///     07           eight random bytes of this log

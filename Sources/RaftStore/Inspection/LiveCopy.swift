@@ -139,7 +139,7 @@ private final class OpenSnapshot {
 }
 
 extension InspectedLog {
-    /// Writes the log anew: while it is copied, a running server writes to its segments.
+    /// Rewrites the log: while it is copied, a running server writes to its segments.
     fileprivate func copy(
         _ contents: LogContents,
         to directory: String

@@ -1,7 +1,7 @@
 internal import Disk
 internal import Raft
 
-/// Writes a log anew from what another one holds.
+/// Writes a new log with the contents of another.
 enum LogCopy {
     /// The caller syncs it.
     /// - Parameters:

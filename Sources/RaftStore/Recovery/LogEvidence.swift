@@ -2,7 +2,7 @@ package import Raft
 
 /// The last entry that the state has applied. The log had it on disk before.
 package struct AppliedPosition: Hashable, Sendable {
-    /// What a torn state names may be other bytes of its page: it is believed only this far beyond
+    /// What a torn state names may be other bytes of its page: it is trusted only this far beyond
     /// the log.
     private static let entriesAheadMax = 1 << 20
     private static let termsAheadMax: UInt64 = 1 << 10

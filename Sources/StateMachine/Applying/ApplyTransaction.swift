@@ -96,7 +96,7 @@ struct ApplyTransaction: ~Copyable {
         return outcome
     }
 
-    /// What the digest covers may depend on the level, so it begins anew with it.
+    /// What the digest covers may depend on the level, so it restarts with each level.
     private mutating func beginDigest() {
         summary.digest = XXH64.combine(UInt64(summary.level.number), summary.appliedIndex)
         summary.digestSince = summary.appliedIndex

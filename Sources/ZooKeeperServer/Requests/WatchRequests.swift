@@ -19,7 +19,7 @@ extension ZooKeeperConnection {
         else {
             return closeWhenSent(.tooManyWatches)
         }
-        // The empty path reads as the root's, but a watch on it is none on "/": it never fires.
+        // The empty path reads as the root's, but a watch on it is not one on "/": it never fires.
         replica.watches.add(kind, path: path, slot: slot)
     }
 

@@ -40,7 +40,7 @@ struct DiskImage {
         try body(directory)
     }
 
-    /// A mark of trust names its file by the inode, which the copy cannot have: it is written anew
+    /// The integrity marker names its file by the inode, which differs in the copy: it is rewritten
     /// for the copy if it was right for the original.
     private func keepTrust(_ directory: String) throws {
         for case .file(let path, _, let inode) in items where path.hasSuffix("/data.mdb") {

@@ -140,7 +140,7 @@ struct NodeHistory {
 
     /// - Parameters:
     ///   - path: where the node's directory is to be, below `directory`.
-    ///   - trusts: the mark of trust says "clean" while it is not: for a canary.
+    ///   - trusts: the integrity marker says "clean" while it is not: for a canary.
     init(seed: UInt64, in directory: String, path: String, trusts: Bool = false) throws {
         var generator = SeededGenerator(seed: seed)
         var made: [Entry] = []

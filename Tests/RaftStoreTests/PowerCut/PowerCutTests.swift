@@ -114,12 +114,12 @@ import Testing
     }
 
     /// The canary: were this not found, the test above could not fail.
-    @Test func `a flush that lies is found out`() throws {
+    @Test func `a flush that does not reach the disk is detected`() throws {
         let replay = try Self.replay(seed: 5, steps: 20, lies: true) { $0.stopsAtFirst = true }
         #expect(!replay.violations.isEmpty)
     }
 
-    /// Recovery does not depend on what is believed of the operating system.
+    /// Recovery does not depend on assumptions about the operating system.
     @Test func `a power cut that goes unnoticed does no harm`() throws {
         let replay = try Self.replay(seed: 6, steps: 40) { $0.bootID = LogHistory.bootID }
         #expect(replay.caseCount > 50)
@@ -165,7 +165,7 @@ import Testing
 
     /// A canary: a state that is marked as closed while it is written to. A torn map may end the
     /// process, which counts as found; that the same cuts do no harm without the lie is seen here.
-    @Test func `a mark of trust that lies is found out`() async throws {
+    @Test func `a false integrity marker is detected`() async throws {
         #expect(try Self.replayNode(seed: 7, casesMax: 300).violations.isEmpty)
         await #expect(processExitsWith: .failure) {
             do {

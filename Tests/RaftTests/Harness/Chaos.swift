@@ -9,7 +9,7 @@ final class Chaos {
     enum Canary: String, CaseIterable, Sendable {
         /// Reports a write as durable that a power cut still takes away.
         case skipsSync
-        /// Forgets over a restart whom it voted for.
+        /// Forgets its vote at a restart.
         case forgetsVote
         /// Takes every refused vote for a grant.
         case countsRefusals

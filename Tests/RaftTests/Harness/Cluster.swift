@@ -10,7 +10,7 @@ final class Cluster {
     private(set) var members: [Member] = []
     var wire: [Message] = []
     var cuts: Set<Link> = []
-    /// Told of everything that happens, in order.
+    /// Called for every event, in order.
     var trace: (String) -> Void = { _ in }
     var onCommitted: (Member, [Entry]) throws -> Void = { _, _ in }
     var onLeadership: (Member, Leadership) throws -> Void = { _, _ in }
