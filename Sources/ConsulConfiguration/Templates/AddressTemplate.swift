@@ -21,11 +21,6 @@ package enum AddressTemplate {
         let template = try TemplateParser.parse(try TemplateLexer.tokens(of: text))
         return try TemplateEvaluator.output(of: template, interfaces: interfaces)
     }
-
-    /// Nil if the template is invalid.
-    static func expand(_ text: String, _ interfaces: [HostInterface]) -> String? {
-        try? expand(text, interfaces: interfaces)
-    }
 }
 
 /// What is wrong with a template, and where in it.
