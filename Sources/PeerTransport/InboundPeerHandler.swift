@@ -120,8 +120,8 @@ final class InboundPeerHandler: ChannelInboundHandler {
     }
 
     private func greet(_ hello: PeerHello, _ context: ChannelHandlerContext) {
-        if let objection = shared.security.objection(to: certificate, as: hello.name) {
-            return refuse(PeerRefusal(.otherNode, objection), hello.name, context)
+        if let reason = shared.security.rejection(of: certificate, as: hello.name) {
+            return refuse(PeerRefusal(.otherNode, reason), hello.name, context)
         }
         // The certificate proves the name only, which must belong to the node's number.
         if certificate != nil, let name = shared.roster?.read({ $0.name(for: hello) }) ?? nil,
@@ -170,8 +170,8 @@ final class InboundPeerHandler: ChannelInboundHandler {
     }
 
     private func introduce(_ other: Introduction, _ context: ChannelHandlerContext) {
-        if let objection = shared.security.objection(to: certificate, as: other.server.name) {
-            return refuse(PeerRefusal(.otherNode, objection), other.server.name, context)
+        if let reason = shared.security.rejection(of: certificate, as: other.server.name) {
+            return refuse(PeerRefusal(.otherNode, reason), other.server.name, context)
         }
         isClosed = true
         let channel = context.channel
@@ -182,8 +182,8 @@ final class InboundPeerHandler: ChannelInboundHandler {
     }
 
     private func join(_ request: JoinRequest, _ context: ChannelHandlerContext) {
-        if let objection = shared.security.objection(to: certificate, as: request.name) {
-            return refuse(PeerRefusal(.otherNode, objection), request.name, context)
+        if let reason = shared.security.rejection(of: certificate, as: request.name) {
+            return refuse(PeerRefusal(.otherNode, reason), request.name, context)
         }
         isClosed = true
         let channel = context.channel

@@ -34,16 +34,22 @@ package struct PeerSecurity: Sendable {
     /// Without certificates and keys.
     package static func plain(_ role: ClusterRole) -> PeerSecurity {
         let logger = Logger(label: "roost")
-        return PeerSecurity(.off, role, nil, PeerKeyring(logger: logger), logger: logger)
+        return PeerSecurity(
+            .off,
+            role: role,
+            credentialStore: nil,
+            keyring: PeerKeyring(logger: logger),
+            logger: logger
+        )
     }
 
     /// - Parameter count: called for every accepted connection, unless the node has neither
     ///   certificates nor keys.
     package init(
         _ mode: Mode,
-        _ role: ClusterRole,
-        _ credentialStore: CredentialStore?,
-        _ keyring: PeerKeyring,
+        role: ClusterRole,
+        credentialStore: CredentialStore?,
+        keyring: PeerKeyring,
         limits: SecurityLimits = SecurityLimits(),
         logger: Logger,
         count: @escaping @Sendable (TLSPortPolicy.Outcome) -> Void = { _ in }
@@ -61,7 +67,7 @@ package struct PeerSecurity: Sendable {
         port = TLSPortPolicy(
             "the peer port",
             self.credentialStore,
-            clients: .certified,
+            clients: .nodes,
             plain: mode == .require ? .refused(response: "") : .admitted,
             keys: TLSPortPolicy.Keys(keyring, response: PeerFrame.refusal(refusal).encoded()),
             limits: limits,
@@ -112,7 +118,7 @@ package struct PeerSecurity: Sendable {
             return try channel.pipeline.syncOperations.addHandler(handler(nil))
         }
         let role = self.role
-        try port.watch(channel, objection: { role.objection(to: $0, as: nil) }) {
+        try port.watch(channel, rejection: { role.rejection(of: $0, as: nil) }) {
             channel,
             certificate in
             try channel.pipeline.syncOperations.addHandler(handler(certificate))
@@ -120,8 +126,8 @@ package struct PeerSecurity: Sendable {
     }
 
     /// Why a peer with this certificate may not act as the node; nil if it may.
-    func objection(to certificate: CertificateFacts?, as node: String) -> String? {
-        certificate.flatMap { role.objection(to: $0, as: node) }
+    func rejection(of certificate: CertificateFacts?, as node: String) -> String? {
+        certificate.flatMap { role.rejection(of: $0, as: node) }
     }
 
     // MARK: The side that dials
@@ -202,8 +208,8 @@ private final class DialledHandshake: ChannelInboundHandler, RemovableChannelHan
         guard let certificate = CertificateFacts.presented(context) else {
             return refuse(context, "invalid peer certificate")
         }
-        if let objection = role.objection(to: certificate, as: node) {
-            return refuse(context, objection)
+        if let reason = role.rejection(of: certificate, as: node) {
+            return refuse(context, reason)
         }
         context.pipeline.syncOperations.removeHandler(self, promise: nil)
         secured.succeed()

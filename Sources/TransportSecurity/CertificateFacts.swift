@@ -14,6 +14,10 @@ package struct CertificateFacts: Hashable, Sendable {
     package let notAfter: Int64
     let servesServers: Bool
     let servesClients: Bool
+    /// The IP addresses among `names`, as the system prints them.
+    var addresses: [String] = []
+    /// The DNS names among `names`; the common name, if there is no alternative name at all.
+    var hosts: [String] = []
 }
 
 extension CertificateFacts {
@@ -21,26 +25,46 @@ extension CertificateFacts {
         let parsed = try Certificate(derEncoded: certificate.toDERBytes())
         subject = "\(parsed.subject)"
         issuer = "\(parsed.issuer)"
-        names = try parsed.extensions.subjectAlternativeNames?.compactMap(Self.text) ?? []
+        let alternatives = try parsed.extensions.subjectAlternativeNames.map { Array($0) } ?? []
+        names = alternatives.compactMap { Self.host($0) ?? Self.address($0) }
         notBefore = Int64(certificate.notValidBefore)
         notAfter = Int64(certificate.notValidAfter)
         // Without this extension a certificate is valid for any use.
         let usages = try parsed.extensions.extendedKeyUsage
         servesServers = usages?.contains { $0 == .serverAuth || $0 == .any } ?? true
         servesClients = usages?.contains { $0 == .clientAuth || $0 == .any } ?? true
+        addresses = alternatives.compactMap(Self.address)
+        hosts =
+            alternatives.isEmpty
+            ? Self.commonNames(parsed.subject) : alternatives.compactMap(Self.host)
     }
 
-    private static func text(_ name: GeneralName) -> String? {
-        switch name {
-        case .dnsName(let name): name.lowercased()
-        case .ipAddress(let address) where address.bytes.count == 4:
-            address.bytes.map { "\($0)" }.joined(separator: ".")
-        case .ipAddress(let address):
-            stride(from: 0, to: address.bytes.count, by: 2).map { offset in
-                let pair = address.bytes.dropFirst(offset).prefix(2)
-                return String(pair.reduce(0) { $0 << 8 | UInt16($1) }, radix: 16)
-            }.joined(separator: ":")
-        default: nil
+    private static func host(_ name: GeneralName) -> String? {
+        guard case .dnsName(let host) = name else { return nil }
+        return host.lowercased()
+    }
+
+    private static func address(_ name: GeneralName) -> String? {
+        guard case .ipAddress(let address) = name else { return nil }
+        let packed = ByteBuffer(bytes: address.bytes)
+        return (try? SocketAddress(packedIPAddress: packed, port: 0))?.clientHost
+    }
+
+    private static func commonNames(_ subject: DistinguishedName) -> [String] {
+        subject.flatMap { Array($0) }.filter { $0.type == .RDNAttributeType.commonName }
+            .compactMap { String($0.value)?.lowercased() }
+    }
+
+    /// Whether it names the host or the address. A wildcard stands for one label (RFC 9525, 6.3).
+    func isValid(forHost host: String, address: String?) -> Bool {
+        if let address, addresses.contains(address) { return true }
+        guard (try? SocketAddress(ipAddress: host, port: 0)) == nil else { return false }
+        let labels = host.lowercased().split(separator: ".")
+        return hosts.contains { name in
+            let pattern = name.split(separator: ".")
+            return pattern == labels
+                || pattern.count > 1 && pattern.first == "*"
+                    && pattern.dropFirst() == labels.dropFirst()
         }
     }
 
@@ -59,7 +83,7 @@ extension CertificateFacts {
     }
 
     /// Why the certificate is not valid at this time; nil if it is.
-    func lapse(at seconds: Int64) -> String? {
+    func validityError(at seconds: Int64) -> String? {
         if seconds < notBefore { return "is not valid before \(Self.date(notBefore))" }
         if seconds > notAfter { return "expired at \(Self.date(notAfter))" }
         return nil
@@ -83,37 +107,5 @@ extension CertificateFacts {
             number < 10 ? "0\(number)" : "\(number)"
         }
         return "\(year)-\(parts[0])-\(parts[1])T\(parts[2]):\(parts[3]):\(parts[4])Z"
-    }
-}
-
-/// The name that identifies the nodes of a cluster: a node's certificate has this name, or one
-/// below it. Clients' certificates come from the same CA but lack it, so no client can act as a
-/// node. Consul does the same.
-package struct ClusterRole: Hashable, Sendable {
-    /// `server.DATACENTER.roost`.
-    package let name: String
-
-    package init(datacenter: String) {
-        name = "server.\(datacenter.lowercased()).roost"
-    }
-
-    /// The name of one node.
-    package func name(of node: String) -> String { "\(node.lowercased()).\(name)" }
-
-    /// Why the certificate does not identify the node, or any node if `node` is nil; nil if it
-    /// does.
-    package func objection(to certificate: CertificateFacts, as node: String?) -> String? {
-        let below = certificate.names.filter { $0.hasSuffix("." + name) }
-        guard certificate.names.contains(name) || !below.isEmpty else {
-            return
-                "certificate \(certificate.text) is not a node certificate: name \(name) is missing"
-        }
-        // A client certificate may have any name, but is valid for clients only.
-        guard certificate.servesServers, certificate.servesClients else {
-            return "certificate \(certificate.text) is not a node certificate: "
-                + "extended key usage needs serverAuth and clientAuth"
-        }
-        guard let node, !below.isEmpty, !below.contains(name(of: node)) else { return nil }
-        return "certificate \(certificate.text) does not belong to \(node)"
     }
 }

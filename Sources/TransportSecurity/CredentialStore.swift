@@ -7,19 +7,37 @@ import Synchronization
 /// as a whole, and the previous ones stay in use. The module must never reveal a key, or accept a
 /// connection that was not verified.
 ///
-/// Map: `Credentials` is one reading of the files, `CertificateFacts` what a certificate says.
-/// `TLSPortPolicy` has a port's TLS rules, `TLSDetectionHandler` applies them to a connection, and
-/// `TLSErrorText` explains errors. `PeerKey` is the secret that nodes may share instead of
+/// Map: `Credentials` is one reading of the files, `PEMFile` reads one or a directory of them, and
+/// `CertificateFacts` is what a certificate says. `ClusterRole` has the names of nodes,
+/// `TLSOptions` versions and ciphers. `TLSPortPolicy` has a port's TLS rules, `TLSDetectionHandler`
+/// applies them to a connection, and `TLSErrorText` explains errors. `ClientCredentials` are the
+/// files of agents and commands, `ServerIdentity` is what an agent requires of a server, and
+/// `ServerVerificationHandler` applies it. `PeerKey` is the secret that nodes may share instead of
 /// certificates, `KeyCredentials` its TLS, `PeerKeyPolicy` its rules, and `PeerKeyring` has the
 /// keys in use.
 package final class CredentialStore: Sendable {
-    private let files: CredentialFiles
-    private let role: ClusterRole?
-    private let limits: SecurityLimits
+    private let source: Source
     private let wallSeconds: @Sendable () -> Int64
     private let logger: Logger
     private let onRead: @Sendable (Credentials) -> Void
     private let state: Mutex<State>
+
+    private struct Source {
+        let files: CredentialFiles
+        let role: ClusterRole?
+        let options: TLSOptions
+        let limits: SecurityLimits
+
+        func read(now: Int64) async throws(CredentialError) -> Credentials {
+            try await Credentials.read(
+                files,
+                role: role,
+                options: options,
+                now: now,
+                limits: limits
+            )
+        }
+    }
 
     private struct State {
         var credentials: Credentials
@@ -39,44 +57,41 @@ package final class CredentialStore: Sendable {
     package static func open(
         _ files: CredentialFiles,
         role: ClusterRole?,
+        options: TLSOptions = TLSOptions(),
         limits: SecurityLimits = SecurityLimits(),
         wallSeconds: @escaping @Sendable () -> Int64,
         logger: Logger,
         onRead: @escaping @Sendable (Credentials) -> Void
     ) async throws(CredentialError) -> CredentialStore {
         let now = wallSeconds()
-        let credentials = try await Credentials.read(files, role: role, now: now, limits)
-        let clock = (wallSeconds, now)
+        let source = Source(files: files, role: role, options: options, limits: limits)
         let credentialStore = CredentialStore(
-            files,
-            role,
-            limits,
-            clock,
-            logger,
-            onRead,
-            credentials
+            try await source.read(now: now),
+            from: source,
+            readAt: now,
+            wallSeconds: wallSeconds,
+            logger: logger,
+            onRead: onRead
         )
-        credentialStore.logLoaded("loaded TLS certificate", credentials)
-        credentialStore.warnOfExpiry(credentials.certificate, now)
+        let credentials = credentialStore.credentials
+        credentialStore.logLoaded("loaded TLS certificate", credentials: credentials)
+        credentialStore.warnOfExpiry(credentials.certificate, now: now)
         return credentialStore
     }
 
     private init(
-        _ files: CredentialFiles,
-        _ role: ClusterRole?,
-        _ limits: SecurityLimits,
-        _ clock: (wallSeconds: @Sendable () -> Int64, now: Int64),
-        _ logger: Logger,
-        _ onRead: @escaping @Sendable (Credentials) -> Void,
-        _ credentials: Credentials
+        _ credentials: Credentials,
+        from source: Source,
+        readAt now: Int64,
+        wallSeconds: @escaping @Sendable () -> Int64,
+        logger: Logger,
+        onRead: @escaping @Sendable (Credentials) -> Void
     ) {
-        self.files = files
-        self.role = role
-        self.limits = limits
-        wallSeconds = clock.wallSeconds
+        self.source = source
+        self.wallSeconds = wallSeconds
         self.logger = logger
         self.onRead = onRead
-        state = Mutex(State(credentials: credentials, warnedAt: clock.now))
+        state = Mutex(State(credentials: credentials, warnedAt: now))
     }
 
     package var credentials: Credentials { state.withLock { $0.credentials } }
@@ -87,20 +102,20 @@ package final class CredentialStore: Sendable {
     /// - Parameter isAsked: requested by an operator, so the result is always logged.
     package func refresh(isAsked: Bool = false) async {
         do throws(CredentialError) {
-            let digest = try Credentials.digest(of: files, limits)
+            let digest = try Credentials.digest(of: source.files, limits: source.limits)
             let (isSame, isSettled) = state.withLock { state in
                 defer { state.seen = digest }
                 let isSettled = state.seen == digest && state.refused != digest
                 return (state.credentials.digest == digest, isSettled)
             }
-            if isSame { return unchanged(isAsked) }
+            if isSame { return recordUnchanged(isAsked: isAsked) }
             guard isSettled || isAsked else { return }
             state.withLock { $0.refused = digest }
-            try replace(await Credentials.read(files, role: role, now: now, limits))
-        } catch { refuse(error, isAsked) }
+            try replace(await source.read(now: now))
+        } catch { logFailure(error, isAsked: isAsked) }
     }
 
-    private func unchanged(_ isAsked: Bool) {
+    private func recordUnchanged(isAsked: Bool) {
         let (credentials, warnedAt) = state.withLock { state in
             state.failure = ""
             state.refused = []
@@ -109,18 +124,18 @@ package final class CredentialStore: Sendable {
         if isAsked { logger.notice("TLS files have not changed") }
         if now - warnedAt >= 86_400 {
             state.withLock { $0.warnedAt = now }
-            warnOfExpiry(credentials.certificate, now)
+            warnOfExpiry(credentials.certificate, now: now)
         }
     }
 
     /// Keeps a valid certificate in place of an expired one.
     private func replace(_ new: Credentials) throws(CredentialError) {
-        if let lapse = new.certificate.lapse(at: now),
-            credentials.certificate.lapse(at: now) == nil
+        if let reason = new.certificate.validityError(at: now),
+            credentials.certificate.validityError(at: now) == nil
         {
             // The clock may be wrong, so the same files are tried again.
             state.withLock { $0.refused = [] }
-            throw CredentialError(files.certificate, "certificate \(lapse)")
+            throw CredentialError(source.files.certificate, "certificate \(reason)")
         }
         state.withLock { state in
             state.credentials = new
@@ -128,23 +143,23 @@ package final class CredentialStore: Sendable {
             state.refused = []
             state.warnedAt = now
         }
-        logLoaded("reloaded TLS certificate; open connections continue", new)
-        warnOfExpiry(new.certificate, now)
+        logLoaded("reloaded TLS certificate; open connections continue", credentials: new)
+        warnOfExpiry(new.certificate, now: now)
     }
 
-    private func refuse(_ problem: CredentialError, _ isAsked: Bool) {
+    private func logFailure(_ error: CredentialError, isAsked: Bool) {
         let isNew = state.withLock { state in
-            defer { state.failure = problem.description }
-            return state.failure != problem.description
+            defer { state.failure = error.description }
+            return state.failure != error.description
         }
         guard isNew || isAsked else { return }
         logger.error(
             "TLS reload failed; keeping the old certificate",
-            metadata: ["reason": "\(problem)", "certificate": "\(credentials.certificate.text)"]
+            metadata: ["reason": "\(error)", "certificate": "\(credentials.certificate.text)"]
         )
     }
 
-    private func logLoaded(_ text: String, _ credentials: Credentials) {
+    private func logLoaded(_ text: String, credentials: Credentials) {
         onRead(credentials)
         let certificate = credentials.certificate
         logger.notice(
@@ -157,13 +172,13 @@ package final class CredentialStore: Sendable {
         for warning in credentials.warnings { logger.warning("\(warning)") }
     }
 
-    private func warnOfExpiry(_ certificate: CertificateFacts, _ now: Int64) {
+    private func warnOfExpiry(_ certificate: CertificateFacts, now: Int64) {
         let left = certificate.notAfter - now
-        guard left < limits.expiryWarningSeconds else { return }
+        guard left < source.limits.expiryWarningSeconds else { return }
         let what = left < 0 ? "has expired" : "expires in \(left / 86_400) days"
         logger.warning(
             "certificate \(what)",
-            metadata: ["file": "\(files.certificate)", "certificate": "\(certificate.text)"]
+            metadata: ["file": "\(source.files.certificate)", "certificate": "\(certificate.text)"]
         )
     }
 }

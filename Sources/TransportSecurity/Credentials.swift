@@ -10,6 +10,7 @@ import X509
 package struct CredentialFiles: Hashable, Sendable {
     package var certificate: String
     package var key: String
+    /// A file or a directory.
     package var authority: String?
 
     package init(certificate: String, key: String, authority: String?) {
@@ -20,12 +21,12 @@ package struct CredentialFiles: Hashable, Sendable {
 
     static func contents(
         of path: String,
-        _ limits: SecurityLimits
+        limits: SecurityLimits
     ) throws(CredentialError) -> [UInt8] {
         let bytes: [UInt8]?
         do throws(DiskError) {
             bytes = try FileSystem.contents(path, bytesMax: limits.fileBytesMax)
-        } catch { throw CredentialError(path, "\(error)") }
+        } catch { throw CredentialError(error) }
         guard let bytes else { throw CredentialError(path, "no such file") }
         return bytes
     }
@@ -33,18 +34,35 @@ package struct CredentialFiles: Hashable, Sendable {
 
 /// Why a file cannot be used.
 package struct CredentialError: Error, CustomStringConvertible, Sendable {
-    package let description: String
+    package let path: String
+    package let reason: String
 
-    init(_ path: String, _ reason: String) { description = "\(path): \(reason)" }
+    init(_ path: String, _ reason: String) {
+        self.path = path
+        self.reason = reason
+    }
+
+    init(_ error: DiskError) {
+        self.init(error.path, error.isMissing ? "no such file" : error.reason)
+    }
+
+    /// BoringSSL takes the files one by one, but not together.
+    static func unusable(_ path: String) -> CredentialError {
+        CredentialError(path, "cannot be used for TLS; check the key's type, and that it matches")
+    }
+
+    package var description: String { "\(path): \(reason)" }
 }
 
 /// Certificate, key and CA certificates, read and checked together.
 package struct Credentials: Sendable {
     package let certificate: CertificateFacts
-    /// `server` for ports that accept clients without a certificate; `mutualServer` for the others.
+    /// For ports that accept clients without a certificate.
     let server: NIOSSLContext
+    /// For ports that require one. This and the next two are nil without a CA.
     let mutualServer: NIOSSLContext?
-    /// For connections to other nodes.
+    /// For connections from other nodes, and to them.
+    let peerServer: NIOSSLContext?
     package let dialler: NIOSSLContext?
     /// SHA-256 of all files.
     let digest: [UInt8]
@@ -53,22 +71,22 @@ package struct Credentials: Sendable {
 
     /// The files' bytes. Short-lived, since they include the key.
     private struct Contents {
-        let certificate: [UInt8]
-        let key: [UInt8]
-        let authority: [UInt8]?
+        let certificate: PEMFile
+        let key: PEMFile
+        var authorities: [PEMFile] = []
 
-        init(_ files: CredentialFiles, _ limits: SecurityLimits) throws(CredentialError) {
-            certificate = try CredentialFiles.contents(of: files.certificate, limits)
-            key = try CredentialFiles.contents(of: files.key, limits)
-            authority = try files.authority.map { path throws(CredentialError) in
-                try CredentialFiles.contents(of: path, limits)
+        init(of files: CredentialFiles, limits: SecurityLimits) throws(CredentialError) {
+            certificate = try PEMFile(files.certificate, limits: limits)
+            key = try PEMFile(files.key, limits: limits)
+            if let path = files.authority {
+                authorities = try PEMFile.authorities(at: path, limits: limits)
             }
         }
 
         var digest: [UInt8] {
             var hash = SHA256()
-            for part in [certificate, key, authority ?? []] {
-                hash.update(data: SHA256.hash(data: part).map { $0 })
+            for file in [certificate, key] + authorities {
+                hash.update(data: Array(SHA256.hash(data: file.bytes)))
             }
             return Array(hash.finalize())
         }
@@ -77,9 +95,9 @@ package struct Credentials: Sendable {
     /// The digest of the files as they are now.
     static func digest(
         of files: CredentialFiles,
-        _ limits: SecurityLimits
+        limits: SecurityLimits
     ) throws(CredentialError) -> [UInt8] {
-        try Contents(files, limits).digest
+        try Contents(of: files, limits: limits).digest
     }
 
     /// - Parameters:
@@ -88,124 +106,69 @@ package struct Credentials: Sendable {
     package static func read(
         _ files: CredentialFiles,
         role: ClusterRole?,
+        options: TLSOptions = TLSOptions(),
         now: Int64,
-        _ limits: SecurityLimits = SecurityLimits()
+        limits: SecurityLimits = SecurityLimits()
     ) async throws(CredentialError) -> Credentials {
-        let contents = try Contents(files, limits)
-        let chain = try certificates(contents.certificate, files.certificate)
-        let facts = try facts(chain[0], files.certificate)
-        let roots = try contents.authority.map { bytes throws(CredentialError) in
-            try certificates(bytes, files.authority ?? "")
+        let contents = try Contents(of: files, limits: limits)
+        let chain = try contents.certificate.certificates()
+        guard let facts = try? CertificateFacts(chain[0]) else {
+            let reason = "invalid certificate, or its type of key or signature is not supported"
+            throw CredentialError(files.certificate, reason)
         }
-        let key: NIOSSLPrivateKey
-        do { key = try NIOSSLPrivateKey(bytes: contents.key, format: .pem) } catch {
-            throw CredentialError(files.key, "no valid PEM private key")
+        let roots = try PEMFile.certificates(in: contents.authorities)
+        let key = try contents.key.privateKey(of: chain[0], in: files.certificate)
+        if let reason = role?.rejection(of: facts, as: nil) {
+            throw CredentialError(
+                files.certificate,
+                "other nodes would reject this node: \(reason); create one with "
+                    + "roost tls create-cert --node, or consul tls cert create -server"
+            )
         }
-        try check(contents.key, files, belongsTo: chain[0])
         var warnings = modeWarnings(files)
-        if let lapse = facts.lapse(at: now) {
-            warnings.append("\(files.certificate): the certificate \(lapse)")
+        if let reason = facts.validityError(at: now) {
+            warnings.append("\(files.certificate): the certificate \(reason)")
+        } else if let path = files.authority, let reason = await chainError(chain, roots: roots) {
+            let text = "not issued by a CA in \(path): \(reason)"
+            if role != nil { throw CredentialError(files.certificate, text) }
+            warnings.append("\(files.certificate): \(text)")
         }
-        if let role { try check(facts, files, role) }
-        if let roots, let objection = await objection(to: chain, under: roots) {
-            let text = "not issued by a CA in \(files.authority ?? ""): \(objection)"
-            // There is a warning about the expiry already.
-            let isOnlyExpired = facts.lapse(at: now) != nil
-            if role != nil, !isOnlyExpired { throw CredentialError(files.certificate, text) }
-            if !isOnlyExpired { warnings.append("\(files.certificate): \(text)") }
-        }
+        let contexts = ContextSource(chain: chain, key: key, roots: roots, limits: limits)
         do {
             return Credentials(
                 certificate: facts,
-                server: try context(chain, key, limits),
-                mutualServer: try roots.map { try mutualContext(chain, key, $0, limits) },
-                dialler: try roots.map { try diallerContext(chain, key, $0, limits) },
+                server: try contexts.server(options),
+                mutualServer: try contexts.mutualServer(options),
+                peerServer: try contexts.mutualServer(.betweenNodes),
+                dialler: try contexts.dialler(),
                 digest: contents.digest,
                 warnings: warnings
             )
-        } catch {
-            let text = "certificate and key do not work together: \(error)"
-            throw CredentialError(files.certificate, text)
-        }
+        } catch { throw .unusable(files.certificate) }
     }
 
-    // MARK: Checks
-
-    private static func certificates(
-        _ bytes: [UInt8],
-        _ path: String
-    ) throws(CredentialError) -> [NIOSSLCertificate] {
-        do {
-            let found = try NIOSSLCertificate.fromPEMBytes(bytes)
-            if !found.isEmpty { return found }
-        } catch {
-            throw CredentialError(path, "invalid PEM certificate: \(error)")
-        }
-        throw CredentialError(path, "no PEM certificate")
-    }
-
-    private static func facts(
-        _ certificate: NIOSSLCertificate,
-        _ path: String
-    ) throws(CredentialError) -> CertificateFacts {
-        do { return try CertificateFacts(certificate) } catch {
-            throw CredentialError(path, "invalid certificate: \(error)")
-        }
-    }
-
-    private static func check(
-        _ key: [UInt8],
-        _ files: CredentialFiles,
-        belongsTo certificate: NIOSSLCertificate
-    ) throws(CredentialError) {
-        let text = String(decoding: key, as: UTF8.self)
-        // A type of key that only BoringSSL reads; creating the context checks that it matches.
-        guard let known = try? Certificate.PrivateKey(pemEncoded: text),
-            let parsed = try? Certificate(derEncoded: certificate.toDERBytes())
-        else { return }
-        guard known.publicKey == parsed.publicKey else {
-            throw CredentialError(
-                files.key,
-                "does not match the certificate in \(files.certificate)"
-            )
-        }
-    }
-
-    private static func check(
-        _ facts: CertificateFacts,
-        _ files: CredentialFiles,
-        _ role: ClusterRole
-    ) throws(CredentialError) {
-        if let objection = role.objection(to: facts, as: nil) {
-            throw CredentialError(
-                files.certificate,
-                "other nodes would reject this node: \(objection); "
-                    + "create one with roost tls create-cert --node"
-            )
-        }
-    }
-
-    private static func objection(
-        to chain: [NIOSSLCertificate],
-        under roots: [NIOSSLCertificate]
+    /// Why the chain leads to none of the roots; nil if it does.
+    private static func chainError(
+        _ chain: [NIOSSLCertificate],
+        roots: [NIOSSLCertificate]
     ) async -> String? {
-        do {
-            let parsed = try chain.map { try Certificate(derEncoded: $0.toDERBytes()) }
-            let trusted = try roots.map { try Certificate(derEncoded: $0.toDERBytes()) }
-            var verifier = Verifier(rootCertificates: CertificateStore(trusted)) {
-                RFC5280Policy()
-            }
-            let result = await verifier.validate(
-                leaf: parsed[0],
-                intermediates: CertificateStore(parsed.dropFirst())
-            )
-            switch result {
-            case .validCertificate: return nil
-            case .couldNotValidate(let failures):
-                return failures.first.map { "\($0.policyFailureReason)" }
-                    ?? "no trusted chain"
-            }
-        } catch { return "\(error)" }
+        // One that cannot be parsed is left out; a directory of CAs may have such.
+        func parsed(_ certificates: [NIOSSLCertificate]) -> [Certificate] {
+            certificates.compactMap { try? Certificate(derEncoded: $0.toDERBytes()) }
+        }
+        let own = parsed(chain)
+        guard let leaf = own.first else { return "invalid certificate" }
+        var verifier = Verifier(rootCertificates: CertificateStore(parsed(roots))) {
+            RFC5280Policy()
+        }
+        let intermediates = CertificateStore(own.dropFirst())
+        switch await verifier.validate(leaf: leaf, intermediates: intermediates) {
+        case .validCertificate: return nil
+        case .couldNotValidate(let failures):
+            return failures.isEmpty
+                ? "its issuer is \(leaf.issuer)"
+                : "a CA of its chain has expired, or has constraints that exclude it"
+        }
     }
 
     /// Warns of a key that users outside its owner and group can read.
@@ -216,38 +179,26 @@ package struct Credentials: Sendable {
         }
         return ["\(files.key): key is readable by other users; run chmod 600"]
     }
+}
 
-    // MARK: Contexts
+/// Makes the contexts of one certificate.
+private struct ContextSource {
+    let chain: [NIOSSLCertificate]
+    let key: NIOSSLPrivateKey
+    let roots: [NIOSSLCertificate]
+    let limits: SecurityLimits
 
-    private static func configured(
-        _ configuration: TLSConfiguration,
-        _ limits: SecurityLimits
-    ) -> TLSConfiguration {
-        var configuration = configuration
-        configuration.minimumTLSVersion = .tlsv12
-        configuration.shutdownTimeout = .milliseconds(limits.closingMilliseconds)
-        return configuration
-    }
-
-    private static func context(
-        _ chain: [NIOSSLCertificate],
-        _ key: NIOSSLPrivateKey,
-        _ limits: SecurityLimits
-    ) throws -> NIOSSLContext {
+    func server(_ options: TLSOptions) throws -> NIOSSLContext {
         var configuration = TLSConfiguration.makeServerConfiguration(
             certificateChain: chain.map { .certificate($0) },
             privateKey: .privateKey(key)
         )
         configuration.applicationProtocols = ["http/1.1"]
-        return try NIOSSLContext(configuration: configured(configuration, limits))
+        return try context(configuration, options: options)
     }
 
-    private static func mutualContext(
-        _ chain: [NIOSSLCertificate],
-        _ key: NIOSSLPrivateKey,
-        _ roots: [NIOSSLCertificate],
-        _ limits: SecurityLimits
-    ) throws -> NIOSSLContext {
+    func mutualServer(_ options: TLSOptions) throws -> NIOSSLContext? {
+        guard !roots.isEmpty else { return nil }
         var configuration = TLSConfiguration.makeServerConfigurationWithMTLS(
             certificateChain: chain.map { .certificate($0) },
             privateKey: .privateKey(key),
@@ -256,21 +207,24 @@ package struct Credentials: Sendable {
         configuration.applicationProtocols = ["http/1.1"]
         // Lets clients with several certificates choose the right one.
         configuration.sendCANameList = true
-        return try NIOSSLContext(configuration: configured(configuration, limits))
+        return try context(configuration, options: options)
     }
 
-    /// Verifies the role instead of the host name, since nodes move and DNS can be forged.
-    private static func diallerContext(
-        _ chain: [NIOSSLCertificate],
-        _ key: NIOSSLPrivateKey,
-        _ roots: [NIOSSLCertificate],
-        _ limits: SecurityLimits
-    ) throws -> NIOSSLContext {
+    /// The caller verifies the role instead of the host name: nodes move, and DNS can be forged.
+    func dialler() throws -> NIOSSLContext? {
+        guard !roots.isEmpty else { return nil }
         var configuration = TLSConfiguration.makeClientConfiguration()
         configuration.certificateChain = chain.map { .certificate($0) }
         configuration.privateKey = .privateKey(key)
         configuration.trustRoots = .certificates(roots)
         configuration.certificateVerification = .noHostnameVerification
-        return try NIOSSLContext(configuration: configured(configuration, limits))
+        return try context(configuration, options: .betweenNodes)
+    }
+
+    private func context(_ base: TLSConfiguration, options: TLSOptions) throws -> NIOSSLContext {
+        var configuration = base
+        options.apply(to: &configuration)
+        configuration.shutdownTimeout = .milliseconds(limits.closingMilliseconds)
+        return try NIOSSLContext(configuration: configuration)
     }
 }

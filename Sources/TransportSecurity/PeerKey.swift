@@ -29,7 +29,7 @@ package struct PeerKey: Equatable, Sendable, CustomStringConvertible {
 
     /// Reads a file of one key or more.
     package static func read(file path: String) throws(CredentialError) -> [PeerKey] {
-        let bytes = try CredentialFiles.contents(of: path, SecurityLimits())
+        let bytes = try CredentialFiles.contents(of: path, limits: SecurityLimits())
         guard let keys = list(String(decoding: bytes, as: UTF8.self)), !keys.isEmpty else {
             throw CredentialError(path, "expected a peer key on each line: \(form)")
         }

@@ -52,7 +52,7 @@ package final class PeerKeyring: Sendable {
         guard policy != former else { return }
         let credentials: KeyCredentials?
         do { credentials = try KeyCredentials(policy.keys, limits) } catch {
-            throw CredentialError("peer key", "failed to set up TLS: \(error)")
+            throw CredentialError("peer key", "failed to derive certificates from it")
         }
         // Opened again, plain connections may now agree on a key.
         change(closesPlain: !policy.keys.isEmpty && policy.keys != former.keys) { state in

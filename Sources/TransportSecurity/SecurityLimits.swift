@@ -11,6 +11,8 @@ package struct SecurityLimits: Sendable {
     package var closingMilliseconds: Int64 = 1_000
     /// Size limit of a certificate or key file.
     package var fileBytesMax = 1 << 20
+    /// Entries of a directory of CA certificates, with those of its subdirectories.
+    package var authorityFilesMax = 1_000
     /// Peer keys that a node has at once.
     package var peerKeysMax = 16
     /// Pause between checks of the files, and the remaining validity that causes warnings.

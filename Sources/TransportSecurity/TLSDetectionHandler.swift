@@ -13,12 +13,12 @@ final class TLSDetectionHandler: ChannelInboundHandler, RemovableChannelHandler 
 
     private enum Phase {
         case waiting
-        case shakingHands
+        case handshaking
         case over
     }
 
     private let port: TLSPortPolicy
-    private let objection: @Sendable (CertificateFacts) -> String?
+    private let rejection: @Sendable (CertificateFacts) -> String?
     private let admit: @Sendable (any Channel, CertificateFacts?) throws -> Void
     private var phase = Phase.waiting
     /// The client's host while the handshake is pending.
@@ -38,11 +38,11 @@ final class TLSDetectionHandler: ChannelInboundHandler, RemovableChannelHandler 
 
     init(
         _ port: TLSPortPolicy,
-        objection: @escaping @Sendable (CertificateFacts) -> String?,
+        rejection: @escaping @Sendable (CertificateFacts) -> String?,
         admit: @escaping @Sendable (any Channel, CertificateFacts?) throws -> Void
     ) {
         self.port = port
-        self.objection = objection
+        self.rejection = rejection
         self.admit = admit
     }
 
@@ -84,8 +84,8 @@ final class TLSDetectionHandler: ChannelInboundHandler, RemovableChannelHandler 
             buffer = begun
         }
         guard let first = buffer.getInteger(at: buffer.readerIndex, as: UInt8.self) else { return }
-        guard first == Self.handshakeRecord else { return takePlain(context, buffer) }
-        guard let keys = port.keys else { return takeCertified(context, buffer) }
+        guard first == Self.handshakeRecord else { return handlePlain(context, buffer) }
+        guard let keys = port.keys else { return handleCertified(context, buffer) }
         guard let length = buffer.getInteger(at: buffer.readerIndex + 3, as: UInt16.self),
             buffer.readableBytes >= Self.recordHeaderBytes + Int(length)
         else {
@@ -94,25 +94,29 @@ final class TLSDetectionHandler: ChannelInboundHandler, RemovableChannelHandler 
         }
         // This only chooses the credentials; either handshake needs its proof.
         if buffer.readableBytesView.contains(KeyCredentials.applicationProtocol.utf8) {
-            takeKeyed(context, buffer, keys.keyring)
+            handleKeyed(context, buffer, keys.keyring)
         } else {
-            takeCertified(context, buffer)
+            handleCertified(context, buffer)
         }
     }
 
-    private func takeCertified(_ context: ChannelHandlerContext, _ buffer: ByteBuffer) {
+    private func handleCertified(_ context: ChannelHandlerContext, _ buffer: ByteBuffer) {
         guard let credentials = port.credentialStore?.credentials else {
             let reason = "peer uses TLS with certificates, this node does not; check --peer-tls"
             return refuse(context, .failed, reason)
         }
-        let chosen =
-            port.clients == .certified ? credentials.mutualServer : credentials.server
+        let chosen: NIOSSLContext? =
+            switch port.clients {
+            case .anybody: credentials.server
+            case .certified: credentials.mutualServer
+            case .nodes: credentials.peerServer
+            }
         // The configuration was checked to have a CA where one is required.
         guard let chosen else { return refuse(context, .failed, "no CA certificate") }
-        shakeHands(context, buffer, chosen)
+        startHandshake(context, buffer, chosen)
     }
 
-    private func takeKeyed(
+    private func handleKeyed(
         _ context: ChannelHandlerContext,
         _ buffer: ByteBuffer,
         _ keyring: PeerKeyring
@@ -125,23 +129,23 @@ final class TLSDetectionHandler: ChannelInboundHandler, RemovableChannelHandler 
             return refuse(context, .failed, "peer uses a key, this node has none; set --peer-key")
         }
         self.keyring = keyring
-        shakeHands(context, buffer, chosen)
+        startHandshake(context, buffer, chosen)
     }
 
-    private func shakeHands(
+    private func startHandshake(
         _ context: ChannelHandlerContext,
         _ buffer: ByteBuffer,
         _ chosen: NIOSSLContext
     ) {
-        phase = .shakingHands
+        phase = .handshaking
         do {
             let handlers = context.pipeline.syncOperations
             try handlers.addHandler(NIOSSLServerHandler(context: chosen), position: .before(self))
             handlers.fireChannelRead(NIOAny(buffer))
-        } catch { refuse(context, .failed, "\(error)") }
+        } catch { refuse(context, .failed, "connection closed during the handshake") }
     }
 
-    private func takePlain(_ context: ChannelHandlerContext, _ buffer: ByteBuffer) {
+    private func handlePlain(_ context: ChannelHandlerContext, _ buffer: ByteBuffer) {
         if case .refused(let response) = port.plain {
             let reason = "client does not use TLS; this port requires it"
             return refuse(context, .plain, reason, response: Array(response.utf8))
@@ -158,7 +162,7 @@ final class TLSDetectionHandler: ChannelInboundHandler, RemovableChannelHandler 
     }
 
     func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
-        if phase == .shakingHands, case .handshakeCompleted = event as? TLSUserEvent {
+        if phase == .handshaking, case .handshakeCompleted = event as? TLSUserEvent {
             let certificate = CertificateFacts.presented(context)
             if let reason = reasonToRefuse(certificate, context.channel) {
                 return refuse(context, .failed, reason)
@@ -176,9 +180,9 @@ final class TLSDetectionHandler: ChannelInboundHandler, RemovableChannelHandler 
     /// Checks the client of a complete handshake; nil if it is accepted.
     private func reasonToRefuse(_ certificate: CertificateFacts?, _ channel: any Channel) -> String?
     {
-        guard port.clients == .certified || keyring != nil else { return nil }
+        guard port.clients != .anybody || keyring != nil else { return nil }
         guard let certificate else { return "invalid client certificate" }
-        guard let keyring else { return lapse(certificate) ?? objection(certificate) }
+        guard let keyring else { return validityError(certificate) ?? rejection(certificate) }
         do { try keyring.admit(channel, .inbound, proving: certificate) } catch {
             return "\(error)"
         }
@@ -186,8 +190,8 @@ final class TLSDetectionHandler: ChannelInboundHandler, RemovableChannelHandler 
     }
 
     /// A resumed session was verified when it began, which may be days ago.
-    private func lapse(_ certificate: CertificateFacts) -> String? {
-        port.credentialStore.flatMap { certificate.lapse(at: $0.now) }.map {
+    private func validityError(_ certificate: CertificateFacts) -> String? {
+        port.credentialStore.flatMap { certificate.validityError(at: $0.now) }.map {
             "certificate \(certificate.text) \($0)"
         }
     }

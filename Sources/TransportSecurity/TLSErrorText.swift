@@ -12,7 +12,10 @@ package enum TLSErrorText {
         ("ALERT_BAD_CERTIFICATE", "other side rejected this certificate"),
         ("ALERT_CERTIFICATE_UNKNOWN", "other side rejected this certificate"),
         ("ALERT_UNSUPPORTED_CERTIFICATE", "other side rejected this certificate for this use"),
-        ("UNSUPPORTED_PROTOCOL", "other side only supports TLS before 1.2"),
+        (
+            "UNSUPPORTED_PROTOCOL",
+            "other side only supports TLS before 1.2, or before 1.3 where that is required"
+        ),
         ("ALERT_PROTOCOL_VERSION", "no common TLS version"),
         // OpenSSL's clients send their alert unencrypted, which BoringSSL cannot parse.
         (
@@ -25,6 +28,7 @@ package enum TLSErrorText {
         ("HTTP_REQUEST", "other side does not use TLS"),
         ("failedToValidateHostname", "certificate is not valid for the address's host"),
         ("EOF during", "connection closed during the handshake"),
+        ("uncleanShutdown", "connection closed without notice"),
     ]
 
     /// The other side's role, which its certificate must be valid for.
@@ -44,13 +48,13 @@ package enum TLSErrorText {
     ) -> String {
         let raw = "\(error)"
         guard let meaning = meanings.first(where: { raw.contains($0.name) }) else {
-            return String(raw.prefix(200))
+            return libraryReason(in: raw)
         }
         guard meaning.name == "CERTIFICATE_VERIFY_FAILED", let presented else {
             return meaning.text
         }
-        if let lapse = presented.lapse(at: now) {
-            return "certificate \(presented.text) \(lapse)"
+        if let reason = presented.validityError(at: now) {
+            return "certificate \(presented.text) \(reason)"
         }
         let isForIt = other == .client ? presented.servesClients : presented.servesServers
         guard isForIt else {
@@ -58,6 +62,15 @@ package enum TLSErrorText {
         }
         return "certificate \(presented.text) is not trusted; issuer: "
             + presented.issuer
+    }
+
+    /// BoringSSL's name of the error, as words.
+    private static func libraryReason(in description: String) -> String {
+        guard let mark = description.firstRange(of: "OPENSSL_internal:") else {
+            return "protocol error"
+        }
+        let name = description[mark.upperBound...].prefix { !$0.isWhitespace && $0 != "]" }
+        return name.lowercased().split(separator: "_").joined(separator: " ")
     }
 
     /// Whether the other side ended the handshake because of this side's certificate.

@@ -9,6 +9,8 @@ package final class TLSPortPolicy: Sendable {
     package enum Clients: Sendable {
         case anybody
         case certified
+        /// Certified, and with TLS 1.3.
+        case nodes
     }
 
     /// What happens to connections without TLS.
@@ -86,16 +88,16 @@ package final class TLSPortPolicy: Sendable {
     /// Starts TLS detection on a new connection; called on its event loop before other handlers are
     /// added.
     /// - Parameters:
-    ///   - objection: why a client with this certificate is refused; nil if it is accepted.
+    ///   - rejection: why a client with this certificate is refused; nil if it is accepted.
     ///   - admit: adds the handlers of an accepted connection; receives the client's certificate if
     ///     one was required. A peer key names nobody, so its holder has none.
     package func watch(
         _ channel: any Channel,
-        objection: @escaping @Sendable (CertificateFacts) -> String? = { _ in nil },
+        rejection: @escaping @Sendable (CertificateFacts) -> String? = { _ in nil },
         admit: @escaping @Sendable (any Channel, CertificateFacts?) throws -> Void
     ) throws {
         try channel.pipeline.syncOperations.addHandler(
-            TLSDetectionHandler(self, objection: objection, admit: admit)
+            TLSDetectionHandler(self, rejection: rejection, admit: admit)
         )
     }
 

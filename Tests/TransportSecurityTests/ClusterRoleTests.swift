@@ -21,18 +21,18 @@ import Testing
         )
     }
 
-    @Test func `a node's certificate speaks for that node only`() {
+    @Test func `a node's certificate is valid for that node only`() {
         let own = certificate("n1.server.dc1.roost", "server.dc1.roost", "localhost")
-        #expect(role.objection(to: own, as: nil) == nil)
-        #expect(role.objection(to: own, as: "N1") == nil)
-        #expect(role.objection(to: own, as: "n2")?.contains("does not belong to n2") == true)
-        #expect(role.objection(to: own, as: "1") != nil)
+        #expect(role.rejection(of: own, as: nil) == nil)
+        #expect(role.rejection(of: own, as: "N1") == nil)
+        #expect(role.rejection(of: own, as: "n2")?.contains("does not belong to n2") == true)
+        #expect(role.rejection(of: own, as: "1") != nil)
     }
 
-    @Test func `one that names no node speaks for any`() {
+    @Test func `one that names no node is valid for any`() {
         let shared = certificate("server.dc1.roost")
-        #expect(role.objection(to: shared, as: "n1") == nil)
-        #expect(role.objection(to: shared, as: nil) == nil)
+        #expect(role.rejection(of: shared, as: "n1") == nil)
+        #expect(role.rejection(of: shared, as: nil) == nil)
     }
 
     @Test(arguments: [
@@ -40,8 +40,8 @@ import Testing
         "xserver.dc1.roost", "dc1.roost", "",
     ])
     func `one without the role is no node's`(_ name: String) {
-        #expect(role.objection(to: certificate(name), as: nil) != nil)
-        #expect(role.objection(to: certificate(name), as: "n1") != nil)
+        #expect(role.rejection(of: certificate(name), as: nil) != nil)
+        #expect(role.rejection(of: certificate(name), as: "n1") != nil)
     }
 
     /// `roost tls create-cert --client server.dc1.roost` created a node's certificate.
@@ -49,16 +49,18 @@ import Testing
     func `a client that is called like a node is none`(_ name: String) {
         for (servers, clients) in [(false, true), (true, false)] {
             let called = certificate(name, servesServers: servers, servesClients: clients)
-            #expect(role.objection(to: called, as: nil)?.contains("serverAuth") == true)
-            #expect(role.objection(to: called, as: "n1") != nil)
+            #expect(role.rejection(of: called, as: nil)?.contains("serverAuth") == true)
+            #expect(role.rejection(of: called, as: "n1") != nil)
         }
     }
 
-    @Test func `it lapses outside its days`() {
-        #expect(certificate("a").lapse(at: 100) == nil)
-        #expect(certificate("a").lapse(at: 200) == nil)
-        #expect(certificate("a").lapse(at: 201) == "expired at 1970-01-01T00:03:20Z")
-        #expect(certificate("a").lapse(at: 99) == "is not valid before 1970-01-01T00:01:40Z")
+    @Test func `it is invalid outside its dates`() {
+        #expect(certificate("a").validityError(at: 100) == nil)
+        #expect(certificate("a").validityError(at: 200) == nil)
+        #expect(certificate("a").validityError(at: 201) == "expired at 1970-01-01T00:03:20Z")
+        #expect(
+            certificate("a").validityError(at: 99) == "is not valid before 1970-01-01T00:01:40Z"
+        )
     }
 
     @Test(arguments: [

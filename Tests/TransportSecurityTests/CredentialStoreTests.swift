@@ -12,7 +12,7 @@ import X509
 @testable import TransportSecurity
 
 /// Files of a CA and a node, new for each test.
-struct Papers {
+struct TestCertificates {
     let folder: URL
     let authority: Certificate.PrivateKey
     let subject: DistinguishedName
@@ -83,13 +83,13 @@ struct Papers {
 
 @Suite struct CredentialStoreTests {
     private func open(
-        _ papers: Papers,
+        _ certificates: TestCertificates,
         wallSeconds: @escaping @Sendable () -> Int64 = { Int64(Date().timeIntervalSince1970) }
     ) async throws -> CredentialStore {
         var logger = Logger(label: "keyring")
         logger.logLevel = .critical
         return try await CredentialStore.open(
-            papers.files,
+            certificates.files,
             role: ClusterRole(datacenter: "dc1"),
             wallSeconds: wallSeconds,
             logger: logger,
@@ -97,58 +97,58 @@ struct Papers {
         )
     }
 
-    @Test func `new files are taken when two looks agree, or when somebody asks`() async throws {
-        let papers = try Papers()
-        let credentialStore = try await open(papers)
+    @Test func `new files are used when two checks agree, or on request`() async throws {
+        let certificates = try TestCertificates()
+        let credentialStore = try await open(certificates)
         let first = credentialStore.credentials.digest
-        try papers.issue()
+        try certificates.issue()
         await credentialStore.refresh()
         #expect(credentialStore.credentials.digest == first, "half of a pair may have been there")
         await credentialStore.refresh()
         let second = credentialStore.credentials.digest
         #expect(second != first)
-        try papers.issue()
+        try certificates.issue()
         await credentialStore.refresh(isAsked: true)
         #expect(credentialStore.credentials.digest != second)
-        try papers.remove()
+        try certificates.remove()
     }
 
     @Test(arguments: ["node.pem", "node.key", "ca.pem"])
     func `what is broken is refused, and a good one taken after it`(_ name: String) async throws {
-        let papers = try Papers()
-        let credentialStore = try await open(papers)
+        let certificates = try TestCertificates()
+        let credentialStore = try await open(certificates)
         let first = credentialStore.credentials.digest
-        let good = try String(contentsOfFile: papers.path(name), encoding: .utf8)
+        let good = try String(contentsOfFile: certificates.path(name), encoding: .utf8)
         for text in ["", "no PEM", String(good.prefix(good.count / 2))] {
-            try papers.write(name, text)
+            try certificates.write(name, text)
             await credentialStore.refresh(isAsked: true)
             #expect(credentialStore.credentials.digest == first)
         }
-        try papers.write(name, good)
-        if name != "ca.pem" { try papers.issue() }
+        try certificates.write(name, good)
+        if name != "ca.pem" { try certificates.issue() }
         await credentialStore.refresh(isAsked: true)
         #expect((credentialStore.credentials.digest == first) == (name == "ca.pem"))
-        try papers.remove()
+        try certificates.remove()
     }
 
     @Test func `one that has expired does not replace one that has not`() async throws {
-        let papers = try Papers()
-        let credentialStore = try await open(papers)
+        let certificates = try TestCertificates()
+        let credentialStore = try await open(certificates)
         let first = credentialStore.credentials.digest
-        try papers.issue(days: -1)
+        try certificates.issue(days: -1)
         await credentialStore.refresh(isAsked: true)
         #expect(credentialStore.credentials.digest == first)
-        try papers.remove()
+        try certificates.remove()
     }
 
     /// It was rejected, and only a change of the file had it checked again.
     @Test func `one that is not valid yet is taken when it becomes valid`() async throws {
-        let papers = try Papers()
+        let certificates = try TestCertificates()
         let start = Int64(Date().timeIntervalSince1970)
         let clock = Atomic(start - 7_200)
-        let credentialStore = try await open(papers) { clock.load(ordering: .relaxed) }
+        let credentialStore = try await open(certificates) { clock.load(ordering: .relaxed) }
         let first = credentialStore.credentials.digest
-        try papers.issue(age: 3_600)
+        try certificates.issue(age: 3_600)
         for _ in 0..<3 { await credentialStore.refresh() }
         #expect(credentialStore.credentials.digest == first)
         clock.store(start - 3_602, ordering: .relaxed)
@@ -157,12 +157,12 @@ struct Papers {
         clock.store(start, ordering: .relaxed)
         await credentialStore.refresh()
         #expect(credentialStore.credentials.digest != first)
-        try papers.remove()
+        try certificates.remove()
     }
 }
 
 /// TLS detection on a channel without a socket.
-@Suite struct HandshakeGateTests {
+@Suite struct TLSDetectionHandlerTests {
     private final class Sink: ChannelInboundHandler, Sendable {
         typealias InboundIn = ByteBuffer
         let read: Mutex<[UInt8]> = Mutex([])
@@ -174,7 +174,7 @@ struct Papers {
     }
 
     private struct Bench {
-        let papers: Papers
+        let certificates: TestCertificates
         let port: TLSPortPolicy
         let outcomes: Outcomes
         let channel = EmbeddedChannel()
@@ -186,11 +186,11 @@ struct Papers {
         }
 
         init(_ plain: TLSPortPolicy.Plain) async throws {
-            papers = try Papers()
+            certificates = try TestCertificates()
             var logger = Logger(label: "gate")
             logger.logLevel = .critical
             let credentialStore = try await CredentialStore.open(
-                papers.files,
+                certificates.files,
                 role: nil,
                 wallSeconds: { 0 },
                 logger: logger,
@@ -215,24 +215,25 @@ struct Papers {
         }
     }
 
-    @Test func `the first bytes of a plain client are not lost where he is let in`() async throws {
+    @Test func `the first bytes of a plain client are not lost where it is admitted`() async throws
+    {
         let bench = try await Bench(.admitted)
         #expect(bench.port.pendingCount == 1)
         try bench.channel.writeInbound(ByteBuffer(bytes: [0, 1, 2]))
         try bench.channel.writeInbound(ByteBuffer(bytes: [3]))
         #expect(bench.sink.read.withLock { $0 } == [0, 1, 2, 3])
         #expect(bench.outcomes.list == [.plain] && bench.port.pendingCount == 0)
-        try bench.papers.remove()
+        try bench.certificates.remove()
     }
 
-    @Test func `he is told and sent away where he is not`() async throws {
+    @Test func `a plain client gets the response and is closed where it is refused`() async throws {
         let bench = try await Bench(.refused(response: "no"))
         try bench.channel.writeInbound(ByteBuffer(string: "GET / HTTP/1.1\r\n"))
         let response = try bench.channel.readOutbound(as: ByteBuffer.self)
         #expect(response == ByteBuffer(string: "no"))
         #expect(!bench.channel.isActive && bench.sink.read.withLock { $0.isEmpty })
         #expect(bench.outcomes.list == [.plain] && bench.port.pendingCount == 0)
-        try bench.papers.remove()
+        try bench.certificates.remove()
     }
 
     @Test func `a handshake that does not end is ended, and leaves nothing`() async throws {
@@ -243,13 +244,13 @@ struct Papers {
         bench.channel.embeddedEventLoop.advanceTime(by: .milliseconds(2))
         #expect(!bench.channel.isActive && bench.port.pendingCount == 0)
         #expect(bench.outcomes.list == [.late])
-        try bench.papers.remove()
+        try bench.certificates.remove()
     }
 
-    @Test func `a handshake lets the client in, and his bytes pass`() async throws {
+    @Test func `a handshake admits the client, and its bytes pass`() async throws {
         let bench = try await Bench(.refused(response: ""))
         var configuration = TLSConfiguration.makeClientConfiguration()
-        configuration.trustRoots = .file(bench.papers.path("ca.pem"))
+        configuration.trustRoots = .file(bench.certificates.path("ca.pem"))
         let client = EmbeddedChannel()
         let context = try NIOSSLContext(configuration: configuration)
         try client.pipeline.syncOperations.addHandler(
@@ -260,7 +261,7 @@ struct Papers {
         try exchange(client, bench.channel)
         #expect(bench.sink.read.withLock { $0 } == Array("hello".utf8))
         #expect(bench.outcomes.list == [.secured] && bench.port.pendingCount == 0)
-        try bench.papers.remove()
+        try bench.certificates.remove()
     }
 
     private func exchange(_ client: EmbeddedChannel, _ server: EmbeddedChannel) throws {

@@ -28,14 +28,14 @@ import Testing
     }
 
     private func port(
-        _ papers: Papers,
+        _ certificates: TestCertificates,
         _ limits: SecurityLimits,
         _ logger: Logger
     ) async throws -> TLSPortPolicy {
         var silent = logger
         silent.logLevel = .critical
         let credentialStore = try await CredentialStore.open(
-            papers.files,
+            certificates.files,
             role: nil,
             wallSeconds: { 0 },
             logger: silent,
@@ -54,10 +54,10 @@ import Testing
     @Test func `of a flood of refusals ten in ten seconds are told, and how many were not`()
         async throws
     {
-        let papers = try Papers()
+        let certificates = try TestCertificates()
         let kept = Lines.Kept()
         let logger = Logger(label: "port") { _ in Lines(kept: kept) }
-        let port = try await port(papers, SecurityLimits(), logger)
+        let port = try await port(certificates, SecurityLimits(), logger)
         let start = NIODeadline.uptimeNanoseconds(1 << 40)
         for number in 0..<25 {
             port.logRefusal(of: "a", "because", now: start + .milliseconds(Int64(number) * 399))
@@ -72,20 +72,20 @@ import Testing
                 ["from": "b", "reason": "because"],
             ]
         )
-        try papers.remove()
+        try certificates.remove()
     }
 
     @Test func `unfinished handshakes are bounded, of all and of each address`() async throws {
-        let papers = try Papers()
+        let certificates = try TestCertificates()
         var limits = SecurityLimits()
         (limits.handshakesMax, limits.handshakesPerAddressMax) = (5, 3)
-        let port = try await port(papers, limits, Logger(label: "port"))
+        let port = try await port(certificates, limits, Logger(label: "port"))
         #expect((0..<4).map { _ in port.enter("a") } == [true, true, true, false])
         #expect((0..<3).map { _ in port.enter("b") } == [true, true, false])
         port.leave("a")
         #expect(port.enter("b") && !port.enter("c") && port.pendingCount == 5)
         for address in ["a", "a", "b", "b", "b"] { port.leave(address) }
         #expect(port.pendingCount == 0 && port.enter("a"))
-        try papers.remove()
+        try certificates.remove()
     }
 }

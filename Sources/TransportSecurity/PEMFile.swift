@@ -1,0 +1,93 @@
+import Disk
+import NIOSSL
+import SwiftASN1
+import X509
+
+/// The bytes of a file with certificates or a key.
+struct PEMFile {
+    let path: String
+    let bytes: [UInt8]
+
+    init(_ path: String, limits: SecurityLimits) throws(CredentialError) {
+        self.path = path
+        bytes = try CredentialFiles.contents(of: path, limits: limits)
+    }
+
+    /// The file at `path`, or the files with certificates in that directory and below it.
+    static func authorities(
+        at path: String,
+        limits: SecurityLimits
+    ) throws(CredentialError) -> [PEMFile] {
+        guard try status(of: path).isDirectory else { return [try PEMFile(path, limits: limits)] }
+        var files: [PEMFile] = []
+        var directories = [path]
+        var entryCount = 0
+        while let directory = directories.popLast() {
+            for entry in try entries(of: directory) {
+                entryCount += 1
+                guard entryCount <= limits.authorityFilesMax else {
+                    throw CredentialError(path, "more than \(limits.authorityFilesMax) files")
+                }
+                let status = try status(of: entry)
+                if status.isDirectory {
+                    directories.append(entry)
+                } else if status.size > 0 {
+                    // A pipe has no size, and opening it would block.
+                    files.append(try PEMFile(entry, limits: limits))
+                }
+            }
+        }
+        files.removeAll { !$0.bytes.contains("-----BEGIN CERTIFICATE-----".utf8) }
+        guard !files.isEmpty else {
+            throw CredentialError(path, "no PEM certificate in this directory")
+        }
+        return files
+    }
+
+    /// Without hidden ones: Kubernetes keeps old versions of a volume's files there.
+    private static func entries(of directory: String) throws(CredentialError) -> [String] {
+        let prefix = directory.hasSuffix("/") ? directory : directory + "/"
+        do throws(DiskError) {
+            return try FileSystem.list(directory).filter { !$0.hasPrefix(".") }.map { prefix + $0 }
+        } catch { throw CredentialError(error) }
+    }
+
+    private static func status(of path: String) throws(CredentialError) -> FileStatus {
+        do throws(DiskError) { return try FileSystem.status(path) } catch {
+            throw CredentialError(error)
+        }
+    }
+
+    /// Each once, though a directory may have links to its own files.
+    static func certificates(in files: [PEMFile]) throws(CredentialError) -> [NIOSSLCertificate] {
+        var all: [NIOSSLCertificate] = []
+        for file in files { all += try file.certificates() }
+        var seen: Set<NIOSSLCertificate> = []
+        return all.filter { seen.insert($0).inserted }
+    }
+
+    /// At least one.
+    func certificates() throws(CredentialError) -> [NIOSSLCertificate] {
+        guard let found = try? NIOSSLCertificate.fromPEMBytes(bytes), !found.isEmpty else {
+            throw CredentialError(path, "invalid PEM certificate")
+        }
+        return found
+    }
+
+    /// The key of `certificate`, which was read from `certificatePath`.
+    func privateKey(
+        of certificate: NIOSSLCertificate,
+        in certificatePath: String
+    ) throws(CredentialError) -> NIOSSLPrivateKey {
+        guard let key = try? NIOSSLPrivateKey(bytes: bytes, format: .pem) else {
+            throw CredentialError(path, "no valid PEM private key")
+        }
+        // For a type of key that only BoringSSL reads, creating the context checks the match.
+        let text = String(decoding: bytes, as: UTF8.self)
+        guard let known = try? Certificate.PrivateKey(pemEncoded: text),
+            let parsed = try? Certificate(derEncoded: certificate.toDERBytes()),
+            known.publicKey != parsed.publicKey
+        else { return key }
+        throw CredentialError(path, "does not match the certificate in \(certificatePath)")
+    }
+}

@@ -1,0 +1,79 @@
+import Disk
+package import NIOCore
+package import NIOSSL
+import NIOTLS
+
+/// Why TLS with a server failed, in plain words.
+package struct TLSFailure: Error, CustomStringConvertible, Sendable {
+    package let description: String
+}
+
+extension ServerIdentity {
+    /// Adds TLS to a new connection. The handlers behind it get the event `handshakeCompleted`
+    /// only from a verified server, and must not write before; otherwise they get a `TLSFailure`.
+    /// - Parameter verifies: false: any certificate is accepted.
+    package func addHandlers(
+        to channel: any Channel,
+        context: NIOSSLContext,
+        host: String,
+        verifies: Bool = true
+    ) throws {
+        let name = serverName ?? host
+        let isAddress = (try? SocketAddress(ipAddress: name, port: 0)) != nil
+        // SNI takes no address, and at most 255 bytes.
+        let indicated = isAddress || name.utf8.count > 255 ? nil : name
+        try channel.pipeline.syncOperations.addHandlers(
+            NIOSSLClientHandler(context: context, serverHostname: indicated),
+            ServerVerificationHandler(identity: verifies ? self : nil, host: host)
+        )
+    }
+}
+
+/// Checks a server's certificate after the handshake, and explains errors of TLS. It stays until
+/// the first response: in TLS 1.3 a server rejects the client's certificate after the handshake.
+private final class ServerVerificationHandler: ChannelInboundHandler, RemovableChannelHandler {
+    typealias InboundIn = ByteBuffer
+    typealias InboundOut = ByteBuffer
+
+    private let identity: ServerIdentity?
+    private let host: String
+    private var isVerified = false
+
+    init(identity: ServerIdentity?, host: String) {
+        self.identity = identity
+        self.host = host
+    }
+
+    func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+        if case .handshakeCompleted = event as? TLSUserEvent {
+            if let reason = rejection(context) {
+                context.fireErrorCaught(TLSFailure(description: reason))
+                return context.close(promise: nil)
+            }
+            isVerified = true
+        }
+        context.fireUserInboundEventTriggered(event)
+    }
+
+    private func rejection(_ context: ChannelHandlerContext) -> String? {
+        guard let identity else { return nil }
+        guard let certificate = CertificateFacts.presented(context) else {
+            return "invalid server certificate"
+        }
+        let address = context.remoteAddress?.clientHost
+        return identity.rejection(of: certificate, host: host, address: address)
+    }
+
+    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        guard isVerified else { return }
+        context.fireChannelRead(data)
+        context.pipeline.syncOperations.removeHandler(self, promise: nil)
+    }
+
+    func errorCaught(context: ChannelHandlerContext, error: any Error) {
+        guard TLSErrorText.isOne(error) else { return context.fireErrorCaught(error) }
+        let now = wallMilliseconds() / 1_000
+        let text = TLSErrorText.text(error, of: .server, presented: .presented(context), now: now)
+        context.fireErrorCaught(TLSFailure(description: text))
+    }
+}
