@@ -1,114 +1,206 @@
 import Settings
 
-/// TLS. Consul has a certificate for each kind of connection, by default that of `tls.defaults`;
-/// Roost has one for all ports.
+/// TLS. Consul has a block of keys for each kind of connection, with `tls.defaults` for those that
+/// it lacks; Roost has one certificate for all ports.
 extension SettingTranslation {
-    private enum Connections: String {
-        case nodes = "internal_rpc"
+    private enum Block: String {
+        /// Between servers, and from agents to servers.
+        case internalRPC = "internal_rpc"
         case https
     }
 
     mutating func translateSecurity() throws(SourceError) {
-        var secured: [Connections] = []
-        let verifying = enabled("verify_incoming", .nodes)
-        let dialling =
-            enabled("verify_outgoing", .nodes) ?? enabled("verify_server_hostname", .nodes)
-        if role == .agent {
-            // A client agent may verify servers without a certificate of its own.
-            if let key = key("ca_file", .nodes) { use(key) }
-            if key("cert_file", .nodes) != nil { secured.append(.nodes) }
-        } else if let key = verifying ?? dialling {
-            try require(["ca_file", "cert_file", "key_file"], .nodes, for: key)
-            // A node that only dials with TLS accepts connections without it, as in Consul.
-            set(.peerTls, to: verifying == nil ? "dial" : "require", from: key)
-            secured.append(.nodes)
+        if role == .server {
+            try translateServerTLS()
+        } else {
+            try translateAgentTLS()
         }
-        if role == .server, (keys.integer("ports.https") ?? -1) > 0 {
-            try require(["cert_file", "key_file"], .https, for: "ports.https")
-            if let key = enabled("verify_incoming", .https) {
-                try require(["ca_file"], .https, for: key)
-                set(.httpsClientAuth, to: "need", from: key)
+        guard let key = keys.text("encrypt"), !key.isEmpty else { return }
+        if role == .server {
+            set(.peerKey, to: key, from: "encrypt")
+        } else {
+            ignore("encrypt", because: "an agent reaches servers by HTTP")
+        }
+    }
+
+    // MARK: Servers
+
+    private mutating func translateServerTLS() throws(SourceError) {
+        var secured: [Block] = []
+        if try translatePeerPort() { secured.append(.internalRPC) }
+        if try translateHTTPSPort() { secured.append(.https) }
+        try setPath(.tlsCert, from: secured.compactMap { given("cert_file", in: $0) })
+        try setPath(.tlsKey, from: secured.compactMap { given("key_file", in: $0) })
+        // The CA of the HTTPS port matters only for clients' certificates.
+        let verifying = secured.filter {
+            $0 == .internalRPC || secured.count == 1 || enabled("verify_incoming", in: $0) != nil
+        }
+        try setPath(.tlsCa, from: verifying.compactMap { authority(of: $0) })
+        try translateOptions(of: .https)
+    }
+
+    /// - Returns: whether nodes use certificates.
+    private mutating func translatePeerPort() throws(SourceError) -> Bool {
+        let incoming = enabled("verify_incoming", in: .internalRPC)
+        let outgoing = ["verify_outgoing", "verify_server_hostname"].compactMap {
+            enabled($0, in: .internalRPC)
+        }
+        guard let key = incoming ?? outgoing.first else { return false }
+        try requireFiles(of: .internalRPC, for: key)
+        // A node that only dials with TLS accepts connections without it, as in Consul.
+        set(.peerTls, to: incoming == nil ? "dial" : "require", from: key)
+        for key in outgoing { use(key) }
+        // Nodes use TLS 1.3, which meets each minimum and has its own ciphers.
+        if let key = given("tls_min_version", in: .internalRPC) {
+            _ = try minimumVersion(key)
+            use(key)
+        }
+        return true
+    }
+
+    /// Without a certificate the port stays closed: Consul's test SDK sets it for every server.
+    /// - Returns: whether it is served.
+    private mutating func translateHTTPSPort() throws(SourceError) -> Bool {
+        guard hasHTTPSPort else { return false }
+        if let key = enabled("verify_incoming", in: .https) {
+            try requireFiles(of: .https, for: key)
+            set(.httpsClientAuth, to: "need", from: key)
+        }
+        guard let missing = missingCertificateFiles(of: .https) else { return true }
+        guard hasPlainListener else {
+            let reason = "needs \(missing); ports.http is off, so no client could connect"
+            throw invalid(Self.httpsPortKey, because: reason)
+        }
+        closeHTTPSPort(because: "the port stays closed without \(missing)")
+        return false
+    }
+
+    private static let httpsPortKey = "ports.https"
+
+    private var hasHTTPSPort: Bool { (keys.integer(Self.httpsPortKey) ?? 0) > 0 }
+
+    private mutating func closeHTTPSPort(because reason: String) {
+        set(.httpsPort, to: "-1", from: Self.httpsPortKey)
+        ignore(Self.httpsPortKey, because: reason)
+    }
+
+    private var hasPlainListener: Bool {
+        result.values[.httpPort]?.text != "-1" || result.values[.httpSocket] != nil
+    }
+
+    private func requireFiles(of block: Block, for key: String) throws(SourceError) {
+        guard authority(of: block) != nil else {
+            throw invalid(key, because: "needs ca_file or ca_path")
+        }
+        if let missing = missingCertificateFiles(of: block) {
+            throw invalid(key, because: "needs \(missing)")
+        }
+    }
+
+    private func missingCertificateFiles(of block: Block) -> String? {
+        let missing = ["cert_file", "key_file"].filter { given($0, in: block) == nil }
+        return missing.isEmpty ? nil : missing.joined(separator: " and ")
+    }
+
+    // MARK: Agents
+
+    private mutating func translateAgentTLS() throws(SourceError) {
+        if let key = authority(of: .internalRPC) { try setPath(.tlsCa, from: [key]) }
+        if let key = given("cert_file", in: .internalRPC) {
+            try setPath(.tlsCert, from: [key])
+            try setPath(.tlsKey, from: [given("key_file", in: .internalRPC)].compactMap { $0 })
+        }
+        try translateOptions(of: .internalRPC)
+        translateVerification()
+        guard hasHTTPSPort else { return }
+        let reason =
+            hasPlainListener
+            ? "an agent serves no HTTPS: this port stays closed, and its HTTP port checks no "
+                + "certificates"
+            : "an agent serves no HTTPS, and ports.http is off: programs cannot reach its API"
+        closeHTTPSPort(because: reason)
+        if let key = enabled("verify_incoming", in: .https) { ignore(key, because: reason) }
+    }
+
+    /// An agent asks servers by HTTPS, so a key of any block rules plain text out.
+    private mutating func translateVerification() {
+        let automatic = ["auto_config.enabled", "auto_encrypt.tls"].filter { keys.flag($0) == true }
+        let verifying = [
+            "tls.https.verify_outgoing", "tls.defaults.verify_server_hostname",
+            "tls.internal_rpc.verify_server_hostname", "tls.defaults.verify_outgoing",
+            "tls.internal_rpc.verify_outgoing",
+        ].filter { keys.flag($0) == true }
+        for key in automatic + verifying { set(.tlsVerifyOutgoing, to: "true", from: key) }
+        for key in automatic {
+            ignore(
+                key,
+                because: "servers are asked by TLS, but they issue no certificate or token; "
+                    + "set cert_file and key_file if they verify clients"
+            )
+        }
+        if let key = enabled("verify_server_hostname", in: .internalRPC) {
+            set(.tlsVerifyServerHostname, to: "true", from: key)
+        }
+    }
+
+    // MARK: Both roles
+
+    private mutating func translateOptions(of block: Block) throws(SourceError) {
+        if let key = given("tls_min_version", in: block) {
+            if let version = try minimumVersion(key) {
+                set(.tlsMinVersion, to: version, from: key)
+            } else {
+                ignore(key, because: "TLS before 1.2 is not served")
             }
-            secured.append(.https)
         }
-        try translateFiles(secured)
-        translateKey()
-    }
-
-    /// Consul's key of gossip closes the peer port.
-    private mutating func translateKey() {
-        let key = keys.text("encrypt") ?? ""
-        guard role == .server else {
-            if !key.isEmpty { ignore("encrypt", because: "an agent reaches servers by HTTP") }
-            return
-        }
-        if !key.isEmpty { set(.peerKey, to: key, from: "encrypt") }
-    }
-
-    private mutating func translateFiles(_ secured: [Connections]) throws(SourceError) {
-        for connections in secured {
-            guard let key = key("tls_min_version", connections), keys.text(key)?.last == "3" else {
-                continue
-            }
-            throw invalid(key, because: "TLS 1.2 is served too; remove this")
-        }
-        let settings: [(String, Setting)] = [
-            ("ca_file", .tlsCa), ("cert_file", .tlsCert), ("key_file", .tlsKey),
-        ]
-        for (name, setting) in settings {
-            let given = secured.compactMap { key(name, $0) }
-            guard let first = given.first, let path = keys.text(first) else { continue }
-            if let other = given.first(where: { keys.text($0) != path }) {
-                throw invalid(
-                    other,
-                    because: "differs from \(first), but one certificate serves all ports"
-                )
-            }
-            set(setting, to: path, from: first)
+        if let key = given("tls_cipher_suites", in: block), let text = keys.text(key) {
+            set(.tlsCipherSuites, to: text, from: key)
         }
     }
 
-    /// The key that has this value for some connections; nil if none is set.
-    private func key(_ name: String, _ connections: Connections) -> String? {
-        let own = "tls.\(connections.rawValue).\(name)"
-        if keys.isSet(own) { return own }
-        return keys.isSet("tls.defaults.\(name)") ? "tls.defaults.\(name)" : nil
-    }
-
-    /// The key that turns this on; nil if it is off.
-    private func enabled(_ name: String, _ connections: Connections) -> String? {
-        guard let key = key(name, connections), keys.flag(key) == true else { return nil }
-        return key
-    }
-
-    private func require(
-        _ names: [String],
-        _ connections: Connections,
-        for purpose: String
-    ) throws(SourceError) {
-        for name in names {
-            if let key = key(name, connections), keys.text(key)?.isEmpty == false { continue }
-            guard name == "ca_file", key("ca_path", connections) != nil else {
-                throw invalid(purpose, because: "needs \(name)")
-            }
-            throw invalid(purpose, because: "needs ca_file; Roost reads one file, not a ca_path")
+    /// Nil for a version that is too old.
+    private func minimumVersion(_ key: String) throws(SourceError) -> String? {
+        switch keys.text(key) {
+        case "TLSv1_3", "tls13": return "1.3"
+        case "TLSv1_2", "tls12", "TLS_AUTO": return "1.2"
+        case "TLSv1_1", "tls11", "TLSv1_0", "tls10": return nil
+        default: throw invalid(key, because: "unknown version; use TLSv1_2 or TLSv1_3")
         }
     }
-}
 
-/// How a client agent verifies servers.
-package struct AgentKeys: Equatable, Sendable {
-    /// The file of authorities that sign the servers' certificates; "": none.
-    package let authority: String
-    /// `verify_server_hostname`: the name in the servers' certificates.
-    package let serverName: String?
+    /// Sets the path on which all of `sources` agree.
+    private mutating func setPath(_ setting: Setting, from sources: [String]) throws(SourceError) {
+        guard let first = sources.first, let path = keys.text(first) else { return }
+        if let other = sources.first(where: { keys.text($0) != path }) {
+            let reason =
+                "differs from \(first), but one certificate and one set of CAs serve all ports; "
+                + "name the same file in both"
+            throw invalid(other, because: reason)
+        }
+        set(setting, to: path, from: first)
+        for key in sources { use(key) }
+    }
 
-    init(_ keys: MergedKeys) {
-        authority =
-            keys.text("tls.internal_rpc.ca_file") ?? keys.text("tls.defaults.ca_file") ?? ""
-        let domain = (keys.text("domain") ?? "consul").split(separator: ".").joined(separator: ".")
-        serverName =
-            keys.flag("tls.internal_rpc.verify_server_hostname") == true
-            ? "server.\(keys.text("datacenter")?.lowercased() ?? "dc1").\(domain)" : nil
+    /// As in Consul, `ca_file` wins.
+    private func authority(of block: Block) -> String? {
+        given("ca_file", in: block) ?? given("ca_path", in: block)
+    }
+
+    /// The key that decides this for a block: its own, or else that of the defaults.
+    private func key(_ name: String, in block: Block) -> String {
+        let own = "tls.\(block.rawValue).\(name)"
+        return keys.isSet(own) ? own : "tls.defaults.\(name)"
+    }
+
+    /// The deciding key, if it has a text.
+    private func given(_ name: String, in block: Block) -> String? {
+        let key = key(name, in: block)
+        return keys.text(key)?.isEmpty == false ? key : nil
+    }
+
+    /// The deciding key, if it is true.
+    private func enabled(_ name: String, in block: Block) -> String? {
+        let key = key(name, in: block)
+        return keys.flag(key) == true ? key : nil
     }
 }

@@ -1,31 +1,48 @@
-import ConsulConfiguration
 import LocalAgent
 import RoostServer
 import Settings
 import TransportSecurity
 
 extension ServerSecurity {
-    /// TLS as the client commands set it, or with the certificate of the settings; nil: none.
+    /// TLS by the settings and by the options of client commands, which win; nil: none.
+    /// - Throws: `CommandFailure` or `AgentError`.
     static func make(
         for common: ServerConfiguration,
         options: ClientSecurity.Settings
-    ) throws(AgentError) -> ServerSecurity? {
-        let files = common.security.files
-        let given = common.consul?.agent.authority ?? ""
-        let ownAuthority = given.isEmpty ? files?.authority : given
-        let isMeant =
-            files != nil || ownAuthority != nil || options.authority != nil
-            || options.certificate != nil
-            || options.prefersTLS || common.settings.text(.servers).contains("https://")
-        guard isMeant else { return nil }
-        var found = try ServerSecurity(
-            authority: options.authority ?? ownAuthority,
-            certificate: options.certificate ?? files?.certificate,
-            key: options.key ?? files?.key,
-            serverName: options.serverName,
-            verifies: options.verifies
+    ) throws -> ServerSecurity? {
+        let (settings, security) = (common.settings, common.security)
+        let authority = options.authority ?? security.authority
+        let certificate = options.certificate ?? security.files?.certificate
+        let demand = [Setting.tlsVerifyOutgoing, .tlsVerifyServerHostname].first(
+            where: settings.bool
         )
-        found.roleName = common.consul?.agent.serverName
-        return found
+        if let demand, authority == nil { throw missingAuthority(for: demand, in: settings) }
+        let isNamed = settings.text(.servers).contains("https://") || options.prefersTLS
+        guard authority != nil || certificate != nil || isNamed else { return nil }
+        return try ServerSecurity(
+            credentials: ClientCredentials(
+                authority: authority,
+                certificate: certificate,
+                key: options.key ?? security.files?.key
+            ),
+            options: security.options,
+            identity: ServerIdentity(
+                role: security.role,
+                requiresRole: settings.bool(.tlsVerifyServerHostname),
+                serverName: options.serverName
+            ),
+            // CONSUL_HTTP_SSL_VERIFY may be meant for commands, and does not undo a setting.
+            verifies: options.verifies || demand != nil
+        )
+    }
+
+    private static func missingAuthority(
+        for setting: Setting,
+        in settings: ResolvedSettings
+    ) -> CommandFailure {
+        guard case .consul(let key, let place) = settings.entry(setting).source else {
+            return .configuration("\(setting.flag) needs \(Setting.tlsCa.flag) to verify servers")
+        }
+        return .configuration("\(place): \(key): needs ca_file or ca_path to verify servers")
     }
 }

@@ -1,12 +1,13 @@
 import ArgumentParser
 import Foundation
 import NIOSSL
+import TransportSecurity
 
 /// TLS options of client commands, with the flags and variables of `consul`.
 struct ClientSecurity: ParsableArguments {
     @Option(
         help: """
-            CA certificates for verifying the server (PEM). \
+            CA certificates for verifying the server: a PEM file or a directory. \
             [environment: ROOST_CACERT, CONSUL_CACERT; default: the system's]
             """
     )
@@ -57,8 +58,8 @@ struct ClientSecurity: ParsableArguments {
         result.certificate = value(clientCert, "CLIENT_CERT")
         result.key = value(clientKey, "CLIENT_KEY")
         result.serverName = value(tlsServerName, "TLS_SERVER_NAME")
-        result.prefersTLS = try Self.truth(environment, "CONSUL_HTTP_SSL") ?? false
-        result.verifies = try Self.truth(environment, "CONSUL_HTTP_SSL_VERIFY") ?? true
+        result.prefersTLS = try Self.bool("CONSUL_HTTP_SSL", in: environment) ?? false
+        result.verifies = try Self.bool("CONSUL_HTTP_SSL_VERIFY", in: environment) ?? true
         guard (result.certificate == nil) == (result.key == nil) else {
             throw .configuration("--client-cert and --client-key must be used together")
         }
@@ -66,9 +67,9 @@ struct ClientSecurity: ParsableArguments {
     }
 
     /// Accepts the spellings that Go accepts.
-    private static func truth(
-        _ environment: [String: String],
-        _ name: String
+    private static func bool(
+        _ name: String,
+        in environment: [String: String]
     ) throws(CommandFailure) -> Bool? {
         switch environment[name] {
         case nil, "": return nil
@@ -81,22 +82,22 @@ struct ClientSecurity: ParsableArguments {
 
 /// The TLS configuration of a client.
 struct ResolvedSecurity {
-    var configuration = TLSConfiguration.makeClientConfiguration()
+    var configuration: TLSConfiguration
     /// DNS overrides: server name to address.
     var names: [String: String] = [:]
     /// The URL with the server name in place of the host; nil if no name was given.
     var base: String?
 
     init(_ settings: ClientSecurity.Settings, _ address: URLComponents) throws(CommandFailure) {
-        configuration.minimumTLSVersion = .tlsv12
+        let credentials = ClientCredentials(
+            authority: settings.authority,
+            certificate: settings.certificate,
+            key: settings.key
+        )
+        do throws(CredentialError) { configuration = try credentials.configuration() } catch {
+            throw .file(path: error.path, reason: error.reason)
+        }
         if !settings.verifies { configuration.certificateVerification = .none }
-        if let path = settings.authority {
-            configuration.trustRoots = .certificates(try Self.certificates(path))
-        }
-        if let path = settings.certificate, let key = settings.key {
-            configuration.certificateChain = try Self.certificates(path).map { .certificate($0) }
-            configuration.privateKey = .privateKey(try Self.key(key))
-        }
         if let name = settings.serverName, let host = address.host, address.scheme == "https" {
             var renamed = address
             renamed.host = name
@@ -104,18 +105,6 @@ struct ResolvedSecurity {
             base = renamed.string
             // Brackets around IPv6 addresses belong to URLs only.
             names[name] = host.trimmingCharacters(in: CharacterSet(charactersIn: "[]"))
-        }
-    }
-
-    private static func certificates(_ path: String) throws(CommandFailure) -> [NIOSSLCertificate] {
-        do { return try NIOSSLCertificate.fromPEMFile(path) } catch {
-            throw .file(path: path, reason: "invalid PEM certificate: \(error)")
-        }
-    }
-
-    private static func key(_ path: String) throws(CommandFailure) -> NIOSSLPrivateKey {
-        do { return try NIOSSLPrivateKey(file: path, format: .pem) } catch {
-            throw .file(path: path, reason: "invalid PEM private key: \(error)")
         }
     }
 }

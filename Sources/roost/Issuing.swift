@@ -34,7 +34,7 @@ struct Authority {
     }
 
     /// Why certificates of this CA would be rejected; nil if they are accepted.
-    func objection(now: Date) throws -> String? {
+    func rejection(now: Date) throws -> String? {
         guard certificate.notValidAfter > now else {
             return "expired at \(certificate.notValidAfter.formatted(.iso8601))"
         }

@@ -43,7 +43,7 @@ struct TLSCommands: AsyncParsableCommand {
                         days: days,
                         now: Date()
                     )
-                } catch { throw .configuration("failed to create the CA: \(error)") }
+                } catch { throw .configuration("failed to create the CA; check --name") }
                 return try output.write("roost-ca", [], made.certificate, made.key)
             }
         }
@@ -96,7 +96,9 @@ struct TLSCommands: AsyncParsableCommand {
                 let made: (certificate: Certificate, key: Certificate.PrivateKey)
                 do { made = try authority.issue(order, now: Date()) } catch {
                     if let failure = error as? CommandFailure { throw failure }
-                    throw .configuration("failed to create the certificate: \(error)")
+                    throw .configuration(
+                        "failed to sign the certificate; check its names and the CA"
+                    )
                 }
                 return try output.write(
                     name,
@@ -111,20 +113,23 @@ struct TLSCommands: AsyncParsableCommand {
             let certificate: Certificate
             let key: Certificate.PrivateKey
             do { certificate = try Certificate(pemEncoded: text(ca)) } catch {
-                throw .file(path: ca, reason: "invalid certificate: \(error)")
+                throw .file(path: ca, reason: "invalid PEM certificate")
             }
             do { key = try Certificate.PrivateKey(pemEncoded: text(caKey)) } catch {
-                throw .file(path: caKey, reason: "invalid private key: \(error)")
+                throw .file(
+                    path: caKey,
+                    reason: "invalid private key; expected PEM without a password"
+                )
             }
             guard key.publicKey == certificate.publicKey else {
                 throw .file(path: caKey, reason: "does not match the certificate in \(ca)")
             }
             let authority = Authority(certificate: certificate, key: key)
-            let objection: String?
-            do { objection = try authority.objection(now: Date()) } catch {
-                throw .file(path: ca, reason: "invalid certificate: \(error)")
+            let rejection: String?
+            do { rejection = try authority.rejection(now: Date()) } catch {
+                throw .file(path: ca, reason: "invalid PEM certificate")
             }
-            if let objection { throw .file(path: ca, reason: objection) }
+            if let rejection { throw .file(path: ca, reason: rejection) }
             return authority
         }
 
@@ -186,7 +191,7 @@ struct TLSCommands: AsyncParsableCommand {
             do {
                 texts.certificate = try certificate.serializeAsPEM().pemString
                 texts.key = try key.serializeAsPEM().pemString
-            } catch { throw .configuration("failed to write the certificate: \(error)") }
+            } catch { throw .configuration("failed to encode the certificate") }
             try create(keyPath, texts.key, mode: 0o600)
             try create(path, texts.certificate, mode: 0o644)
             return Written(
@@ -209,7 +214,7 @@ struct TLSCommands: AsyncParsableCommand {
                 }
                 // Keeps the file's access rights, since a server may read it as another user.
                 try FileSystem.replaceKeepingAccess(path, with: bytes, in: outDir)
-            } catch { throw .file(path: path, reason: "\(error)") }
+            } catch { throw .file(path: path, reason: error.reason) }
         }
     }
 }

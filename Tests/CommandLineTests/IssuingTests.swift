@@ -29,9 +29,9 @@ import X509
     @Test func `who is no authority, or none any more, signs nothing`() throws {
         let now = Date()
         let authority = try Authority.make(named: "a", days: 2, now: now)
-        #expect(try authority.objection(now: now) == nil)
+        #expect(try authority.rejection(now: now) == nil)
         let later = now + 2 * 86_400 + 1
-        #expect(try authority.objection(now: later)?.hasPrefix("expired at 2") == true)
+        #expect(try authority.rejection(now: later)?.hasPrefix("expired at 2") == true)
         let order = CertificateOrder(
             name: "n1",
             isNode: true,
@@ -42,7 +42,7 @@ import X509
         )
         let (certificate, key) = try authority.issue(order, now: now)
         let node = Authority(certificate: certificate, key: key)
-        #expect(try node.objection(now: now) == "is not a CA certificate")
+        #expect(try node.rejection(now: now) == "is not a CA certificate")
     }
 
     /// The key was deleted and created again as the command's user. The service, which runs as

@@ -1,25 +1,35 @@
-/// The keys of TLS and of the gossip's key; `SecurityTranslation` reads them.
+/// The keys of TLS, and the key of Consul's gossip; `SecurityTranslation` reads them.
 extension KeyGroup {
     static let security: [KeyGroup] = [
         KeyGroup(
             .combined(otherwise: "no connection uses it"),
             text: """
-                encrypt tls.defaults.ca_file tls.defaults.ca_path tls.defaults.cert_file
-                tls.defaults.key_file tls.defaults.tls_min_version tls.https.ca_file
-                tls.https.ca_path tls.https.cert_file tls.https.key_file tls.https.tls_min_version
-                tls.internal_rpc.ca_file tls.internal_rpc.ca_path tls.internal_rpc.cert_file
-                tls.internal_rpc.key_file tls.internal_rpc.tls_min_version
+                encrypt
+                tls.defaults.ca_file tls.https.ca_file tls.internal_rpc.ca_file
+                tls.defaults.ca_path tls.https.ca_path tls.internal_rpc.ca_path
+                tls.defaults.cert_file tls.https.cert_file tls.internal_rpc.cert_file
+                tls.defaults.key_file tls.https.key_file tls.internal_rpc.key_file
+                tls.defaults.tls_cipher_suites tls.https.tls_cipher_suites
+                tls.internal_rpc.tls_cipher_suites
+                tls.defaults.tls_min_version tls.https.tls_min_version
+                tls.internal_rpc.tls_min_version
                 """,
             flag: """
-                tls.defaults.verify_incoming tls.defaults.verify_outgoing tls.https.verify_incoming
-                tls.internal_rpc.verify_incoming tls.internal_rpc.verify_outgoing
-                tls.internal_rpc.verify_server_hostname
+                tls.defaults.verify_incoming tls.https.verify_incoming
+                tls.internal_rpc.verify_incoming
+                tls.defaults.verify_outgoing tls.https.verify_outgoing
+                tls.internal_rpc.verify_outgoing
+                tls.defaults.verify_server_hostname tls.internal_rpc.verify_server_hostname
                 """
+        ),
+        KeyGroup(
+            .combined(otherwise: "only a client agent asks for a certificate"),
+            flag: "auto_config.enabled auto_encrypt.tls"
         ),
         KeyGroup(
             .absent("certificates come from files"),
             text: "auto_config.intro_token auto_config.intro_token_file",
-            flag: "auto_config.enabled auto_encrypt.allow_tls auto_encrypt.tls",
+            flag: "auto_encrypt.allow_tls",
             texts: """
                 auto_config.dns_sans auto_config.ip_sans auto_config.server_addresses
                 auto_encrypt.dns_san auto_encrypt.ip_san
@@ -27,12 +37,17 @@ extension KeyGroup {
             anything: "auto_config.authorization"
         ),
         KeyGroup(
-            .absent("only the default is served"),
-            text: """
-                server_name tls.defaults.tls_cipher_suites tls.https.tls_cipher_suites
-                tls.internal_rpc.tls_cipher_suites
-                """,
+            .absent("checks use the system's CAs, and neither this node's certificate nor name"),
+            text: "server_name",
             flag: "enable_agent_tls_for_checks"
+        ),
+        KeyGroup(
+            .absent("the TLS library chooses curves, and the order of ciphers"),
+            text: """
+                tls.defaults.tls_ecdh_curves tls.https.tls_ecdh_curves
+                tls.internal_rpc.tls_ecdh_curves
+                """,
+            flag: "tls_prefer_server_cipher_suites"
         ),
     ]
 }

@@ -25,23 +25,22 @@ struct Security: Sendable {
         logger: Logger
     ) async throws(StartupError) -> Security {
         let settings = configuration.security
-        let role = ClusterRole(datacenter: configuration.datacenter)
-        let figures = SecurityMetrics(registry)
+        let metrics = SecurityMetrics(registry)
         let keyring = PeerKeyring(logger: logger)
         let credentialStore: CredentialStore?
         do throws(CredentialError) {
             try keyring.use(settings.peerKeys.policy())
-            credentialStore = try await openCredentials(settings, role, figures, logger)
+            credentialStore = try await openCredentials(settings, metrics: metrics, logger: logger)
         } catch { throw .tls(error) }
         if credentialStore != nil, !settings.encryptsPeers, configuration.isOneOfSeveral {
             logger.warning("peer traffic is not encrypted; set --peer-tls")
         }
         func port(
             _ number: Int?,
-            _ name: String,
-            _ label: String,
-            _ clients: TLSPortPolicy.Clients,
-            _ response: String
+            name: String,
+            label: String,
+            clients: TLSPortPolicy.Clients,
+            response: String
         ) -> TLSPortPolicy? {
             guard number != nil else { return nil }
             return TLSPortPolicy(
@@ -50,31 +49,31 @@ struct Security: Sendable {
                 clients: clients,
                 plain: .refused(response: response),
                 logger: logger,
-                count: figures.counting(label)
+                count: metrics.counting(label)
             )
         }
         return Security(
             peers: PeerSecurity(
                 settings.peers,
-                role,
-                credentialStore,
-                keyring,
+                role: settings.role,
+                credentialStore: credentialStore,
+                keyring: keyring,
                 logger: logger,
-                count: figures.counting("peer", isOn: settings.encryptsPeers)
+                count: metrics.counting("peer", isOn: settings.encryptsPeers)
             ),
             https: port(
                 settings.httpsPort,
-                "the HTTPS port",
-                "https",
-                settings.httpsClients,
-                configuration.access.http.responseHeaders.added(to: notHTTPS)
+                name: "the HTTPS port",
+                label: "https",
+                clients: settings.httpsClients,
+                response: configuration.access.http.responseHeaders.added(to: notHTTPS)
             ),
             zooKeeper: port(
                 settings.zooKeeperSecurePort,
-                "the secure ZooKeeper port",
-                "zookeeper",
-                settings.zooKeeperClients,
-                ""
+                name: "the secure ZooKeeper port",
+                label: "zookeeper",
+                clients: settings.zooKeeperClients,
+                response: ""
             ),
             credentialStore: credentialStore,
             peerKeys: PeerKeyReload(keyring: keyring, sources: configuration.sources)
@@ -83,17 +82,17 @@ struct Security: Sendable {
 
     private static func openCredentials(
         _ settings: SecuritySettings,
-        _ role: ClusterRole,
-        _ figures: SecurityMetrics,
-        _ logger: Logger
+        metrics: SecurityMetrics,
+        logger: Logger
     ) async throws(CredentialError) -> CredentialStore? {
         guard let files = settings.files else { return nil }
         return try await CredentialStore.open(
             files,
-            role: settings.peers == .off ? nil : role,
+            role: settings.ownRole,
+            options: settings.options,
             wallSeconds: { HostClock.wall() / 1_000 },
             logger: logger
-        ) { figures.read($0) }
+        ) { metrics.read($0) }
     }
 
     /// Warns if other users can read the data directory. Its files are private in any case.

@@ -1,11 +1,16 @@
+import Disk
 package import PeerTransport
 import Settings
 package import TransportSecurity
 
 /// Checked settings of TLS.
 package struct SecuritySettings: Sendable {
-    /// Nil if no port uses TLS.
+    /// Nil without a certificate of this node's own.
     package var files: CredentialFiles?
+    /// The CA certificates. An agent may have them without `files`.
+    package let authority: String?
+    package let role: ClusterRole
+    package let options: TLSOptions
     /// Nil if the port is off.
     package var httpsPort: Int?
     package var zooKeeperSecurePort: Int?
@@ -13,6 +18,8 @@ package struct SecuritySettings: Sendable {
     package var zooKeeperClients: TLSPortPolicy.Clients
     package var peers: PeerSecurity.Mode
     var peerKeys: PeerKeySettings
+    /// Valid settings that have less effect than they seem to.
+    private(set) var warnings: [String] = []
 
     init(reading settings: ResolvedSettings) throws(ConfigurationError) {
         httpsPort = settings.port(.httpsPort)
@@ -25,28 +32,72 @@ package struct SecuritySettings: Sendable {
         }
         self.peers = peers
         peerKeys = try PeerKeySettings(reading: settings)
-        files = try Self.files(settings)
+        authority = settings.text(.tlsCa).isEmpty ? nil : settings.text(.tlsCa)
+        files = try Self.files(in: settings, authority: authority)
+        role = ClusterRole(
+            datacenter: settings.text(.datacenter),
+            domain: settings.text(.dnsDomain)
+        )
+        let chosen = try Self.options(in: settings)
+        options = chosen.options
+        warnings = chosen.warnings
         try check()
+        if peers != .off, httpsPort == nil, case .consul = settings.entry(.peerTls).source {
+            warnings.append(
+                "agents with TLS cannot reach this server: they use its HTTPS port, not the "
+                    + "port of servers; for them, set ports.https = 8501"
+            )
+        }
     }
 
     var encryptsPeers: Bool { peers != .off || peerKeys.hasKey }
     /// Whether a connection to the peer port needs neither certificate nor key.
     var isPeerPortOpen: Bool { peers != .require && !peerKeys.closesPort }
 
+    /// What this node's own certificate must identify; nil unless nodes use certificates.
+    var ownRole: ClusterRole? { peers == .off ? nil : role }
+
+    /// Reads the keys and certificates as a server's start does; returns the warnings.
+    package func checkFiles() async throws(CredentialError) -> [String] {
+        _ = try peerKeys.policy()
+        guard let files else { return [] }
+        let now = wallMilliseconds() / 1_000
+        return try await Credentials.read(files, role: ownRole, options: options, now: now).warnings
+    }
+
+    /// A suite that is not served is left out, which only narrows the choice.
+    private static func options(
+        in settings: ResolvedSettings
+    ) throws(ConfigurationError) -> (options: TLSOptions, warnings: [String]) {
+        let version = TLSOptions.Version(rawValue: settings.text(.tlsMinVersion)) ?? .tls12
+        let text = settings.text(.tlsCipherSuites)
+        let names = text.split { $0 == "," || $0.isWhitespace }.map(String.init)
+        let suites = names.compactMap(TLSOptions.CipherSuite.init(named:))
+        guard names.isEmpty || !suites.isEmpty else {
+            let wanted = "ECDHE suites of TLS 1.2, such as TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"
+            throw .value(.tlsCipherSuites, text, wanted: wanted)
+        }
+        let unknown = names.filter { TLSOptions.CipherSuite(named: $0) == nil }
+        var warnings: [String] = []
+        if version == .tls13, !names.isEmpty {
+            warnings.append("ignored the cipher suites: those of TLS 1.3 cannot be chosen")
+        } else if !unknown.isEmpty {
+            warnings.append("cipher suites that are not served: \(unknown.joined(separator: ", "))")
+        }
+        return (TLSOptions(minimumVersion: version, cipherSuites: suites), warnings)
+    }
+
     private static func files(
-        _ settings: ResolvedSettings
+        in settings: ResolvedSettings,
+        authority: String?
     ) throws(ConfigurationError) -> CredentialFiles? {
         let certificate = settings.text(.tlsCert)
         let key = settings.text(.tlsKey)
-        let authority = settings.text(.tlsCa)
-        if certificate.isEmpty, key.isEmpty, authority.isEmpty { return nil }
+        let needsNone = authority == nil || settings.role == .agent
+        if certificate.isEmpty, key.isEmpty, needsNone { return nil }
         if certificate.isEmpty { throw .value(.tlsCert, "", wanted: "a certificate file") }
         if key.isEmpty { throw .value(.tlsKey, "", wanted: "the certificate's key file") }
-        return CredentialFiles(
-            certificate: certificate,
-            key: key,
-            authority: authority.isEmpty ? nil : authority
-        )
+        return CredentialFiles(certificate: certificate, key: key, authority: authority)
     }
 
     private func check() throws(ConfigurationError) {

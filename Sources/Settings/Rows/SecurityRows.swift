@@ -1,6 +1,7 @@
 extension Setting {
     static let securityRows: [Setting] = [
-        httpsBind, tlsCert, tlsKey, tlsCa, httpsPort, httpsClientAuth, zookeeperSecurePort,
+        httpsBind, tlsCert, tlsKey, tlsCa, tlsMinVersion, tlsCipherSuites, tlsVerifyOutgoing,
+        tlsVerifyServerHostname, httpsPort, httpsClientAuth, zookeeperSecurePort,
         zookeeperClientAuth, peerTls, peerKey, peerKeyFile, peerKeyVerifyIncoming,
         peerKeyVerifyOutgoing,
     ]
@@ -39,7 +40,44 @@ extension Setting {
         kind: .text(""),
         for: .both,
         consul: .key("tls.defaults.ca_file", as: .combined),
-        help: "CA certificates for verifying peers and clients (PEM)."
+        help: "CA certificates for verifying peers, clients and servers: a PEM file or a directory."
+    )
+
+    package static let tlsMinVersion = Setting(
+        "tlsMinVersion",
+        topic: .security,
+        kind: .choice(["1.2", "1.3"]),
+        for: .both,
+        consul: .key("tls.defaults.tls_min_version", as: .combined),
+        help: "Oldest TLS version for clients and agents: 1.2 or 1.3. Nodes always use 1.3."
+    )
+
+    package static let tlsCipherSuites = Setting(
+        "tlsCipherSuites",
+        topic: .security,
+        kind: .list,
+        for: .both,
+        consul: .key("tls.defaults.tls_cipher_suites", as: .combined),
+        help: "IANA names of the cipher suites of TLS 1.2; empty: the TLS library's."
+    )
+
+    package static let tlsVerifyOutgoing = Setting(
+        "tlsVerifyOutgoing",
+        topic: .security,
+        kind: .bool(false),
+        for: .agents,
+        consul: .key("tls.defaults.verify_outgoing", as: .combined),
+        help: "true: never ask servers without verified TLS; needs --tls-ca."
+    )
+
+    package static let tlsVerifyServerHostname = Setting(
+        "tlsVerifyServerHostname",
+        topic: .security,
+        kind: .bool(false),
+        for: .agents,
+        consul: .key("tls.internal_rpc.verify_server_hostname", as: .combined),
+        help:
+            "true: servers need a node's certificate, not just one for their host; needs --tls-ca."
     )
 
     package static let httpsPort = Setting(

@@ -1,0 +1,30 @@
+import NIOCore
+import NIOSSL
+package import TransportSecurity
+
+/// TLS towards the servers.
+package struct ServerSecurity: Sendable {
+    private let context: NIOSSLContext
+    private let identity: ServerIdentity
+    private let verifies: Bool
+
+    /// Reads the files.
+    /// - Parameter verifies: false: any certificate is accepted.
+    package init(
+        credentials: ClientCredentials,
+        options: TLSOptions,
+        identity: ServerIdentity,
+        verifies: Bool
+    ) throws(AgentError) {
+        do throws(CredentialError) {
+            context = try credentials.context(options: options, verifies: verifies)
+        } catch { throw .security(path: error.path, reason: error.reason) }
+        self.identity = identity
+        self.verifies = verifies
+    }
+
+    /// Call it on the channel's event loop, before it connects.
+    func addHandlers(to channel: any Channel, host: String) throws {
+        try identity.addHandlers(to: channel, context: context, host: host, verifies: verifies)
+    }
+}
