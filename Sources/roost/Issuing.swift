@@ -53,6 +53,10 @@ struct Authority {
         let usages: [ExtendedKeyUsage.Usage] =
             order.isNode ? [.serverAuth, .clientAuth] : [.clientAuth]
         let names = try order.generalNames()
+        // Verifiers find the issuer by this ID, which other programs' CAs compute differently.
+        let issuerID =
+            try self.certificate.extensions.subjectKeyIdentifier
+            ?? SubjectKeyIdentifier(hash: self.certificate.publicKey)
         let certificate = try Certificate(
             version: .v3,
             serialNumber: Certificate.SerialNumber(),
@@ -70,10 +74,7 @@ struct Authority {
                 Critical(KeyUsage(digitalSignature: true))
                 try ExtendedKeyUsage(usages)
                 SubjectKeyIdentifier(hash: key.publicKey)
-                AuthorityKeyIdentifier(
-                    keyIdentifier: SubjectKeyIdentifier(hash: self.certificate.publicKey)
-                        .keyIdentifier
-                )
+                AuthorityKeyIdentifier(keyIdentifier: issuerID.keyIdentifier)
                 SubjectAlternativeNames(names)
             },
             issuerPrivateKey: self.key

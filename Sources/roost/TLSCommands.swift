@@ -9,16 +9,16 @@ struct TLSCommands: AsyncParsableCommand {
         commandName: "tls",
         abstract: "Create a CA and certificates for nodes and clients.",
         discussion: """
-            One CA signs the certificates of all nodes and clients of a cluster. Nodes identify
-            each other by the name server.DATACENTER.roost, which only --node certificates have.
+            One CA signs the certificates of all nodes and clients of a cluster. Nodes identify \
+            each other by the name server.DATACENTER.roost, which only --node certificates have. \
             Keep the CA key off the nodes: it can impersonate any of them.
 
             EXAMPLES
               roost tls create-ca
               roost tls create-cert --node n1 --ip 10.0.0.1 --dns n1.example.com
               roost tls create-cert --client deployer
-              roost server --name n1 --tls-ca roost-ca.pem --tls-cert n1.pem --tls-key n1-key.pem \\
-                --peer-tls require --https-port 8501
+              roost server --name n1 --tls-ca roost-ca.pem --tls-cert n1.pem \\
+                --tls-key n1-key.pem --peer-tls require --https-port 8501
             """,
         subcommands: [CreateAuthority.self, CreateCertificate.self]
     )
@@ -59,8 +59,8 @@ struct TLSCommands: AsyncParsableCommand {
             commandName: "create-cert",
             abstract: "Create a node or client certificate: NAME.pem and NAME-key.pem.",
             discussion: """
-                A node certificate is valid for the node's name, localhost, 127.0.0.1 and the names
-                and addresses in --dns and --ip; add those that clients connect to. A client
+                A node certificate is valid for the node's name, localhost, 127.0.0.1 and the \
+                names and addresses in --dns and --ip; add those that clients connect to. A client \
                 certificate cannot be used by a node.
                 """
         )

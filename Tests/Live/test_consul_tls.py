@@ -153,6 +153,25 @@ def test_an_agent_needs_only_the_authority(tmp_path, made, own):
         socket.create_connection(("127.0.0.1", closed), 10)
 
 
+def test_an_agent_opens_no_plain_port_in_place_of_https(tmp_path, made, own):
+    node = own(server(tmp_path, made.pair("server"))).start()
+    text = f"verify_incoming = true\n{made.ca_path}{made.pair('client')}ports {{ http = -1, https = {free_port()} }}"
+    agent = own(Client(tmp_path / "m1", node.https, text))
+    agent.spawn()
+    eventually(lambda: b"serfHealth" in http_get(f"{node.http}/v1/health/node/m1")[1])
+    assert "programs cannot reach its API" in agent.log()
+    assert not any(" http=" in line for line in agent.log().splitlines() if "serving" in line)
+
+
+def test_roost_issues_certificates_with_consuls_authority(tmp_path, made, own):
+    done = run("tls", "create-cert", "--node=n1", f"--ca={made.ca}", f"--out-dir={tmp_path}",
+               f"--ca-key={made.directory}/consul-agent-ca-key.pem")
+    assert done.returncode == 0, done
+    files = f'cert_file = "{tmp_path}/n1.pem"\nkey_file = "{tmp_path}/n1-key.pem"\n'
+    node = own(server(tmp_path, VERIFYING + made.ca_path + files)).start()
+    own(Client(tmp_path / "m1", node.https, VERIFYING + made.ca_path)).start()
+
+
 def test_an_https_port_without_a_certificate_stays_closed(tmp_path, own):
     """Consul's test SDK for Go sets the port for every server."""
     node = own(server(tmp_path, "")).start()
