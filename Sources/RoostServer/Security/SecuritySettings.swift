@@ -42,12 +42,24 @@ package struct SecuritySettings: Sendable {
         options = chosen.options
         warnings = chosen.warnings
         try check()
+        warnings += agentWarnings(in: settings)
+    }
+
+    /// Consul's agents use the port of servers for everything; Roost's use HTTPS and DNS.
+    private func agentWarnings(in settings: ResolvedSettings) -> [String] {
         if peers != .off, httpsPort == nil, case .consul = settings.entry(.peerTls).source {
-            warnings.append(
+            return [
                 "agents with TLS cannot reach this server: they use its HTTPS port, not the "
                     + "port of servers; for them, set ports.https = 8501"
-            )
+            ]
         }
+        let isVerifying =
+            settings.bool(.tlsVerifyOutgoing) || settings.bool(.tlsVerifyServerHostname)
+        guard isVerifying, settings.port(.dnsPort) != nil else { return [] }
+        return [
+            "DNS queries are passed to the servers without TLS; to rule that out, turn DNS off "
+                + "with ports.dns = -1 or \(Setting.dnsPort.flag)=-1"
+        ]
     }
 
     var encryptsPeers: Bool { peers != .off || peerKeys.hasKey }
