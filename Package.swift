@@ -18,7 +18,14 @@ let language: [SwiftSetting] = [
     .enableExperimentalFeature("Lifetimes"),
     .strictMemorySafety(),
 ]
-let strict = language + (isTested ? [.treatAllWarnings(as: .error)] : [])
+
+/// Tools/develop/swift builds without debug information, and sets this variable: Roost's own code
+/// keeps files and lines for backtraces. `-Xfrontend`, because `-gnone` follows a target's flags.
+let lineTables: [SwiftSetting] =
+    environment["BUILD_LINE_TABLES"] == nil
+    ? [] : [.unsafeFlags(["-Xfrontend", "-gline-tables-only"])]
+
+let strict = language + lineTables + (isTested ? [.treatAllWarnings(as: .error)] : [])
 
 let argumentParser = Target.Dependency.product(
     name: "ArgumentParser",
@@ -95,12 +102,18 @@ let linkedRuntime = (
     linker: LinkerSetting.unsafeFlags(["-static-stdlib"], .when(configuration: .release))
 )
 
+/// Tools/develop/swift builds without an index, but SwiftPM needs one of the test targets.
+let testIndex: [SwiftSetting] =
+    environment["BUILD_TEST_INDEX"].map {
+        [.unsafeFlags(["-index-store-path", $0, "-index-ignore-system-modules"])]
+    } ?? []
+
 func tests(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
     .testTarget(
         name: name,
         dependencies: dependencies,
         exclude: testFixtures[name] ?? [],
-        swiftSettings: strict
+        swiftSettings: strict + testIndex
     )
 }
 

@@ -1,0 +1,11 @@
+// The headers of the C++ library that most files of BoringSSL include. Tools/develop/swift
+// precompiles them.
+#include <algorithm>
+#include <array>
+#include <atomic>
+#include <iterator>
+#include <memory>
+#include <optional>
+#include <string_view>
+#include <type_traits>
+#include <utility>
