@@ -66,11 +66,13 @@ package final class PipedProcess: Sendable {
     }
 
     /// "NAME=VALUE" of each variable that this process was started with; empty without /proc.
+    /// A command must not speak to the service manager in this process's place.
     private static let environment: [String] = {
         do throws(DiskError) {
             let file = try File("/proc/self/environ", .readOnly)
             return try file.read(at: 0, count: environmentBytesMax).split(separator: 0)
                 .map { String(decoding: $0, as: UTF8.self) }
+                .filter { !$0.hasPrefix(ServiceProcess.notifyVariable + "=") }
         } catch {
             return []
         }

@@ -11,6 +11,13 @@ package enum ServiceProcess {
     private static let addressSpaceBytesPerArena = 512 << 20
     private static let arenasMax = 64
 
+    static let notifyVariable = "NOTIFY_SOCKET"
+
+    /// Where the service manager wants to be told of this process's state; nil if it does not.
+    package static var notifySocket: String? {
+        unsafe getenv(notifyVariable).map { unsafe String(cString: $0) }
+    }
+
     /// Adapts the process to its limits; call it before threads are started.
     package static func fitToLimits() async {
         limitArenas()

@@ -1,0 +1,18 @@
+/// Limits and timings of this module.
+package enum DaemonLimits {
+    /// How long a message waits for a daemon that does not read.
+    static let sendMilliseconds = 1_000
+    /// Log lines that wait for one destination; further ones are lost.
+    package static let queuedBytesMax = 4 << 20
+    /// An outage of a destination is over after this time without a lost line.
+    static let recoveryMilliseconds: Int64 = 10_000
+    /// How long an idle writer sleeps; a new line wakes it.
+    static let idleMilliseconds: Int64 = 3_600_000
+    /// How long an ending process waits for its last log lines: at a stop, and after a disk error.
+    package static let flushMilliseconds: Int64 = 1_000
+    package static let fatalFlushMilliseconds: Int64 = 100
+    /// Longer lines are cut; rsyslog takes 8,096 bytes by default.
+    static let syslogLineBytesMax = 8_000
+    /// Age of a log file at which the next is begun, unless another is set.
+    static let rotationSeconds = 86_400
+}

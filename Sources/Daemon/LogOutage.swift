@@ -1,0 +1,21 @@
+/// Decides when the failures of a log's destination are reported: at the first of an outage, and
+/// at its end. Times are monotonic milliseconds.
+struct LogOutage {
+    private var failedAt: Int64?
+    private var failureCount = 0
+
+    /// - Returns: whether an outage begins.
+    mutating func failed(now: Int64) -> Bool {
+        defer { failedAt = now }
+        failureCount += 1
+        return failedAt == nil
+    }
+
+    /// A disk that is nearly full takes some lines and not others, which is one outage.
+    /// - Returns: the number of failures, if the outage ends.
+    mutating func succeeded(now: Int64) -> Int? {
+        guard let failedAt, now - failedAt >= DaemonLimits.recoveryMilliseconds else { return nil }
+        defer { self = LogOutage() }
+        return failureCount
+    }
+}

@@ -1,0 +1,89 @@
+import Console
+package import Disk
+package import Logging
+import Synchronization
+
+/// Passes log lines to a destination on a thread of its own, so that a slow one stalls nobody.
+/// Lines are lost when the destination fails, or when too many wait for it.
+package final class LogQueue: Sendable {
+    package typealias Write = (_ line: String, _ level: Logger.Level) throws -> Void
+
+    package enum Event: Equatable, Sendable {
+        /// The first failure of an outage.
+        case failed(reason: String)
+        case recovered(failureCount: Int)
+    }
+
+    private struct State {
+        var lines: [(text: String, level: Logger.Level)] = []
+        /// Of `lines` and of those that the thread has taken.
+        var unwrittenBytes = 0
+        var outage = LogOutage()
+        var isClosed = false
+    }
+
+    private let state = Mutex(State())
+    private let hasWork = AutoResetEvent()
+    private let hasEnded = AutoResetEvent()
+    private let report: @Sendable (Event) -> Void
+
+    /// - Parameters:
+    ///   - threadName: for `ps -L`.
+    ///   - report: called on any thread; it may log.
+    ///   - makeWriter: called on the queue's thread, the only one to use the result.
+    package init(
+        threadName: String,
+        report: @escaping @Sendable (Event) -> Void,
+        makeWriter: @escaping @Sendable () -> Write
+    ) throws(DiskError) {
+        self.report = report
+        _ = try BlockingThread(named: threadName) { self.run(makeWriter()) }
+    }
+
+    package func append(_ line: String, level: Logger.Level) {
+        let isQueued = state.withLock { state in
+            let bytes = state.unwrittenBytes + line.utf8.count
+            guard bytes <= DaemonLimits.queuedBytesMax else { return false }
+            state.unwrittenBytes = bytes
+            state.lines.append((line, level))
+            return true
+        }
+        if isQueued { hasWork.signal() } else { recordFailure("it is too slow") }
+    }
+
+    /// Ends the thread when the waiting lines are written, and waits for that at most so long.
+    package func close(milliseconds: Int64) {
+        state.withLock { $0.isClosed = true }
+        hasWork.signal()
+        hasEnded.wait(milliseconds: milliseconds)
+    }
+
+    private func run(_ write: Write) {
+        while true {
+            let (lines, isClosed) = state.withLock { state in
+                defer { state.lines = [] }
+                return (state.lines, state.isClosed)
+            }
+            for line in lines {
+                do {
+                    try write(line.text, line.level)
+                    recordSuccess()
+                } catch { recordFailure((error as? SystemError)?.text ?? "\(error)") }
+                state.withLock { $0.unwrittenBytes -= line.text.utf8.count }
+            }
+            guard lines.isEmpty else { continue }
+            if isClosed { return hasEnded.signal() }
+            hasWork.wait(milliseconds: DaemonLimits.idleMilliseconds)
+        }
+    }
+
+    private func recordFailure(_ reason: String) {
+        let isFirst = state.withLock { $0.outage.failed(now: bootMilliseconds()) }
+        if isFirst { report(.failed(reason: reason)) }
+    }
+
+    private func recordSuccess() {
+        let count = state.withLock { $0.outage.succeeded(now: bootMilliseconds()) }
+        if let count { report(.recovered(failureCount: count)) }
+    }
+}

@@ -1,0 +1,40 @@
+import Console
+package import Logging
+
+/// Tells systemd the state of a service with `Type=notify`, as sd_notify(3) does.
+///
+/// The module has what a long-running process owes the machine, for servers and agents alike. It
+/// must never make a caller wait for a log's disk or daemon, or end the process.
+///
+/// Map: `ServiceNotifier` speaks to the service manager, and `PIDFile` to older ones. `LogQueue`
+/// passes log lines to a `RotatingFile` or to `Syslog`; `LogOutage` decides what is said of their
+/// failures. `DaemonLimits` has the numbers.
+package struct ServiceNotifier: Sendable {
+    private let address: String?
+    private let logger: Logger
+
+    /// - Parameter address: nil if nobody wants to be told.
+    package init(address: String? = ServiceProcess.notifySocket, logger: Logger) {
+        self.address = address
+        self.logger = logger
+    }
+
+    /// Ends `systemctl start`. It may be repeated with another status.
+    /// - Parameter status: one line for `systemctl status`.
+    package func ready(status: String) { send("READY=1\nSTATUS=\(status)") }
+
+    package func stopping() { send("STOPPING=1\nSTATUS=stopping") }
+
+    private func send(_ message: String) {
+        guard let address, !address.isEmpty else { return }
+        do {
+            try LocalSocket(address: address, timeoutMilliseconds: DaemonLimits.sendMilliseconds)
+                .send(Array(message.utf8))
+        } catch {
+            logger.warning(
+                "failed to notify the service manager; check NOTIFY_SOCKET",
+                metadata: ["socket": "\(address)", "error": "\(error.text)"]
+            )
+        }
+    }
+}
