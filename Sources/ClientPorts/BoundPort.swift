@@ -1,0 +1,121 @@
+import Bytes
+import Console
+import Glibc
+package import NIOCore
+package import NIOPosix
+
+/// A port for clients, bound on each of its addresses with one number, by TCP and perhaps by UDP.
+///
+/// Servers and agents listen through this module. It must never know a protocol that is spoken.
+///
+/// Map: `BoundPort` binds each `ListenAddress`, or fails with a `ListenError`. `DatagramSocket`
+/// keeps a UDP socket open, and `ReplySource` has it reply from the address that was asked.
+/// `PortLimits` has the numbers.
+package struct BoundPort: Sendable {
+    package private(set) var number: Int
+    package private(set) var listeners: [any Channel] = []
+    package private(set) var datagramSockets: [DatagramSocket] = []
+    private var hosts: [String] = []
+
+    /// For the log: HOST:PORT of each address, with commas. Programs read that of a single address,
+    /// which has no brackets.
+    package var text: String {
+        guard hosts.count > 1 else { return "\(hosts.joined()):\(number)" }
+        return hosts.map { HostPort(host: $0, port: number).text }.joined(separator: ",")
+    }
+
+    /// Binds all sockets, or none.
+    /// - Parameters:
+    ///   - hosts: a list with commas.
+    ///   - port: 0: any that is free for all sockets.
+    ///   - streams: makes a new bootstrap for each address.
+    ///   - datagrams: nil: no UDP.
+    package static func bind(
+        hosts: String,
+        port: Int,
+        streams: () -> ServerBootstrap,
+        datagrams: DatagramSocket.Settings? = nil
+    ) async throws(ListenError) -> BoundPort {
+        let addresses = try ListenAddress.resolve(hosts, port: port)
+        var attemptsLeft = port == 0 ? PortLimits.freePortAttemptsMax : 1
+        while true {
+            var bound = BoundPort(number: port)
+            do throws(ListenError) {
+                for address in addresses {
+                    try await bound.add(address, streams: streams, datagrams: datagrams)
+                }
+                return bound
+            } catch {
+                await bound.close()
+                attemptsLeft -= 1
+                guard error.isTaken, attemptsLeft > 0 else { throw error }
+            }
+        }
+    }
+
+    private mutating func add(
+        _ address: ListenAddress,
+        streams: () -> ServerBootstrap,
+        datagrams: DatagramSocket.Settings?
+    ) async throws(ListenError) {
+        var address = address
+        var isDatagram = false
+        do {
+            address.socketAddress.port = number
+            let listener = try await address.listen(with: streams()).get()
+            listeners.append(listener)
+            hosts.append(address.host)
+            number = listener.localAddress?.port ?? number
+            guard let datagrams else { return }
+            isDatagram = true
+            address.socketAddress.port = number
+            datagramSockets.append(try await DatagramSocket.bind(to: address, settings: datagrams))
+        } catch {
+            let code = (error as? IOError)?.errnoCode
+            throw ListenError(
+                host: address.host,
+                port: number,
+                reason: code.map { SystemError(code: $0).text } ?? "\(error)",
+                isDatagram: isDatagram,
+                isTaken: code == EADDRINUSE
+            )
+        }
+    }
+
+    /// Begins to accept connections and to read datagrams, which wait in the kernel until then.
+    package func accept() async throws {
+        for listener in listeners {
+            try await listener.setOption(.autoRead, value: true).get()
+            listener.read()
+        }
+        for socket in datagramSockets { try await socket.accept() }
+    }
+
+    /// Connections that were accepted stay open.
+    package func close() async {
+        // It fails only if the socket is closed already.
+        for listener in listeners { try? await listener.close() }
+        for socket in datagramSockets { await socket.close() }
+    }
+}
+
+/// Why a port cannot listen on one of its addresses.
+package struct ListenError: Error, Sendable {
+    package let host: String
+    package let port: Int
+    package let reason: String
+    /// Whether it was the UDP socket.
+    package var isDatagram = false
+    var isTaken = false
+}
+
+enum PortLimits {
+    /// A port that is free for one socket may be taken for the next.
+    static let freePortAttemptsMax = 16
+    /// Delay before another attempt to bind a UDP socket.
+    static let rebindMilliseconds: Int64 = 100
+    /// Pause between log lines about a UDP socket.
+    static let logSeconds: Int64 = 10
+    /// Send buffer of a UDP socket on all addresses, as far as the kernel allows.
+    static let sendBufferBytes = 1 << 20
+}

@@ -1,0 +1,131 @@
+package import Logging
+package import NIOCore
+package import NIOPosix
+import Synchronization
+
+/// A UDP socket on which clients ask. A reply must carry the `metadata` of its query, by which it
+/// leaves from the address that was asked.
+///
+/// NIO closes the channel at errors about a single datagram, such as a missing route to its sender
+/// or a packet filter. The socket is therefore bound again until `close`.
+package final class DatagramSocket: Sendable {
+    package struct Settings: Sendable {
+        fileprivate let loop: any EventLoop
+        fileprivate let logger: Logger
+        fileprivate let options: @Sendable (DatagramBootstrap) -> DatagramBootstrap
+        fileprivate let initialize: @Sendable (any Channel) throws -> Void
+
+        /// - Parameter initialize: adds the handlers to each new channel.
+        package init(
+            loop: any EventLoop,
+            logger: Logger,
+            options: @escaping @Sendable (DatagramBootstrap) -> DatagramBootstrap = { $0 },
+            initialize: @escaping @Sendable (any Channel) throws -> Void
+        ) {
+            self.loop = loop
+            self.logger = logger
+            self.options = options
+            self.initialize = initialize
+        }
+    }
+
+    private struct State {
+        var channel: (any Channel)?
+        var isClosed = false
+        var loggedAt: NIODeadline?
+    }
+
+    private let address: ListenAddress
+    private let settings: Settings
+    private let state = Mutex(State())
+
+    /// Datagrams wait until `accept`.
+    static func bind(to address: ListenAddress, settings: Settings) async throws -> DatagramSocket {
+        let socket = DatagramSocket(address: address, settings: settings)
+        let channel = try await socket.bind(isReading: false).get()
+        socket.state.withLock { $0.channel = channel }
+        return socket
+    }
+
+    private init(address: ListenAddress, settings: Settings) {
+        self.address = address
+        self.settings = settings
+    }
+
+    func accept() async throws {
+        guard let channel = state.withLock({ $0.channel }) else { return }
+        try await channel.setOption(.autoRead, value: true).get()
+        adopt(channel)
+    }
+
+    package func close() async {
+        let channel = state.withLock { state in
+            state.isClosed = true
+            return state.channel
+        }
+        // It fails only if the channel is closed already.
+        try? await channel?.close()
+    }
+
+    private var isClosed: Bool { state.withLock { $0.isClosed } }
+
+    private func adopt(_ channel: any Channel) {
+        state.withLock { $0.channel = channel }
+        guard !isClosed else { return channel.close(promise: nil) }
+        channel.closeFuture.whenComplete { [self] _ in
+            guard !isClosed else { return }
+            log("DNS UDP socket failed; rebinding", error: nil)
+            // Without a pause: the error was about one datagram.
+            rebind()
+        }
+    }
+
+    private func rebind() {
+        guard !isClosed else { return }
+        bind(isReading: true).whenComplete { [self] result in
+            switch result {
+            case .success(let channel): adopt(channel)
+            case .failure(let error):
+                log("failed to bind the DNS UDP socket, retrying", error: error)
+                let pause = TimeAmount.milliseconds(PortLimits.rebindMilliseconds)
+                settings.loop.scheduleTask(in: pause) { self.rebind() }
+            }
+        }
+    }
+
+    private func bind(isReading: Bool) -> EventLoopFuture<any Channel> {
+        var bootstrap = settings.options(DatagramBootstrap(group: settings.loop))
+            .channelOption(.autoRead, value: isReading)
+        if address.isIPv6Only {
+            bootstrap = bootstrap.channelOption(ListenAddress.ipv6Only, value: 1)
+        }
+        let isWildcard = address.isWildcard
+        if isWildcard {
+            let bytes = SocketOptionValue(PortLimits.sendBufferBytes)
+            bootstrap = bootstrap.channelOption(.receivePacketInfo, value: true)
+                .channelOption(.socketOption(.so_sndbuf), value: bytes)
+        }
+        return bootstrap.channelInitializer { [settings] channel in
+            channel.eventLoop.makeCompletedFuture {
+                if isWildcard { try channel.pipeline.syncOperations.addHandler(ReplySource()) }
+                try settings.initialize(channel)
+            }
+        }.bind(to: address.socketAddress)
+    }
+
+    private func log(_ message: Logger.Message, error: (any Error)?) {
+        let now = settings.loop.now
+        let isDue = state.withLock { state in
+            if let last = state.loggedAt, now - last < .seconds(PortLimits.logSeconds) {
+                return false
+            }
+            state.loggedAt = now
+            return true
+        }
+        guard isDue else { return }
+        let port = address.socketAddress.port ?? 0
+        var facts: Logger.Metadata = ["address": "\(address.host):\(port)"]
+        if let error { facts["error"] = "\(error)" }
+        settings.logger.warning(message, metadata: facts)
+    }
+}
