@@ -9,15 +9,17 @@ package import ServerMetrics
 import StateMachine
 
 /// Consul's DNS interface. A query is answered at once from this node's state, also without a
-/// leader (Consul's `allow_stale`). Names of other zones are left to recursors, if there are any.
+/// leader, unless Consul's `allow_stale` is off: then it waits in `LeaderConfirmation`. Names of
+/// other zones are left to recursors, if there are any.
 ///
 /// It must never write, or block the event loop.
 ///
 /// Map: `DNSLoop` is shared by the handlers of one event loop, and used on that loop only;
 /// `Zone` and `Subject` say what a name means, `Resolver` makes the records, `Instance` reads the
 /// catalog, `CatalogCache` caches it; `Recursors` asks other servers, each by a `RecursorExchange`
-/// over a `RecursorSocket`, and `Forwarder` does so for an agent; `DatagramHandler` and
-/// `StreamConnection` are the channel handlers; `DNSSettings` is the configuration.
+/// over a `RecursorSocket`, and `Forwarder` does so for an agent; `RecursorLookup` finds their
+/// addresses; `DatagramHandler` and `StreamConnection` are the channel handlers; `DNSSettings` is
+/// the configuration.
 package final class DNSLoop {
     private let replica: ReplicaHandle
     let settings: DNSSettings
@@ -25,9 +27,11 @@ package final class DNSLoop {
     private let logger: Logger
     private let random: () -> UInt64
     package private(set) var counts = DNSCounts()
-    private let findings: CatalogCache
+    private let cache: CatalogCache
     /// Nil if there are none.
     private let recursors: Recursors?
+    /// Nil if stale responses are allowed.
+    private let confirmation: LeaderConfirmation?
     /// Connections with queries that wait for their turn.
     private var waiting: Deque<StreamConnection> = []
     private var turn: Scheduled<Void>?
@@ -49,7 +53,10 @@ package final class DNSLoop {
         self.settings = settings
         self.logger = logger
         self.random = random
-        findings = CatalogCache(settings, now: port.clock.microseconds)
+        cache = CatalogCache(settings, now: port.clock.microseconds)
+        confirmation =
+            settings.allowsStale
+            ? nil : LeaderConfirmation(replica: port, eventLoop: eventLoop, limits: settings.limits)
         recursors =
             settings.recursors.addresses.isEmpty
             ? nil : Recursors(settings, eventLoop, logger, random: random, connect: connect)
@@ -66,7 +73,13 @@ package final class DNSLoop {
         case nothing
         case ready([UInt8])
         /// `complete` waits for it.
-        case pending(PendingResponse)
+        case pending(Wait)
+    }
+
+    /// What a response waits for.
+    enum Wait {
+        case recursors(PendingResponse)
+        case leader(LeaderConfirmation, Query, Transport)
     }
 
     func answer(_ message: RawSpan, by transport: Transport) -> Answer {
@@ -75,8 +88,22 @@ package final class DNSLoop {
         case .refusal(let bytes, let code):
             counts.add(code)
             return .ready(bytes)
-        case .query(let query): return answer(query, by: transport)
+        case .query(let query):
+            guard let confirmation, readsCatalog(query) else { return answer(query, by: transport) }
+            guard confirmation.hasRoom else { return .ready(failure(of: query, by: transport)) }
+            return .pending(.leader(confirmation, query, transport))
         }
+    }
+
+    private func readsCatalog(_ query: Query) -> Bool {
+        if case .foreign = Zone(of: query.name, settings) { false } else { true }
+    }
+
+    private func failure(of query: Query, by transport: Transport) -> [UInt8] {
+        var response = Response.failure
+        response.offersRecursion = recursors != nil
+        counts.add(response.code)
+        return response.message(to: query, by: transport, settings)
     }
 
     private func answer(_ query: Query, by transport: Transport) -> Answer {
@@ -85,7 +112,7 @@ package final class DNSLoop {
         if case .foreign = zone, query.isForwardable,
             let pending = pending(query, by: transport, .query, Response())
         {
-            return .pending(pending)
+            return .pending(.recursors(pending))
         }
         let began = replica.clock.microseconds()
         let answersMax =
@@ -99,7 +126,7 @@ package final class DNSLoop {
         response.isCompressed = settings.isCompressed
         if let pending = pending(query, by: transport, found.recursion, response) {
             counts.add(microseconds(since: began), zone)
-            return .pending(pending)
+            return .pending(.recursors(pending))
         }
         let message = response.message(to: query, by: transport, settings)
         counts.add(microseconds(since: began), zone)
@@ -128,12 +155,24 @@ package final class DNSLoop {
         return PendingResponse(query, transport, response, targets, recursors, settings)
     }
 
-    /// Has recursors complete a response.
+    /// Completes a response that has to wait.
     /// - Parameter send: gets the message for the client.
-    func complete(_ pending: PendingResponse, _ send: @escaping ([UInt8]) -> Void) {
-        pending.complete { message, code in
-            self.counts.add(code)
-            send(message)
+    func complete(_ wait: Wait, send: @escaping ([UInt8]) -> Void) {
+        switch wait {
+        case .recursors(let pending):
+            pending.complete { message, code in
+                self.counts.add(code)
+                send(message)
+            }
+        case .leader(let confirmation, let query, let transport):
+            confirmation.wait { [self] isConfirmed in
+                guard isConfirmed else { return send(failure(of: query, by: transport)) }
+                switch answer(query, by: transport) {
+                case .nothing: return
+                case .ready(let message): send(message)
+                case .pending(let next): complete(next, send: send)
+                }
+            }
         }
     }
 
@@ -154,16 +193,16 @@ package final class DNSLoop {
             try replica.begin()
             defer { replica.end() }
             return try replica.read { view throws(StateError) in
-                findings.refresh(generation: replica.stateGeneration)
+                cache.refresh(generation: replica.stateGeneration)
                 var domain = settings.domain
                 if case .own(_, let own) = zone { domain = own }
                 var resolver = Resolver(
                     settings: settings,
                     serial: UInt32(truncatingIfNeeded: replica.clock.wall() / 1_000),
                     random: random,
-                    sight: try sight(view),
+                    sight: try catalogAccess(view),
                     answersMax: answersMax,
-                    findings: findings,
+                    findings: cache,
                     domain: domain,
                     isRecursive: recursors != nil
                 )
@@ -177,7 +216,9 @@ package final class DNSLoop {
     }
 
     /// What DNS clients may see. They have the anonymous token, as HTTP clients that send none.
-    private func sight(_ view: borrowing StateView) throws(StateError) -> Resolver.CatalogAccess {
+    private func catalogAccess(_ view: borrowing StateView) throws(StateError)
+        -> Resolver.CatalogAccess
+    {
         let access = settings.access
         guard access.isEnabled else { return .everything }
         let isAnonymous = access.fallback.bytes.isEmpty

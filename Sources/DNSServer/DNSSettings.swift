@@ -25,6 +25,8 @@ package struct DNSSettings: Sendable {
     package var addressAnswersMax = 0
     /// False for Consul's `disable_compression`.
     package var isCompressed = true
+    /// `allow_stale`; if false, a query waits for the leader's confirmation.
+    package var allowsStale = true
     /// `max_stale`: how long ago the leader was last heard from; nil: any time.
     package var staleMillisecondsMax: Int64?
     package var access = Access()
@@ -108,7 +110,9 @@ package struct ServiceSecondsToLive: Sendable {
 
 /// Where names of other zones are resolved.
 package struct RecursorSettings: Sendable {
-    /// Consul's `recursors`; empty: such names are refused.
+    /// Consul's `recursors`, by address or by name.
+    package var hosts: [HostPort] = []
+    /// Those of `hosts` that are known; empty: such names are refused.
     package var addresses: [SocketAddress] = []
     /// Consul's `recursor_strategy`: asks them in random order.
     package var isRandom = false
@@ -127,8 +131,10 @@ package struct DNSLimits: Sendable {
     package var datagramsKeptBytes = 1 << 20
     /// Unsent response bytes; above it queries are dropped.
     package var unsentBytesMax = 1 << 20
-    /// Delay before another attempt to bind the datagram socket.
-    package var rebindMilliseconds: Int64 = 100
+    /// Queries of one event loop that wait for the leader's confirmation; others fail.
+    package var unconfirmedQueriesMax = 4_096
+    /// Timeout of a confirmation. A query may wait for two, which stays below the 5 s of resolvers.
+    package var confirmationMilliseconds: Int64 = 2_000
     /// Queries per TCP connection, as in Consul's library.
     package var queriesPerConnectionMax = 128
     /// Queries answered and time spent in one turn of a connection, and the pause until the next
@@ -168,6 +174,8 @@ package struct DNSLimits: Sendable {
     package var recursorLogMilliseconds: Int64 = 10_000
     /// Recursors, so that a client does not wait long for the last one.
     package static let recursorsMax = 8
+    /// How long the start waits for the addresses of recursors that are given by name.
+    package static let recursorLookupMilliseconds: Int64 = 2_000
     /// The longest domain that leaves room for names before it.
     static let domainBytesMax = 128
 

@@ -33,15 +33,15 @@ package final class DatagramHandler: ChannelInboundHandler {
         case .nothing: return
         case .ready(let answer):
             let buffer = context.channel.allocator.buffer(bytes: answer)
-            let reply = AddressedEnvelope(remoteAddress: envelope.remoteAddress, data: buffer)
             // If the client has gone, nobody needs the error.
-            context.write(wrapOutboundOut(reply), promise: nil)
+            context.write(wrapOutboundOut(envelope.reply(with: buffer)), promise: nil)
         case .pending(let response):
             let channel = context.channel
+            // Without the query's bytes, which would keep the buffer of a whole read.
+            let sender = envelope.reply(with: ByteBuffer())
             loop.complete(response) { answer in
                 let buffer = channel.allocator.buffer(bytes: answer)
-                let reply = AddressedEnvelope(remoteAddress: envelope.remoteAddress, data: buffer)
-                channel.writeAndFlush(reply, promise: nil)
+                channel.writeAndFlush(sender.reply(with: buffer), promise: nil)
             }
         }
     }
@@ -65,5 +65,12 @@ package final class DatagramHandler: ChannelInboundHandler {
     /// Errors of one client's datagrams do not affect the others.
     package func errorCaught(context: ChannelHandlerContext, error: any Error) {
         loop.log(error)
+    }
+}
+
+extension AddressedEnvelope<ByteBuffer> {
+    /// A datagram to this one's sender. The metadata say which of our addresses was asked.
+    package func reply(with data: ByteBuffer) -> Self {
+        AddressedEnvelope(remoteAddress: remoteAddress, data: data, metadata: metadata)
     }
 }

@@ -24,8 +24,8 @@ package final class StreamConnection: ChannelInboundHandler {
     /// The client has closed its side.
     private var isEnded = false
     private var isWaiting = false
-    /// Recursors are asked the last query. The next ones wait for it, since responses have their
-    /// queries' order.
+    /// The last query waits for recursors or the leader. The next ones wait for it, since responses
+    /// have their queries' order.
     private var isPending = false
     private var isClosing = false
 
@@ -110,7 +110,7 @@ package final class StreamConnection: ChannelInboundHandler {
         context.write(wrapOutboundOut(buffer), promise: nil)
     }
 
-    /// Sends a response that waited for recursors.
+    /// Sends a response that had to wait.
     private func resume(with answer: [UInt8]) {
         isPending = false
         guard let context, !isClosing else { return }

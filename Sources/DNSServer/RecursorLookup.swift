@@ -1,0 +1,92 @@
+package import Bytes
+import Console
+import Disk
+package import Logging
+package import NIOCore
+
+/// Turns recursors as operators give them into addresses.
+package enum RecursorLookup {
+    private static let defaultPort = 53
+
+    /// HOST or HOST:PORT, where HOST is an IP address or a host name; nil for anything else.
+    package static func parse(_ text: String) -> HostPort? {
+        let isBracketed = text.first == "[" && text.last == "]"
+        let bare = isBracketed ? String(text.dropFirst().dropLast()) : text
+        return [HostPort(host: bare, port: defaultPort), HostPort(text)].compactMap { $0 }
+            .first { address(of: $0) != nil || isHostName($0.host) }
+    }
+
+    /// Nil for a host name.
+    package static func address(of recursor: HostPort) -> SocketAddress? {
+        try? SocketAddress(ipAddress: recursor.host, port: recursor.port)
+    }
+
+    /// A mistyped IP address is none: the last label of a name is not a number (RFC 1123, 2.1).
+    private static func isHostName(_ host: String) -> Bool {
+        let labels = host.split(separator: ".")
+        return host.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "-_.".contains($0)) }
+            && labels.last?.allSatisfy(\.isNumber) == false
+    }
+
+    /// Blocks. IPv4 is preferred, as in Consul.
+    package static func systemAddress(of host: String) -> String? {
+        let found = (try? HostLookup.addresses(of: host)) ?? []
+        return found.first { !$0.contains(":") } ?? found.first
+    }
+
+    /// Looks all names up at once. A recursor whose name is not resolved in time is left out with a
+    /// warning: the machine's DNS may well depend on this process.
+    /// - Returns: the addresses in the recursors' order, each once.
+    package static func resolve(
+        _ recursors: [HostPort],
+        milliseconds: Int64 = DNSLimits.recursorLookupMilliseconds,
+        logger: Logger,
+        lookUp: @escaping @Sendable (String) -> String? = systemAddress
+    ) async -> [SocketAddress] {
+        let names = Set(recursors.filter { address(of: $0) == nil }.map(\.host))
+        let found = await addresses(of: names, milliseconds: milliseconds, lookUp: lookUp)
+        var addresses: [SocketAddress] = []
+        for recursor in recursors {
+            let host = found[recursor.host] ?? recursor.host
+            guard let address = address(of: HostPort(host: host, port: recursor.port)) else {
+                logger.warning(
+                    "ignored a DNS recursor whose name does not resolve; give its IP address",
+                    metadata: ["recursor": "\(recursor.text)"]
+                )
+                continue
+            }
+            if !addresses.contains(address) { addresses.append(address) }
+        }
+        return addresses
+    }
+
+    private static func addresses(
+        of names: Set<String>,
+        milliseconds: Int64,
+        lookUp: @escaping @Sendable (String) -> String?
+    ) async -> [String: String] {
+        guard !names.isEmpty else { return [:] }
+        let (results, sink) = AsyncStream.makeStream(of: (name: String, address: String?).self)
+        for name in names {
+            let thread = try? BlockingThread(named: "roost-lookup") {
+                sink.yield((name, lookUp(name)))
+            }
+            if thread == nil { sink.yield((name, nil)) }
+        }
+        async let _: Void = {
+            // It is cancelled when all have answered.
+            try? await Task.sleep(for: .milliseconds(milliseconds))
+            sink.finish()
+        }()
+        var found: [String: String] = [:]
+        for await result in results.prefix(names.count) { found[result.name] = result.address }
+        return found
+    }
+}
+
+extension RecursorSettings {
+    /// Adds the addresses of recursors that were given by name; call it once, at the start.
+    package mutating func resolveNames(logger: Logger) async {
+        addresses = await RecursorLookup.resolve(hosts, logger: logger)
+    }
+}
