@@ -1,4 +1,5 @@
 package import Bytes
+import ClientPorts
 package import Commands
 package import ConsulProtocol
 package import DNSServer
@@ -12,6 +13,7 @@ package struct AgentConfiguration: Sendable {
     /// Nil: that of the data directory.
     package var nodeID: UUIDValue?
     package var dataDirectory: String
+    /// Addresses of the HTTP port and of the DNS port, each a list with commas.
     package var bind = "127.0.0.1"
     package var dnsBind = "127.0.0.1"
     /// 0: any free port; nil: off.
@@ -48,6 +50,8 @@ package struct AgentConfiguration: Sendable {
     package var checks: [Check] = []
     /// Whether the node leaves the catalog when the agent is told to stop. Its sessions end then.
     package var leavesOnStop = false
+    /// The same for SIGINT; nil: as `leavesOnStop`.
+    package var leavesOnInterrupt: Bool?
     /// How long to poll for a server's response, up to `AgentLimits.pollMicrosecondsMax`.
     package var pollMicroseconds: Int64 = 0
     package var limits = AgentLimits()
@@ -83,12 +87,9 @@ package struct AgentConfiguration: Sendable {
     /// Why the agent cannot work with these settings; nil: it can.
     package var objection: String? {
         if name.isEmpty { return "the node has no name" }
-        if httpPort == nil, socket == nil { return "the agent needs an HTTP port or socket" }
         if servers.isEmpty { return "there is no server to ask" }
-        let own = servers.first { server in
-            let isHere = server.host == bind || Self.loopbacks.contains(server.host)
-            return isHere && server.port == httpPort
-        }
+        let ownHosts = ListenAddress.hosts(in: bind) + Self.loopbacks
+        let own = servers.first { ownHosts.contains($0.host) && $0.port == httpPort }
         return own.map { "server \($0.text) is this agent itself; set another --http-port" }
     }
 

@@ -2,6 +2,8 @@ import Bytes
 import Commands
 import Console
 import ConsulProtocol
+import DNSServer
+import Daemon
 import Disk
 import Glibc
 import HealthChecks
@@ -19,7 +21,8 @@ import NIOPosix
 /// Map: `AgentConfiguration` has the settings, `AgentLoop` connects the parts on one event loop.
 /// `State` is what was registered, and its files; `Catalog` the comparison with the servers, and
 /// heartbeats; `Servers` the choice of a server, and connections; `HTTP` the clients; `Routes` the
-/// agent's own part of the API; `DNS` the relay of names.
+/// agent's own part of the API; `DNS` the relay of DNS queries; `AgentPorts` the listening
+/// sockets.
 package struct MachineAgent: Sendable {
     private let configuration: AgentConfiguration
     private let logger: Logger
@@ -52,17 +55,21 @@ package struct MachineAgent: Sendable {
         let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
         let loop = group.next()
         let parts = try await open(directory, files, stored, on: loop) { control.yield($0) }
+        let notifier = ServiceNotifier(logger: logger)
+        // Also while no server answers: a machine must be able to boot before its servers.
+        notifier.ready(status: "serving")
         for await command in commands {
             switch command {
             case .reload(let done): done(await reload(parts))
-            case .stop where !configuration.leavesOnStop: control.finish()
             case .stop, .leave:
-                await leave(parts)
+                notifier.stopping()
+                if case .leave = command { await leave(parts) }
                 control.finish()
             }
         }
         try await parts.runner.stop()
         try await drain(parts)
+        await parts.ports.close()
         try await loop.submit { parts.agent.value.stop() }.get()
         files.stop()
         try await group.shutdownGracefully()
@@ -73,9 +80,12 @@ package struct MachineAgent: Sendable {
     private func listenToSignals(
         _ control: AsyncStream<AgentControl>.Continuation
     ) throws(AgentError) {
+        let onTerminate = configuration.leavesOnStop
+        let onInterrupt = configuration.leavesOnInterrupt ?? onTerminate
         do throws(DiskError) {
             try ServiceProcess.listenToSignals { signal in
-                control.yield(signal == SIGHUP ? .reload { _ in } : .stop)
+                let leaves = signal == SIGINT ? onInterrupt : onTerminate
+                control.yield(signal == SIGHUP ? .reload { _ in } : leaves ? .leave : .stop)
             }
         } catch { throw .system("\(error)") }
     }
@@ -86,6 +96,7 @@ package struct MachineAgent: Sendable {
     private struct Parts: Sendable {
         let agent: NIOLoopBound<AgentLoop>
         let runner: CheckRunner
+        let ports: AgentPorts
     }
 
     private func open(
@@ -95,7 +106,9 @@ package struct MachineAgent: Sendable {
         on loop: any EventLoop,
         control: @escaping @Sendable (AgentControl) -> Void
     ) async throws -> Parts {
-        let (configuration, logger) = (self.configuration, self.logger)
+        var resolved = self.configuration
+        await resolved.names?.recursors.resolveNames(logger: logger)
+        let (configuration, logger) = (resolved, self.logger)
         let agent = try await loop.submit {
             let agent = AgentLoop(
                 configuration,
@@ -111,7 +124,7 @@ package struct MachineAgent: Sendable {
             loop.execute { agent.value.report(check, result) }
         }
         _ = try await loop.submit { try agent.value.poller.open(on: loop) }.get().get()
-        let ports = try await AgentPorts.open(configuration, agent, on: loop, logger: logger)
+        let ports = try await AgentPorts.open(configuration, for: agent, logger: logger)
         try await loop.submit {
             agent.value.httpPort = ports.httpPort
             agent.value.start(stored, runner)
@@ -123,7 +136,7 @@ package struct MachineAgent: Sendable {
         ]
         for (name, address) in ports.addresses { facts[name] = "\(address)" }
         logger.notice("serving", metadata: facts)
-        return Parts(agent: agent, runner: runner)
+        return Parts(agent: agent, runner: runner, ports: ports)
     }
 
     private var runnerSettings: CheckRunnerSettings {

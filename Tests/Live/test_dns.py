@@ -158,7 +158,7 @@ def test_metadata_and_compression_can_be_left_out(roost):
 
 
 @pytest.mark.parametrize("flag, wanted", [
-    ("--dns-recursors=dns.example.com", "an IP address"), ("--dns-recursors=127.0.0.1:0", "an IP address"), ("--dns-recursor-strategy=any", "sequential or random"),
+    ("--dns-recursors=127.0.0.300", "an IP address"), ("--dns-recursors=127.0.0.1:0", "an IP address"), ("--dns-recursor-strategy=any", "sequential or random"),
     ("--dns-service-ttls=web", "NAME=SECONDS"), ("--dns-service-ttls=web=-1", "NAME=SECONDS"), ("--dns-alt-domain=a..b", "a domain name"),
 ])
 def test_a_wrong_setting_is_named(tmp_path, flag, wanted):
@@ -200,6 +200,12 @@ def test_recursors_are_asked_for_names_of_other_zones_only(roost):
         for question in ("web.service.consul", "nope.service.consul", "web1.node.consul ANY", "-x 10.1.0.1", "consul SOA"):
             assert dig(server.dns, question)["flags"] == "qr aa rd ra"
         assert len(recursor.queries) == asked_before
+
+
+def test_a_recursor_may_be_given_by_name(roost):
+    with Recursor(lambda query: query.answer(record(query.name, 1, 60, address(7)[0]))) as recursor:
+        server = roost(f"--dns-recursors=localhost:{recursor.port}", bodies=[])
+        assert answers(server, "www.example.com") == ["www.example.com. 60 IN A 192.0.2.7"]
 
 
 def test_services_at_names_of_other_zones_have_their_addresses(roost):
@@ -478,6 +484,24 @@ def test_a_node_that_is_cut_off_answers_no_longer_than_it_may(tmp_path):
         for other in others:
             other.spawn()
         eventually(lambda: answers(follower, own), 30, "it hears a leader again")
+    finally:
+        three.discard()
+
+
+def test_a_node_that_must_not_be_stale_answers_only_with_a_leader(tmp_path):
+    three = Cluster(tmp_path, 3, ["--dns-allow-stale=false"])
+    try:
+        three.start()
+        leader, follower = three.leader(), three.followers()[0]
+        for last in range(1, 6):
+            register(leader, node("n", f"10.0.0.{last}"))
+            assert answers(follower, "n.node.consul") == [f"n.node.consul. 0 IN A 10.0.0.{last}"]
+        for other in three.nodes:
+            if other is not follower:
+                other.kill()
+        with socket.create_connection(("127.0.0.1", follower.dns), 20) as stream:
+            stream.sendall(framed(asked()))
+            assert told(stream)[3] & 15 == 2, "SERVFAIL"
     finally:
         three.discard()
 

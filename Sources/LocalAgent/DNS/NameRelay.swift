@@ -7,7 +7,7 @@ import NIOCore
 /// first response that belongs to the query is the client's.
 final class NameRelay {
     private struct Pending {
-        let client: SocketAddress
+        let client: Client
         /// As the client sent it.
         let query: ByteBuffer
         let question: NameQuestion
@@ -16,12 +16,24 @@ final class NameRelay {
         var dueAt: Int64 = 0
     }
 
+    /// Where a response goes.
+    private struct Client {
+        let channel: any Channel
+        let query: AddressedEnvelope<ByteBuffer>
+
+        func send(_ response: ByteBuffer) {
+            channel.writeAndFlush(query.reply(with: response), promise: nil)
+        }
+    }
+
     private unowned let agent: AgentLoop
     private let servers: NameServers
     private let limits: AgentLimits
-    private var front: DatagramPort?
-    /// One socket for each address family.
-    private var backs: [Bool: DatagramPort] = [:]
+    private lazy var ipv4 = upstreamSocket()
+    private lazy var ipv6 = upstreamSocket()
+    /// Clients over TCP, on all addresses.
+    private var connectionCount = 0
+    private var refusalLoggedAt: Int64?
     /// By the ID that the servers see: it is random, so that nobody else can answer for them.
     private var pending: [UInt16: Pending] = [:]
     private var timer: Scheduled<Void>?
@@ -32,35 +44,52 @@ final class NameRelay {
         limits = agent.configuration.limits
     }
 
-    func start(
-        _ address: SocketAddress,
-        done: @escaping (Result<SocketAddress?, any Error>) -> Void
-    ) {
-        let port = DatagramPort(on: agent.eventLoop, logger: agent.logger) { [weak self] envelope in
-            self?.received(query: envelope)
+    /// Reads queries from a UDP socket.
+    func serve(datagrams channel: any Channel) throws {
+        let reader = DatagramReader { [weak self] in self?.received(query: $0, on: $1) }
+        try channel.pipeline.syncOperations.addHandler(reader)
+    }
+
+    /// Serves a client over TCP, or closes its connection if there are too many.
+    func serve(connection channel: any Channel) throws {
+        guard connectionCount < limits.nameConnectionsMax else {
+            logRefusal()
+            throw AgentError.system("too many DNS connections")
         }
-        front = port
-        port.open(address, done: done)
+        connectionCount += 1
+        channel.closeFuture.assumeIsolated().whenComplete { [weak self] _ in
+            self?.connectionCount -= 1
+        }
+        try channel.pipeline.syncOperations.addHandler(NameStream(agent))
+    }
+
+    private func logRefusal() {
+        let now = agent.now().monotonic
+        if let refusalLoggedAt, now - refusalLoggedAt < limits.nameIdleMilliseconds { return }
+        refusalLoggedAt = now
+        let limit = limits.nameConnectionsMax
+        agent.logger.warning("too many DNS connections", metadata: ["limit": "\(limit)"])
     }
 
     func stop() {
         timer?.cancel()
-        front?.close()
-        for port in backs.values { port.close() }
+        ipv4.close()
+        ipv6.close()
     }
 
     // MARK: Queries
 
-    private func received(query envelope: AddressedEnvelope<ByteBuffer>) {
+    private func received(query envelope: AddressedEnvelope<ByteBuffer>, on channel: any Channel) {
         guard let question = NameQuestion(envelope.data), !question.isResponse,
             pending.count < limits.pendingNamesMax
         else { return }
         agent.counts.names += 1
-        if forward(envelope.data, after: nil, of: envelope.remoteAddress) { return }
+        let client = Client(channel: channel, query: envelope)
+        if forward(envelope.data, after: nil, of: client) { return }
         var id = UInt16(truncatingIfNeeded: agent.random())
         while pending[id] != nil { id &+= 1 }
         pending[id] = Pending(
-            client: envelope.remoteAddress,
+            client: client,
             query: envelope.data,
             question: question
         )
@@ -81,7 +110,7 @@ final class NameRelay {
         pending[id] = entry
         var query = entry.query
         query.setInteger(id, at: query.readerIndex)
-        back(to: server)?.send(query, to: server)
+        (server.protocol == .inet6 ? ipv6 : ipv4).send(query, to: server)
     }
 
     private func fail(_ id: UInt16) {
@@ -94,30 +123,13 @@ final class NameRelay {
     private func forward(
         _ query: ByteBuffer,
         after response: ByteBuffer?,
-        of client: SocketAddress
+        of client: Client
     ) -> Bool {
-        agent.forwarder?.forward(query, after: response, by: .datagram) { [weak self] in
-            self?.front?.send($0, to: client)
-        } ?? false
+        agent.forwarder?.forward(query, after: response, by: .datagram, send: client.send) ?? false
     }
 
-    private func back(to server: SocketAddress) -> DatagramPort? {
-        let isIPv6 = server.protocol == .inet6
-        if let port = backs[isIPv6] { return port }
-        let port = DatagramPort(on: agent.eventLoop, logger: agent.logger) { [weak self] envelope in
-            self?.received(response: envelope)
-        }
-        do {
-            let anywhere = try SocketAddress(ipAddress: isIPv6 ? "::" : "0.0.0.0", port: 0)
-            backs[isIPv6] = port
-            port.open(anywhere) { [weak self] result in
-                if case .failure = result { self?.backs[isIPv6] = nil }
-            }
-            return port
-        } catch {
-            agent.logger.warning("no UDP socket", metadata: ["error": "\(error)"])
-            return nil
-        }
+    private func upstreamSocket() -> UpstreamSocket {
+        UpstreamSocket(on: agent.eventLoop) { [weak self] in self?.received(response: $0) }
     }
 
     // MARK: Responses
@@ -140,7 +152,7 @@ final class NameRelay {
 
     private func respond(_ message: ByteBuffer, to entry: Pending) {
         if forward(entry.query, after: message, of: entry.client) { return }
-        front?.send(message, to: entry.client)
+        entry.client.send(message)
     }
 
     // MARK: Time

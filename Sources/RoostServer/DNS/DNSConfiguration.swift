@@ -21,53 +21,54 @@ package struct DNSConfiguration: Sendable {
         port = settings.port(.dnsPort)
         let domain = settings.text(.dnsDomain)
         guard let name = DomainName(ByteString(domain)),
-            var names = DNSSettings(datacenter: ByteString(datacenter), domain: name)
+            var dns = DNSSettings(datacenter: ByteString(datacenter), domain: name)
         else { throw .value(.dnsDomain, domain, wanted: "a domain name, such as consul") }
         let alternate = settings.text(.dnsAltDomain)
         if !alternate.isEmpty {
-            guard let name = DomainName(ByteString(alternate)), names.serve(alternate: name)
+            guard let name = DomainName(ByteString(alternate)), dns.serve(alternate: name)
             else { throw .value(.dnsAltDomain, alternate, wanted: "a domain name, or nothing") }
         }
-        names.isPassingOnly = settings.bool(.dnsOnlyPassing)
-        names.datagram = Response.DatagramBounds(
+        dns.isPassingOnly = settings.bool(.dnsOnlyPassing)
+        dns.datagram = Response.DatagramBounds(
             plainAnswersMax: settings.number(.dnsUdpAnswerLimit),
             saysTruncated: settings.bool(.dnsEnableTruncate)
         )
-        names.addressAnswersMax = settings.number(.dnsAddressLimit)
-        names.addsMetadata = settings.bool(.dnsNodeMetaTxt)
-        names.isCompressed = !settings.bool(.dnsDisableCompression)
+        dns.addressAnswersMax = settings.number(.dnsAddressLimit)
+        dns.addsMetadata = settings.bool(.dnsNodeMetaTxt)
+        dns.isCompressed = !settings.bool(.dnsDisableCompression)
+        dns.allowsStale = settings.bool(.dnsAllowStale)
         let staleSeconds = settings.number(.dnsMaxStaleSeconds)
-        names.staleMillisecondsMax = staleSeconds == 0 ? nil : Int64(staleSeconds) * 1_000
-        names.access.isEnabled = access.isEnabled
-        names.access.allowsByDefault = access.allowsByDefault
+        dns.staleMillisecondsMax = staleSeconds == 0 ? nil : Int64(staleSeconds) * 1_000
+        dns.access.isEnabled = access.isEnabled
+        dns.access.allowsByDefault = access.allowsByDefault
         let token = settings.text(.aclDnsToken)
-        names.access.fallback = ByteString(token.isEmpty ? access.defaultToken : token)
-        try Self.readTimes(settings, &names)
-        names.recursors = try Self.recursors(settings)
-        self.settings = names
+        dns.access.fallback = ByteString(token.isEmpty ? access.defaultToken : token)
+        try Self.readTimes(settings, &dns)
+        dns.recursors = try Self.recursors(settings)
+        self.settings = dns
     }
 
     // MARK: Times
 
     private static func readTimes(
         _ settings: ResolvedSettings,
-        _ names: inout DNSSettings
+        _ dns: inout DNSSettings
     ) throws(ConfigurationError) {
         func time(_ setting: Setting) -> UInt32 { UInt32(settings.number(setting)) }
-        names.nodeSecondsToLive = time(.dnsNodeTtlSeconds)
-        names.serviceSecondsToLive.set(time(.dnsServiceTtlSeconds), for: "*")
+        dns.nodeSecondsToLive = time(.dnsNodeTtlSeconds)
+        dns.serviceSecondsToLive.set(time(.dnsServiceTtlSeconds), for: "*")
         for part in settings.text(.dnsServiceTtls).split(separator: ",") {
             let sides = part.drop { $0 == " " }
                 .split(separator: "=", omittingEmptySubsequences: false)
             guard sides.count == 2, !sides[0].isEmpty, let ttl = Int(sides[1]),
                 seconds.contains(ttl)
             else { throw .value(.dnsServiceTtls, String(part), wanted: "NAME=SECONDS") }
-            names.serviceSecondsToLive.set(UInt32(ttl), for: ByteString(String(sides[0])))
+            dns.serviceSecondsToLive.set(UInt32(ttl), for: ByteString(String(sides[0])))
         }
-        names.authorityTimes.refreshSeconds = time(.dnsSoaRefreshSeconds)
-        names.authorityTimes.retrySeconds = time(.dnsSoaRetrySeconds)
-        names.authorityTimes.expireSeconds = time(.dnsSoaExpireSeconds)
-        names.authorityTimes.minimumSeconds = time(.dnsSoaMinTtlSeconds)
+        dns.authorityTimes.refreshSeconds = time(.dnsSoaRefreshSeconds)
+        dns.authorityTimes.retrySeconds = time(.dnsSoaRetrySeconds)
+        dns.authorityTimes.expireSeconds = time(.dnsSoaExpireSeconds)
+        dns.authorityTimes.minimumSeconds = time(.dnsSoaMinTtlSeconds)
     }
 
     // MARK: Recursors
@@ -77,27 +78,22 @@ package struct DNSConfiguration: Sendable {
     ) throws(ConfigurationError) -> RecursorSettings {
         var recursors = RecursorSettings()
         for part in settings.text(.dnsRecursors).split(separator: ",") {
-            guard let address = address(String(part)) else {
-                throw .value(.dnsRecursors, String(part), wanted: "an IP address, or IP:PORT")
+            guard let host = RecursorLookup.parse(part.filter { $0 != " " }) else {
+                let wanted = "an IP address or a host name, with or without :PORT"
+                throw .value(.dnsRecursors, String(part), wanted: wanted)
             }
             // As in Consul, duplicates are ignored.
-            if !recursors.addresses.contains(address) { recursors.addresses.append(address) }
+            if !recursors.hosts.contains(host) { recursors.hosts.append(host) }
         }
-        guard recursors.addresses.count <= DNSLimits.recursorsMax else {
-            let count = "\(recursors.addresses.count) addresses"
+        guard recursors.hosts.count <= DNSLimits.recursorsMax else {
+            let count = "\(recursors.hosts.count) addresses"
             throw .value(.dnsRecursors, count, wanted: "at most \(DNSLimits.recursorsMax)")
         }
+        recursors.addresses = recursors.hosts.compactMap(RecursorLookup.address)
         recursors.isRandom = settings.text(.dnsRecursorStrategy) == "random"
         recursors.timeoutMilliseconds = Int64(
             settings.number(.dnsRecursorTimeoutMilliseconds)
         )
         return recursors
-    }
-
-    /// The port is 53 unless it is given.
-    private static func address(_ text: String) -> SocketAddress? {
-        let text = text.filter { $0 != " " }
-        if let address = try? SocketAddress(ipAddress: text, port: 53) { return address }
-        return HostPort(text).flatMap { try? SocketAddress(ipAddress: $0.host, port: $0.port) }
     }
 }

@@ -1,6 +1,6 @@
 import Settings
 
-/// The addresses on which the ports of clients listen.
+/// The addresses on which the ports of clients listen, each a list with commas.
 package struct ClientAddresses: Hashable, Sendable {
     package var zooKeeper: String
     package var http: String

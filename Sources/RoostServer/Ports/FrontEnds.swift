@@ -15,7 +15,7 @@ struct FrontEnds {
     let zooKeeper: Listener
     let consul: Listener
     /// Nil if the DNS port is off.
-    let dns: DNSFrontEnd?
+    let dns: Listener?
     let collector: MetricsCollector
     private let consulLoops: ConsulLoops
 
@@ -54,7 +54,7 @@ struct FrontEnds {
         let consulLoops = ConsulLoops()
         let consulListener = try await bind(consulLoops, engine, configuration, security, logger)
         let dnsLoops = DNSLoops()
-        let dns = try await DNSFrontEnd.bind(configuration, engine.loops, dnsLoops, logger)
+        let dns = try await dnsLoops.listen(configuration, on: engine.loops, logger: logger)
         let collector = MetricsCollector(
             engine,
             zooKeeper,
@@ -76,7 +76,12 @@ struct FrontEnds {
                 let replica = engine.loops.replica(on: context.loop)
                 zooKeeper.open(replica, on: context.loop)
                 consulLoops.open(replica, on: context.loop, settings, logger)
-                dnsLoops.open(replica, on: context.loop, configuration.names.settings, logger)
+                dnsLoops.open(
+                    replica,
+                    on: context.loop,
+                    settings: configuration.names.settings,
+                    logger: logger
+                )
             }.get()
         }
         try await consulLoops.announce(on: engine.loops.contexts[0].loop)
@@ -128,15 +133,20 @@ struct FrontEnds {
         _ configuration: ServerConfiguration,
         _ security: Security
     ) -> [ListenerEndpoint] {
-        let host = configuration.clientAddresses.zooKeeper
+        let hosts = configuration.clientAddresses.zooKeeper
         return [
-            ListenerEndpoint("zookeeper", "the ZooKeeper port", host, configuration.zooKeeperPort),
+            ListenerEndpoint(
+                "zookeeper",
+                title: "the ZooKeeper port",
+                hosts: hosts,
+                port: configuration.zooKeeperPort
+            ),
             ListenerEndpoint(
                 "zookeeper-secure",
-                "the secure ZooKeeper port",
-                host,
-                configuration.security.zooKeeperSecurePort,
-                security.zooKeeper
+                title: "the secure ZooKeeper port",
+                hosts: hosts,
+                port: configuration.security.zooKeeperSecurePort,
+                security: security.zooKeeper
             ),
         ]
     }
@@ -148,8 +158,19 @@ struct FrontEnds {
         let secure = configuration.security.httpsPort
         let hosts = configuration.clientAddresses
         return [
-            ListenerEndpoint("http", "the HTTP port", hosts.http, configuration.httpPort),
-            ListenerEndpoint("https", "the HTTPS port", hosts.https, secure, security.https),
+            ListenerEndpoint(
+                "http",
+                title: "the HTTP port",
+                hosts: hosts.http,
+                port: configuration.httpPort
+            ),
+            ListenerEndpoint(
+                "https",
+                title: "the HTTPS port",
+                hosts: hosts.https,
+                port: secure,
+                security: security.https
+            ),
             ListenerEndpoint("http-socket", configuration.access.http.socket),
         ]
     }

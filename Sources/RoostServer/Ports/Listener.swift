@@ -1,5 +1,5 @@
 import AcceptControl
-import Bytes
+import ClientPorts
 import Glibc
 import Logging
 import NIOCore
@@ -26,9 +26,19 @@ struct ConnectionDrainer: Sendable {
 
 /// A port or Unix socket for clients.
 struct ListenerEndpoint: Sendable {
+    struct Port: Sendable {
+        /// Its name in error texts.
+        let title: String
+        /// A list with commas.
+        let hosts: String
+        let number: Int
+        var security: TLSPortPolicy?
+        /// Nil: only TCP.
+        var datagrams: DatagramSocket.Settings?
+    }
+
     enum Place {
-        /// `what`: its name in error texts. Without TLS `security` is nil.
-        case port(HostPort, what: String, security: TLSPortPolicy?)
+        case port(Port)
         case socket(UnixSocket)
     }
 
@@ -39,14 +49,23 @@ struct ListenerEndpoint: Sendable {
 
     init(
         _ name: String,
-        _ what: String,
-        _ host: String,
-        _ port: Int?,
-        _ security: TLSPortPolicy? = nil
+        title: String,
+        hosts: String,
+        port: Int?,
+        security: TLSPortPolicy? = nil,
+        datagrams: DatagramSocket.Settings? = nil
     ) {
         self.name = name
         place = port.map {
-            .port(HostPort(host: host, port: $0), what: what, security: security)
+            .port(
+                Port(
+                    title: title,
+                    hosts: hosts,
+                    number: $0,
+                    security: security,
+                    datagrams: datagrams
+                )
+            )
         }
     }
 
@@ -58,71 +77,68 @@ struct ListenerEndpoint: Sendable {
 
 /// The listening sockets of one protocol.
 struct Listener: Service {
-    private let sockets: [Socket]
     private let drainer: ConnectionDrainer
-
-    struct Socket: Sendable {
-        let name: String
-        let address: String
-        /// Nil for a Unix socket.
-        let port: Int?
-        fileprivate let channel: any Channel
-    }
+    private var ports: [String: BoundPort] = [:]
+    private var unixSockets: [any Channel] = []
+    /// Listening addresses by endpoint name.
+    private(set) var addresses: [String: String] = [:]
 
     private static let keepIdle = NIOBSDSocket.Option(rawValue: TCP_KEEPIDLE)
     private static let keepInterval = NIOBSDSocket.Option(rawValue: TCP_KEEPINTVL)
 
-    /// Binds the sockets; connections wait until `accept`.
+    private init(drainer: ConnectionDrainer) { self.drainer = drainer }
+
+    /// Binds the sockets; clients wait until `accept`.
     static func bind(
         _ endpoints: [ListenerEndpoint],
         _ loops: ClientLoops,
         _ drainer: ConnectionDrainer,
         initialize: @escaping @Sendable (any Channel) throws -> Void
     ) async throws(StartupError) -> Listener {
-        var sockets: [Socket] = []
+        var listener = Listener(drainer: drainer)
         for endpoint in endpoints {
-            guard let place = endpoint.place else { continue }
-            sockets.append(try await bind(endpoint.name, place, loops, initialize))
+            switch endpoint.place {
+            case nil: continue
+            case .port(let port):
+                let bound = try await bind(port, on: loops, initialize: initialize)
+                listener.ports[endpoint.name] = bound
+                listener.addresses[endpoint.name] = bound.text
+            case .socket(let socket):
+                do {
+                    let bootstrap = bootstrap(on: loops, initialize: initialize)
+                    listener.unixSockets.append(try await socket.bind(bootstrap, on: loops.group))
+                } catch { throw .state("failed to listen on \(socket.address): \(error.reason)") }
+                listener.addresses[endpoint.name] = socket.address
+            }
         }
-        return Listener(sockets: sockets, drainer: drainer)
+        return listener
     }
 
     private static func bind(
-        _ name: String,
-        _ place: ListenerEndpoint.Place,
-        _ loops: ClientLoops,
-        _ initialize: @escaping @Sendable (any Channel) throws -> Void
-    ) async throws(StartupError) -> Socket {
-        switch place {
-        case .socket(let socket):
-            do {
-                let channel = try await socket.bind(bootstrap(loops, initialize), on: loops.group)
-                return Socket(name: name, address: socket.address, port: nil, channel: channel)
-            } catch { throw .state("failed to listen on \(socket.address): \(error.reason)") }
-        case .port(let address, let what, let security):
-            let (host, port) = (address.host, address.port)
-            let bootstrap = tcpBootstrap(loops) { channel in
-                guard let security else { return try initialize(channel) }
-                try security.watch(channel) { channel, _ in try initialize(channel) }
-            }
-            do {
-                let channel = try await bootstrap.bind(host: host, port: port).get()
-                let bound = channel.localAddress?.port ?? port
-                return Socket(
-                    name: name,
-                    address: "\(host):\(bound)",
-                    port: bound,
-                    channel: channel
-                )
-            } catch {
-                throw .listen(what: what, address: host, port: port, reason: "\(error)")
-            }
+        _ port: ListenerEndpoint.Port,
+        on loops: ClientLoops,
+        initialize: @escaping @Sendable (any Channel) throws -> Void
+    ) async throws(StartupError) -> BoundPort {
+        let serve: @Sendable (any Channel) throws -> Void = { channel in
+            guard let security = port.security else { return try initialize(channel) }
+            try security.watch(channel) { channel, _ in try initialize(channel) }
+        }
+        do {
+            return try await BoundPort.bind(
+                hosts: port.hosts,
+                port: port.number,
+                streams: { tcpBootstrap(on: loops, initialize: serve) },
+                datagrams: port.datagrams
+            )
+        } catch {
+            let what = port.title + (error.isDatagram ? " (UDP)" : "")
+            throw .listen(what: what, address: error.host, port: error.port, reason: error.reason)
         }
     }
 
     private static func bootstrap(
-        _ loops: ClientLoops,
-        _ initialize: @escaping @Sendable (any Channel) throws -> Void
+        on loops: ClientLoops,
+        initialize: @escaping @Sendable (any Channel) throws -> Void
     ) -> ServerBootstrap {
         ServerBootstrap(group: loops.group)
             .pausingWithoutFiles(keepsReserve: true, logger: Logger(label: "roost"))
@@ -136,10 +152,10 @@ struct Listener: Service {
     }
 
     private static func tcpBootstrap(
-        _ loops: ClientLoops,
-        _ initialize: @escaping @Sendable (any Channel) throws -> Void
+        on loops: ClientLoops,
+        initialize: @escaping @Sendable (any Channel) throws -> Void
     ) -> ServerBootstrap {
-        bootstrap(loops, initialize)
+        bootstrap(on: loops, initialize: initialize)
             .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
             .childChannelOption(.tcpOption(.tcp_nodelay), value: 1)
             .childChannelOption(.socketOption(.so_keepalive), value: 1)
@@ -147,25 +163,22 @@ struct Listener: Service {
             .childChannelOption(.tcpOption(keepInterval), value: ServerLimits.keepAliveSeconds)
     }
 
-    /// Listening addresses by endpoint name.
-    var addresses: [String: String] {
-        Dictionary(uniqueKeysWithValues: sockets.map { ($0.name, $0.address) })
-    }
-
-    /// Nil if the endpoint is off.
-    func port(_ name: String) -> Int? { sockets.first { $0.name == name }?.port }
+    /// Nil if the endpoint is off, or a Unix socket.
+    func port(_ name: String) -> Int? { ports[name]?.number }
 
     /// Starts to accept connections.
     func accept() async throws {
-        for socket in sockets {
-            try await socket.channel.setOption(.autoRead, value: true).get()
-            socket.channel.read()
+        for port in ports.values { try await port.accept() }
+        for socket in unixSockets {
+            try await socket.setOption(.autoRead, value: true).get()
+            socket.read()
         }
     }
 
     /// Closes the sockets; open connections stay.
     func close() async throws {
-        for socket in sockets { try await socket.channel.close() }
+        for port in ports.values { await port.close() }
+        for socket in unixSockets { try await socket.close() }
     }
 
     /// Accepts connections until shutdown, then drains those that are open.

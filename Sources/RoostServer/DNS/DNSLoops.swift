@@ -1,0 +1,93 @@
+import ClientPorts
+import DNSServer
+import Logging
+import NIOCore
+import NIOPosix
+import Replica
+
+/// The DNS front end of each event loop; created and used on that loop.
+final class DNSLoops: Sendable {
+    private let loops = LoopTable<DNSLoop>()
+
+    /// Binds the DNS port by TCP and UDP; queries wait until `accept`. Nil if the port is off.
+    func listen(
+        _ configuration: ServerConfiguration,
+        on clients: ClientLoops,
+        logger: Logger
+    ) async throws(StartupError) -> Listener? {
+        guard let port = configuration.names.port else { return nil }
+        let limits = configuration.names.settings.limits
+        let datagrams = DatagramSocket.Settings(
+            loop: clients.contexts[0].loop,
+            logger: logger,
+            options: { Self.readingBursts($0, limits: limits) },
+            initialize: { channel in
+                let handler = DatagramHandler { self.loop(of: channel) }
+                try channel.pipeline.syncOperations.addHandler(handler)
+            }
+        )
+        let endpoint = ListenerEndpoint(
+            "dns",
+            title: "the DNS port",
+            hosts: configuration.clientAddresses.dns,
+            port: port,
+            datagrams: datagrams
+        )
+        let limiter = ConnectionLimiter(limits.connectionsPerAddressMax, "DNS", logger)
+        let drainer = ConnectionDrainer(retire: retire, remains: haveConnections)
+        return try await Listener.bind([endpoint], clients, drainer) { channel in
+            try limiter.admit(channel)
+            let connection = StreamConnection(loop: self.loop(of: channel))
+            try channel.pipeline.syncOperations.addHandler(connection)
+        }
+    }
+
+    /// Has the kernel deliver bursts of datagrams in one call.
+    private static func readingBursts(
+        _ bootstrap: DatagramBootstrap,
+        limits: DNSLimits
+    ) -> DatagramBootstrap {
+        let count = limits.datagramsPerRead
+        let buffers = FixedSizeRecvByteBufferAllocator(capacity: count * limits.datagramBytesMax)
+        let unsent = ChannelOptions.Types.WriteBufferWaterMark(
+            low: limits.unsentBytesMax / 2,
+            high: limits.unsentBytesMax
+        )
+        return bootstrap.channelOption(.socketOption(.so_rcvbuf), value: limits.datagramsKeptBytes)
+            .channelOption(.writeBufferWaterMark, value: unsent)
+            .channelOption(.datagramVectorReadMessageCount, value: count)
+            .channelOption(.recvAllocator, value: buffers)
+    }
+
+    func open(
+        _ replica: ReplicaHandle,
+        on eventLoop: any EventLoop,
+        settings: DNSSettings,
+        logger: Logger
+    ) {
+        let recursor = RecursorSocket(loop: eventLoop, settings: settings)
+        let loop = DNSLoop(
+            port: replica,
+            eventLoop: eventLoop,
+            settings: settings,
+            logger: logger,
+            random: { UInt64.random(in: .min ... .max) },
+            connect: recursor.connect
+        )
+        loops.set(loop, on: eventLoop)
+    }
+
+    /// Adds a loop's counters; called on that loop.
+    func fill(_ metrics: inout LoopMetrics, on eventLoop: any EventLoop, beginsInterval: Bool) {
+        guard let loop = loops.value(on: eventLoop) else { return }
+        metrics.names = loop.collectCounts(beginsInterval: beginsInterval)
+    }
+
+    func loop(of channel: any Channel) -> DNSLoop { loops.value(of: channel) }
+
+    func retire() async throws { try await loops.onEach { $0.retire() } }
+
+    func haveConnections() async throws -> Bool {
+        try await loops.contains { $0.connectionCount > 0 }
+    }
+}
