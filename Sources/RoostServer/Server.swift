@@ -1,4 +1,6 @@
 import ConsulConfiguration
+import DNSServer
+import Daemon
 import LMDB
 package import Logging
 import Raft
@@ -12,10 +14,10 @@ package import Tracing
 ///
 /// Map: `Configuration/` has the checked settings. `Storage/` opens the data directory. `Threads/`
 /// are the threads and event loops, and `Engine/` holds them together. `Ports/` and `DNS/` listen
-/// for clients, under the limits of `Access/` and the TLS of `Security/`. `Members/` runs the module
-/// `Membership`, and changes the cluster. `Checks/` runs the health checks of this server's catalog
-/// node, `Backups/` its snapshots for users. `Probes/`, `Metrics/`, `Tracing/` and `Logs/` report on
-/// the node. `Process/` has signals, clocks and memory.
+/// for clients, under the limits of `Access/` and the TLS of `Security/`. `Members/` runs the
+/// module `Membership`, and changes the cluster. `Checks/` runs the health checks of this server's
+/// catalog node, `Backups/` its snapshots for users. `Probes/`, `Metrics/`, `Tracing/` and `Logs/`
+/// report on the node. `Process/` has signals, the PID file, clocks and memory.
 package struct Server: Sendable {
     private let configuration: ServerConfiguration
     private let registry: MetricsRegistry
@@ -45,6 +47,7 @@ package struct Server: Sendable {
     /// - Throws: `StartupError`.
     package func run() async throws {
         let signals = try StopSignals(logger: logger)
+        let configuration = await resolvingRecursors()
         let security = try await Security.open(
             configuration,
             registry: registry,
@@ -81,11 +84,7 @@ package struct Server: Sendable {
             logger: logger
         )
         signals.begin()
-        var facts: Logger.Metadata = [
-            "node": "\(engine.nodeName)", "data": "\(configuration.dataDirectory)",
-        ]
-        for (name, address) in frontEnds.addresses { facts[name] = "\(address)" }
-        logger.notice("serving", metadata: facts)
+        reportServing(as: engine.nodeName, on: frontEnds.addresses)
         // Services stop in reverse order.
         var services: [any Service] = [
             EngineService(engine: engine), frontEnds.collector, frontEnds.consul,
@@ -111,5 +110,19 @@ package struct Server: Sendable {
         // Connections have unowned references to their loops.
         withExtendedLifetime(frontEnds) {}
         logger.notice("stopped")
+    }
+
+    private func resolvingRecursors() async -> ServerConfiguration {
+        var configuration = configuration
+        await configuration.names.settings.recursors.resolveNames(logger: logger)
+        return configuration
+    }
+
+    /// Also without a leader: the other servers may be started only after this one.
+    private func reportServing(as node: String, on addresses: [String: String]) {
+        var facts: Logger.Metadata = ["node": "\(node)", "data": "\(configuration.dataDirectory)"]
+        for (name, address) in addresses { facts[name] = "\(address)" }
+        logger.notice("serving", metadata: facts)
+        ServiceNotifier(logger: logger).ready(status: "serving")
     }
 }

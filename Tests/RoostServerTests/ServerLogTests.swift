@@ -1,5 +1,6 @@
 import Foundation
 import Logging
+import Synchronization
 import Testing
 
 @testable import RoostServer
@@ -11,27 +12,29 @@ import Testing
         await #expect(processExitsWith: .exitCode(9)) {
             let full = try #require(FileHandle(forWritingAtPath: "/dev/full"))
             dup2(full.fileDescriptor, STDERR_FILENO)
-            Logger(label: "roost") { JSONLineHandler(label: $0) }.error("the disk is full")
+            ServerLog.write("the disk is full", level: .error)
             exit(9)
         }
     }
 
     /// A server's name with a line break became a line of another server's log.
-    @Test func `a text from outside stays in its line`() async {
-        let result = await #expect(processExitsWith: .success, observing: [\.standardErrorContent])
-        {
-            let logger = Logger(label: "roost") {
-                let text = StreamLogHandler.standardError(label: $0)
-                return SharedLevelHandler(
-                    handler: text,
-                    level: SharedLogLevel(.info),
-                    escapes: true
-                )
+    @Test(arguments: [false, true])
+    func `a text from outside stays in its line`(isJSON: Bool) throws {
+        let lines = Mutex<[String]>([])
+        var logger = Logger(label: "roost") {
+            LineHandler(label: $0, isJSON: isJSON, level: SharedLogLevel(.info)) { line, _ in
+                lines.withLock { $0.append(line) }
             }
-            logger.error("one\ntwo", metadata: ["name": "three\r\u{1b}four"])
         }
-        let text = String(decoding: result?.standardErrorContent ?? [], as: UTF8.self)
-        #expect(text.contains("one\\u{a}two") && text.contains("three\\u{d}\\u{1b}four"))
+        logger[metadataKey: "peer"] = "five\u{9b}six"
+        logger.error("one\ntwo", metadata: ["name": "three\r\u{1b}four"])
+        let text = try #require(lines.withLock { $0.first })
+        let parts =
+            isJSON
+            ? [#"one\ntwo"#, #"three\r\u001bfour"#, #"five\u009bsix"#]
+            : [#"one\u{a}two"#, #"three\u{d}\u{1b}four"#, #"five\u{9b}six"#]
+        #expect(parts.filter { !text.contains($0) } == [])
+        #expect(text.hasSuffix(isJSON ? "}" : "two"))
     }
 }
 

@@ -1,3 +1,4 @@
+import Daemon
 import Glibc
 import Logging
 import Raft
@@ -36,8 +37,8 @@ enum FailureText {
     }
 }
 
-/// Ends the process at once, without flushing any buffer: after a failed write, nothing more may
-/// reach the disk.
+/// Ends the process at once, without flushing any buffer but the log's: after a failed write,
+/// nothing more may reach the data directory.
 struct FatalExit: Sendable {
     let logger: Logger
 
@@ -46,6 +47,7 @@ struct FatalExit: Sendable {
 
     func end(_ text: String) -> Never {
         logger.critical("\(text)")
+        HostProcess.finish(milliseconds: DaemonLimits.fatalFlushMilliseconds)
         _exit(Self.exitCode)
     }
 }

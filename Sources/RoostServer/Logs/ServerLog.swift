@@ -1,21 +1,34 @@
 import Disk
 package import Logging
+import SafeText
 import Synchronization
 
-/// Logs to standard error, as text or JSON lines.
+/// Logs to standard error and to `LogCopies`, as text or JSON lines.
 package enum ServerLog {
     /// Call once, before the first logger is created.
     /// - Returns: the level of all loggers; it can change while the server runs.
     package static func bootstrap(_ configuration: ServerConfiguration) -> SharedLogLevel {
         let level = SharedLogLevel(configuration.logLevel)
         let isJSON = configuration.isLogJSON
-        LoggingSystem.bootstrap { label in
-            let handler: any LogHandler =
-                isJSON
-                ? JSONLineHandler(label: label) : StreamLogHandler.standardError(label: label)
-            return SharedLevelHandler(handler: handler, level: level, escapes: !isJSON)
+        LoggingSystem.bootstrap {
+            LineHandler(label: $0, isJSON: isJSON, level: level, write: write)
         }
         return level
+    }
+
+    static func write(_ line: String, level: Logger.Level) {
+        // A line that cannot be written is dropped: a full disk must not end the node.
+        try? StandardStream.error.write(line + "\n")
+        LogCopies.append(line, level: level)
+    }
+
+    /// Says why the process ends, except on standard error.
+    static func logToCopies(_ error: any Error, isJSON: Bool) {
+        let level = SharedLogLevel(.critical)
+        let logger = Logger(label: "roost") {
+            LineHandler(label: $0, isJSON: isJSON, level: level, write: LogCopies.append)
+        }
+        logger.critical("\(error)")
     }
 }
 
@@ -43,46 +56,22 @@ package final class SharedLogLevel: Sendable {
     }
 }
 
-/// A handler that follows the shared level.
-struct SharedLevelHandler: LogHandler {
-    var handler: any LogHandler
-    let level: SharedLogLevel
-    /// Whether `handler` writes texts as they are, which may come from clients and peers.
-    let escapes: Bool
+/// Makes one line of each event, whatever texts of clients and peers it has.
+struct LineHandler: LogHandler {
+    /// Gets a line without its end.
+    typealias Write = @Sendable (String, Logger.Level) -> Void
 
+    let label: String
+    let isJSON: Bool
+    let level: SharedLogLevel
+    let write: Write
+    var metadata: Logger.Metadata = [:]
+
+    /// A single logger's level cannot be changed.
     var logLevel: Logger.Level {
         get { level.level }
-        set { handler.logLevel = newValue }
+        set {}
     }
-
-    var metadata: Logger.Metadata {
-        get { handler.metadata }
-        set { handler.metadata = newValue }
-    }
-
-    subscript(metadataKey key: String) -> Logger.Metadata.Value? {
-        get { handler[metadataKey: key] }
-        set { handler[metadataKey: key] = newValue }
-    }
-
-    func log(event: LogEvent) {
-        var event = event
-        if escapes {
-            event.message = "\(PrintableText.escaping(event.message.description))"
-            event.metadata = event.metadata?.mapValues {
-                .string(PrintableText.escaping($0.description))
-            }
-        }
-        handler.log(event: event)
-    }
-}
-
-/// Writes one JSON object per line: time (milliseconds since 1970), level, label, message, then the
-/// metadata as strings.
-struct JSONLineHandler: LogHandler {
-    let label: String
-    var logLevel = Logger.Level.info
-    var metadata: Logger.Metadata = [:]
 
     subscript(metadataKey key: String) -> Logger.Metadata.Value? {
         get { metadata[key] }
@@ -90,17 +79,39 @@ struct JSONLineHandler: LogHandler {
     }
 
     func log(event: LogEvent) {
+        if isJSON {
+            return write(SafeText.PrintableText.escapingJSON(json(of: event)), event.level)
+        }
+        let stream = TextLine(level: event.level, destination: write)
+        var text = StreamLogHandler(label: label, stream: stream)
+        text.metadata = metadata
+        text.log(event: event)
+    }
+
+    /// Takes the line that swift-log has formatted.
+    private struct TextLine: TextOutputStream {
+        let level: Logger.Level
+        let destination: Write
+
+        func write(_ text: String) {
+            let line = String(text.unicodeScalars.dropLast())
+            destination(SafeText.PrintableText.escaping(line), level)
+        }
+    }
+
+    /// Time (milliseconds since 1970), level, label, message, then the metadata as strings.
+    private func json(of event: LogEvent) -> String {
         var line = "{\"time\":\(HostClock.wall()),\"level\":\"\(event.level)\""
         line += ",\"label\":\(Self.quoted(label)),\"message\":\(Self.quoted("\(event.message)"))"
         let all = metadata.merging(event.metadata ?? [:]) { _, new in new }
         for (key, value) in all.sorted(by: { $0.key < $1.key }) {
             line += ",\(Self.quoted(key)):\(Self.quoted("\(value)"))"
         }
-        // A line that cannot be written is dropped: a full disk must not end the node.
-        try? StandardStream.error.write(line + "}\n")
+        return line + "}"
     }
 
-    static func quoted(_ text: String) -> String {
+    /// Other control characters are escaped with the whole line.
+    private static func quoted(_ text: String) -> String {
         var quoted = "\""
         for scalar in text.unicodeScalars {
             switch scalar {
@@ -109,9 +120,6 @@ struct JSONLineHandler: LogHandler {
             case "\n": quoted += "\\n"
             case "\r": quoted += "\\r"
             case "\t": quoted += "\\t"
-            case _ where scalar.value < 0x20:
-                let digits = String(scalar.value, radix: 16)
-                quoted += "\\u" + String(repeating: "0", count: 4 - digits.count) + digits
             default: quoted.unicodeScalars.append(scalar)
             }
         }

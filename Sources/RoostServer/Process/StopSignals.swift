@@ -1,4 +1,5 @@
 import Console
+import Daemon
 import Disk
 import Glibc
 import Logging
@@ -32,13 +33,18 @@ struct StopSignals: Service {
         let hangups = AsyncStream.makeStream(of: Void.self, bufferingPolicy: .bufferingNewest(1))
         (self.stops, self.hangups) = (stops.stream, hangups.stream)
         let state = state
+        let notifier = ServiceNotifier(logger: logger)
         do throws(DiskError) {
             try ServiceProcess.listenToSignals { signal in
                 if signal == SIGHUP {
                     hangups.continuation.yield()
-                } else if state.phase.withLock({ $0 == .starting }) {
+                    return
+                }
+                notifier.stopping()
+                if state.phase.withLock({ $0 == .starting }) {
                     let name = signal == SIGINT ? "SIGINT" : "SIGTERM"
                     logger.notice("stopped while starting", metadata: ["signal": "\(name)"])
+                    HostProcess.finish()
                     // No client was served yet, and the files are consistent at any time.
                     _exit(EXIT_SUCCESS)
                 } else {

@@ -1,0 +1,68 @@
+import Console
+import Daemon
+import Disk
+package import Logging
+import Settings
+import Synchronization
+
+/// What surrounds the run of a server or an agent: its log's destinations and its PID file.
+package enum HostProcess {
+    private static let pidFile = Mutex<PIDFile?>(nil)
+
+    /// Call it once, before the first logger is created.
+    /// - Parameter body: runs the server or agent.
+    /// - Throws: `ConfigurationError` if a file cannot be created, or what `body` throws.
+    package static func run(
+        _ configuration: ServerConfiguration,
+        body: (SharedLogLevel, Logger) async throws -> Void
+    ) async throws {
+        let level = ServerLog.bootstrap(configuration)
+        let logger = Logger(label: "roost")
+        defer { finish() }
+        do {
+            try LogCopies.open(configuration.settings, logger: logger)
+            configuration.warnings.forEach { logger.warning("\($0)") }
+            try createPIDFile(configuration.settings)
+            try await body(level, logger)
+        } catch {
+            // The command prints it on standard error.
+            ServerLog.logToCopies(error, isJSON: configuration.isLogJSON)
+            throw error
+        }
+    }
+
+    /// Removes the PID file and writes the last log lines; for every way in which the process ends.
+    static func finish(milliseconds: Int64 = DaemonLimits.flushMilliseconds) {
+        do throws(DiskError) { try pidFile.withLock { $0.take() }?.remove() } catch {
+            let logger = Logger(label: "roost")
+            logger.warning("failed to remove the PID file", metadata: ["error": "\(error)"])
+        }
+        LogCopies.close(milliseconds: milliseconds)
+    }
+
+    private static func createPIDFile(_ settings: ResolvedSettings) throws {
+        let path = settings.text(.pidFile)
+        guard !path.isEmpty else { return }
+        let file: PIDFile?
+        do throws(DiskError) { file = try PIDFile.create(at: path) } catch {
+            // Unlike a wrong path, a full disk may be over at the next start.
+            if error.isDiskFull { throw StartupError.state("failed to write \(error)") }
+            throw settings.unwritable(.pidFile, because: SystemError(code: error.code))
+        }
+        guard let file else {
+            throw StartupError.state(
+                "\(path) is the PID file of a running process; stop it, or set another "
+                    + Setting.pidFile.flag
+            )
+        }
+        pidFile.withLock { $0 = file }
+    }
+}
+
+extension ResolvedSettings {
+    /// The error for a setting that names a file which cannot be created.
+    func unwritable(_ setting: Setting, because error: SystemError) -> ConfigurationError {
+        let wanted = "a file that this user can write, in a directory that exists (\(error.text))"
+        return .value(setting, text(setting), wanted: wanted, source: entry(setting).source)
+    }
+}
