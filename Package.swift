@@ -316,8 +316,8 @@ let package = Package(
             "LocalAgent",
             [
                 "HealthChecks", "ConsulProtocol", "Commands", "Bytes", "Disk", "Console",
-                "DNSServer", "ServerMetrics", "UnixSockets", "AcceptControl", logging, nioCore,
-                nioPosix, nioSSL, nioTLS,
+                "DNSServer", "ServerMetrics", "UnixSockets", "AcceptControl", "TransportSecurity",
+                logging, nioCore, nioPosix, nioSSL, nioTLS,
             ]
         ),
         module("Console", ["CSpawn", "Disk"]),
@@ -512,7 +512,10 @@ let package = Package(
         ),
         tests(
             "TransportSecurityTests",
-            ["TransportSecurity", crypto, logging, nioCore, nioEmbedded, nioSSL, swiftASN1, x509]
+            [
+                "TransportSecurity", crypto, logging, nioCore, nioEmbedded, nioSSL, nioTLS,
+                swiftASN1, x509,
+            ]
         ),
         tests("AcceptControlTests", ["AcceptControl", logging, nioCore, nioEmbedded]),
         tests(

@@ -23,7 +23,6 @@ struct SettingTranslation {
         self.keys = keys
         self.role = role
         self.interfaces = interfaces
-        result.agent = AgentKeys(keys)
         for assignment in keys.all { try translate(assignment) }
         try translateAddresses()
         try translateCluster()

@@ -4,7 +4,6 @@ package import Settings
 package struct TranslatedSettings: Sendable {
     package var values: [Setting: GivenValue] = [:]
     package var definitions = ConsulDefinitions()
-    package var agent = AgentKeys(MergedKeys())
     /// Files of the directories with other extensions.
     package var skippedFiles: [String] = []
     private var absent: [(key: String, reason: String)] = []

@@ -3,7 +3,6 @@ import ClientPorts
 package import Commands
 package import ConsulProtocol
 package import DNSServer
-import NIOSSL
 package import UnixSockets
 
 /// All settings of an agent, checked.
@@ -146,58 +145,5 @@ package enum ServerAddresses {
         guard var address = HostPort(rest) else { return nil }
         if peerPorts.contains(address.port) { address.port = port }
         return address
-    }
-}
-
-/// TLS towards the servers.
-package struct ServerSecurity: Sendable {
-    let context: NIOSSLContext
-    /// The name in the servers' certificates; nil: the host of each address.
-    let serverName: String?
-    /// A name that is accepted from a server that is known by its IP address, beside that address.
-    package var roleName: String?
-
-    /// - Parameters:
-    ///   - authority: path of the CA certificates (PEM); nil: the system's.
-    ///   - certificate: path of this machine's certificate, for servers that require one.
-    package init(
-        authority: String?,
-        certificate: String?,
-        key: String?,
-        serverName: String?,
-        verifies: Bool = true
-    ) throws(AgentError) {
-        var configuration = TLSConfiguration.makeClientConfiguration()
-        configuration.minimumTLSVersion = .tlsv12
-        if !verifies { configuration.certificateVerification = .none }
-        if let authority {
-            configuration.trustRoots = .certificates(try Self.certificates(authority))
-        }
-        if let certificate, let key {
-            let chain = try Self.certificates(certificate)
-            configuration.certificateChain = chain.map { .certificate($0) }
-            do {
-                configuration.privateKey = .privateKey(
-                    try NIOSSLPrivateKey(file: key, format: .pem)
-                )
-            } catch { throw .security(path: key, reason: "invalid PEM private key: \(error)") }
-        }
-        do { context = try NIOSSLContext(configuration: configuration) } catch {
-            throw .security(path: certificate ?? authority ?? "TLS", reason: "\(error)")
-        }
-        self.serverName = serverName
-    }
-
-    private static func certificates(_ path: String) throws(AgentError) -> [NIOSSLCertificate] {
-        do { return try NIOSSLCertificate.fromPEMFile(path) } catch {
-            throw .security(path: path, reason: "invalid PEM certificate: \(error)")
-        }
-    }
-
-    /// The name to verify. A certificate for the connection's IP address is accepted too.
-    func name(of host: String) -> String? {
-        if let serverName { return serverName }
-        let isAddress = host.contains(":") || host.allSatisfy { $0.isNumber || $0 == "." }
-        return isAddress ? roleName : host
     }
 }

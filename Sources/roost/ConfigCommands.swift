@@ -89,7 +89,7 @@ struct ConfigCheck: AsyncParsableCommand {
                 throw CommandFailure.configuration(errors.joined(separator: "; "))
             }
             guard settings.role == .agent else {
-                return settings.warnings + (try await settings.checkCredentials())
+                return settings.warnings + (try await settings.security.checkFiles())
             }
             let security = try ClientSecurity.parse([]).resolved(
                 ProcessInfo.processInfo.environment

@@ -150,9 +150,7 @@ import Testing
             }
             let source = SettingSource.consul(key: name, place: "a.hcl:1")
             let isTranslated = result.values.values.contains { $0.source == source }
-            let isRead =
-                role == .agent
-                && (result.agent != AgentKeys(MergedKeys()) || name.hasSuffix("_registration"))
+            let isRead = role == .agent && name.hasSuffix("_registration")
             let isWarnedOf = result.warnings.contains { $0.contains(name) }
             #expect(isTranslated || isRead || isWarnedOf, "\(name) is dropped")
         }

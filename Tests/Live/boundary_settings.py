@@ -33,7 +33,7 @@ TEXT_SETTINGS = {
     **dict.fromkeys(words("join retryJoin dnsRecursors servers dnsServers"), ADDRESSES),
     **dict.fromkeys(words("tlsCert tlsKey tlsCa peerKeyFile backupDirectory traceFile logFile pidFile"), PATHS),
     **dict.fromkeys(words("name datacenter fourLetterWords logLevel logFormat nodeId syslogFacility"), TEXTS),
-    **dict.fromkeys(words("httpsClientAuth zookeeperClientAuth peerTls peerKey"), TEXTS),
+    **dict.fromkeys(words("httpsClientAuth zookeeperClientAuth peerTls peerKey tlsMinVersion tlsCipherSuites"), TEXTS),
     **dict.fromkeys(words("aclDefaultPolicy aclInitialManagementToken aclDefaultToken aclDnsToken aclAgentToken"), TEXTS),
     **dict.fromkeys(words("dnsDomain dnsAltDomain dnsRecursorStrategy"), TEXTS),
     **dict.fromkeys(words("httpSocketUser httpSocketGroup httpSocketMode"), TEXTS + digits()),

@@ -203,16 +203,17 @@ def test_a_token_without_rights_is_told_what_a_server_tells_it(configured, tmp_p
 
 def test_servers_are_verified_by_the_name_of_their_role(launch, configured, tmp_path):
     authority, port = certificates.Authority(tmp_path / "ca"), free_port()
-    paper = authority.openssl("server", 1, "subjectAltName=DNS:server.dc1.consul")
+    paper = authority.openssl("host", 1, "subjectAltName=IP:127.0.0.1")
     server = launch(arguments=[*certificates.arguments(paper, None), f"--https-port={port}"])
     trust = f'ca_file = "{authority.certificate}"\nverify_outgoing = true\n'
     agent = configured(server, trust)
     agent.servers = f"127.0.0.1:{port}"
+    agent.start().stop()
+    agent.write(trust + "verify_server_hostname = true")
     agent.spawn()
     eventually(lambda: "TLS handshake failed" in agent.log())
-    agent.stop()
-    agent.write(trust + "verify_server_hostname = true")
-    agent.start()
+    paper.replace(authority.openssl("server", 1, "subjectAltName=DNS:server.dc1.consul"))
+    agent.wait_until_serving()
 
 
 def test_a_unit_of_systemd_is_checked(launch, configured, tmp_path):

@@ -3,6 +3,7 @@ import HealthChecks
 import Logging
 import NIOCore
 import NIOTLS
+import TransportSecurity
 
 /// A connection to a server. It serves one request at a time, and returns to the pool after each.
 final class ServerConnection: ChannelInboundHandler {
@@ -144,6 +145,8 @@ final class ServerConnection: ChannelInboundHandler {
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
         let reason = NetworkErrorText.reason(error)
         if opened != nil { return fail(.system("TLS handshake failed: \(reason)")) }
+        // In TLS 1.3 a server rejects this agent's certificate after the handshake.
+        if error is TLSFailure { pool?.failed(server, error: error) }
         pool?.logger.debug(
             "connection to server failed",
             metadata: ["server": "\(server.text)", "error": "\(reason)"]

@@ -4,7 +4,6 @@ import HealthChecks
 import Logging
 import NIOCore
 import NIOPosix
-import NIOSSL
 
 /// Connections to the servers, which are reused.
 ///
@@ -22,7 +21,7 @@ final class ServerPool {
 
     let eventLoop: any EventLoop
     private let limits: AgentLimits
-    private let security: ServerSecurity?
+    private var security: ServerSecurity?
     private let clock: () -> Moment
     let logger: Logger
     private var links: [HostPort: Links] = [:]
@@ -148,6 +147,14 @@ final class ServerPool {
 
     // MARK: Connections
 
+    /// New connections use the certificates of a reload.
+    func use(_ new: ServerSecurity?) {
+        guard (new == nil) == (security == nil) else {
+            return logger.error("TLS to the servers is turned on or off only by a restart")
+        }
+        security = new
+    }
+
     /// Hands over an unused connection, or a new one.
     func open(_ server: HostPort, _ done: @escaping (Result<ServerConnection, AgentError>) -> Void)
     {
@@ -182,11 +189,7 @@ final class ServerPool {
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
                     guard let security else { return }
-                    let handler = try NIOSSLClientHandler(
-                        context: security.context,
-                        serverHostname: security.name(of: server.host)
-                    )
-                    try channel.pipeline.syncOperations.addHandler(handler)
+                    try security.addHandlers(to: channel, host: server.host)
                 }
             }
         // The resolver has threads of its own, which an address does not need.
@@ -222,7 +225,7 @@ final class ServerPool {
         after(limits.connectMilliseconds) { [weak connection] in connection?.expireOpening() }
     }
 
-    private func failed(_ server: HostPort, error: any Error) {
+    func failed(_ server: HostPort, error: any Error) {
         let now = clock().monotonic
         let isNews = list.isHealthy(server, now: now)
         list.failed(server, now: now)

@@ -4,7 +4,6 @@ import Disk
 import PeerTransport
 import RaftStore
 package import Settings
-package import TransportSecurity
 
 extension ServerConfiguration {
     /// The effective value of a setting that means "automatic"; nil for others.
@@ -82,7 +81,7 @@ extension ServerConfiguration {
 
     /// Those that concern agents too.
     package var commonWarnings: [String] {
-        var warnings = sources.variables.warnings
+        var warnings = sources.variables.warnings + security.warnings
         let others = cluster.filter { $0.name != name && !Self.isLoopback($0.address.host) }
         if Self.isLoopback(bind), let other = others.first {
             warnings.append(
@@ -133,14 +132,5 @@ extension ServerConfiguration {
             path: "ulimit -v",
             reason: "\(bytes >> 20) MiB of virtual memory are too few; allow \(least >> 20) or more"
         )
-    }
-
-    /// Reads peer keys, certificate, key and authorities as at startup; returns the warnings.
-    package func checkCredentials() async throws(CredentialError) -> [String] {
-        _ = try security.peerKeys.policy()
-        guard let files = security.files else { return [] }
-        let role = security.peers == .off ? nil : ClusterRole(datacenter: datacenter)
-        let now = HostClock.wall() / 1_000
-        return try await Credentials.read(files, role: role, now: now).warnings
     }
 }

@@ -11,8 +11,6 @@ package struct ConsulSource: Sendable {
     /// Whether the files' checks may be commands.
     var allowsScripts = false
 
-    /// What only a client agent reads.
-    package var agent: AgentKeys { settings.agent }
     /// The services and checks that the files define, as they were at startup.
     package var definitions: ConsulDefinitions { settings.definitions }
 

@@ -153,7 +153,8 @@ package struct ServerConfiguration: Sendable {
         logLevel = try Self.logLevel(settings)
         isLogJSON = settings.text(.logFormat) == "json"
         security = try SecuritySettings(reading: settings)
-        guard httpPort != nil || security.httpsPort != nil || access.http.socket != nil else {
+        let servesHTTP = httpPort != nil || security.httpsPort != nil || access.http.socket != nil
+        guard servesHTTP || settings.role == .agent else {
             throw .value(.httpPort, "-1", wanted: "a port, unless \(Setting.httpsPort.flag) is set")
         }
         slowOperationMilliseconds = settings.number(.slowOperationMilliseconds)
