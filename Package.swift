@@ -244,7 +244,7 @@ let package = Package(
             "DNSServer",
             [
                 "DNSProtocol", "Replica", "StateMachine", "Commands", "Bytes", "ServerMetrics",
-                deque, logging, nioCore, nioPosix,
+                "Console", "Disk", "Watches", deque, logging, nioCore, nioPosix,
             ]
         ),
         module(
@@ -295,17 +295,13 @@ let package = Package(
         module(
             "RoostServer",
             [
-                "ClusterMembers", "NodeMetrics", "RequestTracing", "SafeText",
-                "ZooKeeperServer", "ZooKeeperProtocol", "ConsulServer", "ConsulProtocol",
-                "DNSServer", "DNSProtocol", "ConsulConfiguration", "PeerTransport",
-                "TransportSecurity", "Settings",
-                "PeerProtocol", "Disk", "Console", "UnixSockets",
-                "Membership", "AcceptControl",
-                "Replica", "RaftStore", "StateMachine", "Watches", "Backup", "HealthChecks",
-                "Raft", "LMDB", "Commands", "Bytes", "ServerMetrics", coreMetrics,
-                logging, nioConcurrency, nioCore,
-                nioPosix, serviceLifecycle, crypto,
-                tracing,
+                "ClusterMembers", "NodeMetrics", "RequestTracing", "SafeText", "ZooKeeperServer",
+                "ZooKeeperProtocol", "ConsulServer", "ConsulProtocol", "DNSServer", "DNSProtocol",
+                "ConsulConfiguration", "PeerTransport", "TransportSecurity", "Settings",
+                "PeerProtocol", "Disk", "Console", "UnixSockets", "Membership", "AcceptControl",
+                "Replica", "RaftStore", "StateMachine", "Watches", "Backup", "HealthChecks", "Raft",
+                "LMDB", "Commands", "Bytes", "ServerMetrics", "ClientPorts", "Daemon", coreMetrics,
+                logging, nioConcurrency, nioCore, nioPosix, serviceLifecycle, crypto, tracing,
             ],
             exclude: ["Docs.docc"]
         ),
@@ -317,10 +313,12 @@ let package = Package(
             [
                 "HealthChecks", "ConsulProtocol", "Commands", "Bytes", "Disk", "Console",
                 "DNSServer", "ServerMetrics", "UnixSockets", "AcceptControl", "TransportSecurity",
-                logging, nioCore, nioPosix, nioSSL, nioTLS,
+                "ClientPorts", "Daemon", logging, nioCore, nioPosix, nioSSL, nioTLS,
             ]
         ),
         module("Console", ["CSpawn", "Disk"]),
+        module("Daemon", ["Console", "Disk", "Bytes", logging]),
+        module("ClientPorts", ["Console", "Bytes", logging, nioCore, nioPosix]),
         command(
             "roost",
             [
@@ -517,6 +515,8 @@ let package = Package(
                 swiftASN1, x509,
             ]
         ),
+        tests("DaemonTests", ["Daemon", "Console", "Disk", logging]),
+        tests("ClientPortsTests", ["ClientPorts", logging, nioCore, nioPosix]),
         tests("AcceptControlTests", ["AcceptControl", logging, nioCore, nioEmbedded]),
         tests(
             "CommandLineTests",

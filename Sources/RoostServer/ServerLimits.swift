@@ -57,8 +57,8 @@ enum ServerLimits {
     static let registerRetryMilliseconds = 200
     /// How often the services of configuration files look whether the cluster's level has risen.
     static let levelPollMilliseconds = 50
-    /// A free port must be free for TCP and UDP.
-    static let freePortAttemptsMax = 16
+    /// A node that waits so long for its cluster tells the service manager that it has started.
+    static let waitingReadyMilliseconds = 2_000
     /// Timeout of membership changes and leadership transfers, and the polling interval.
     static let operationMilliseconds: Int64 = 10_000
     /// Timeout of the node's own proposals and barriers.

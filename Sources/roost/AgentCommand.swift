@@ -41,15 +41,14 @@ struct AgentCommand: AsyncParsableCommand, SettingCommand {
         do {
             let security = try tls.resolved(ProcessInfo.processInfo.environment)
             let configuration = try AgentConfiguration(settings, security: security)
-            _ = ServerLog.bootstrap(settings)
-            let logger = Logger(label: "roost")
-            settings.warnings.forEach { logger.warning("\($0)") }
-            let agent = MachineAgent(configuration: configuration, logger: logger) {
-                let settings = try ServerConfiguration.load(from: sources)
-                settings.definitionErrors.forEach { logger.warning("\($0)") }
-                return try AgentConfiguration(settings, security: security)
+            try await HostProcess.run(settings) { _, logger in
+                let agent = MachineAgent(configuration: configuration, logger: logger) {
+                    let settings = try ServerConfiguration.load(from: sources)
+                    settings.definitionErrors.forEach { logger.warning("\($0)") }
+                    return try AgentConfiguration(settings, security: security)
+                }
+                try await agent.run()
             }
-            try await agent.run()
         } catch let failure as CommandFailure {
             throw failure.reported()
         } catch let error as ConfigurationError {

@@ -45,6 +45,9 @@ extension AgentConfiguration {
         enableScriptChecks = settings.bool(.enableScriptChecks)
         enableLocalScriptChecks = settings.bool(.enableLocalScriptChecks)
         leavesOnStop = settings.bool(.leaveOnTerminate)
+        if settings.isGiven(.skipLeaveOnInterrupt) {
+            leavesOnInterrupt = !settings.bool(.skipLeaveOnInterrupt)
+        }
         add(common.consul?.definitions ?? ConsulDefinitions())
         if let objection { throw CommandFailure.configuration(objection) }
     }

@@ -43,20 +43,20 @@ struct ServerCommand: AsyncParsableCommand, SettingCommand {
         do {
             try ServerConfiguration.checkAddressSpace()
             defer { removeDevelopmentData(settings) }
-            let logLevel = ServerLog.bootstrap(settings)
-            settings.warnings.forEach { Logger(label: "roost").warning("\($0)") }
-            let registry = MetricsRegistry()
-            MetricsSystem.bootstrap(registry)
-            let tracer = try FileTracer.bootstrap(settings)
-            let server = Server(
-                configuration: settings,
-                registry: registry,
-                logLevel: logLevel,
-                tracer: tracer,
-                logger: Logger(label: "roost")
-            )
-            defer { tracer?.close() }
-            try await server.run()
+            try await HostProcess.run(settings) { logLevel, logger in
+                let registry = MetricsRegistry()
+                MetricsSystem.bootstrap(registry)
+                let tracer = try FileTracer.bootstrap(settings)
+                let server = Server(
+                    configuration: settings,
+                    registry: registry,
+                    logLevel: logLevel,
+                    tracer: tracer,
+                    logger: logger
+                )
+                defer { tracer?.close() }
+                try await server.run()
+            }
         } catch let error as ConfigurationError {
             throw CommandFailure.configuration("\(error)").reported()
         } catch let error as StartupError where error.isConfiguration {

@@ -220,7 +220,6 @@ extension KeyGroup {
             text: "locality.region locality.zone"
         ),
         KeyGroup(.absent("a node's ID is random, or node_id"), trueFlag: "disable_host_node_id"),
-        KeyGroup(.absent("SIGINT does what SIGTERM does"), trueFlag: "skip_leave_on_interrupt"),
         KeyGroup(.absent("there is no consul exec"), trueFlag: "disable_remote_exec"),
         KeyGroup(.absent("there is no /debug/pprof"), flag: "enable_debug"),
         KeyGroup(

@@ -152,6 +152,7 @@ package struct ServerConfiguration: Sendable {
             ? nil : .init(directory: backupDirectory, intervalSeconds: interval, keptMax: kept)
         logLevel = try Self.logLevel(settings)
         isLogJSON = settings.text(.logFormat) == "json"
+        _ = try LogCopies.facility(in: settings)
         security = try SecuritySettings(reading: settings)
         let servesHTTP = httpPort != nil || security.httpsPort != nil || access.http.socket != nil
         guard servesHTTP || settings.role == .agent else {

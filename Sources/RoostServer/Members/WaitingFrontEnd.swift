@@ -1,6 +1,7 @@
 import Bytes
 import ClusterMembers
 import ConsulServer
+import Daemon
 import Disk
 import Logging
 import Membership
@@ -18,6 +19,7 @@ struct WaitingFrontEnd {
     private let loops: ClientLoops
     private let listeners: [Listener]
     private let invitations: PendingCount
+    private let readiness: Task<Void, any Error>
 
     private final class PendingCount: Sendable {
         let count = Atomic<Int>(0)
@@ -62,8 +64,16 @@ struct WaitingFrontEnd {
         return WaitingFrontEnd(
             loops: loops,
             listeners: [zooKeeper, consul],
-            invitations: invitations
+            invitations: invitations,
+            readiness: Task { try await reportReadiness() }
         )
+    }
+
+    /// `systemctl start` must return, or the other servers might never be started. A node that
+    /// finds its cluster at once is ready only when it serves.
+    private static func reportReadiness() async throws {
+        try await Task.sleep(for: .milliseconds(ServerLimits.waitingReadyMilliseconds))
+        ServiceNotifier(logger: Logger(label: "roost")).ready(status: "waiting for its cluster")
     }
 
     private static func settings(
@@ -109,6 +119,7 @@ struct WaitingFrontEnd {
     /// Frees the ports. The event loop ends later, when accepted requests have their responses: a
     /// `consul join` may wait for the timeouts of its own.
     func close() async throws {
+        readiness.cancel()
         for listener in listeners { try await listener.close() }
         let (loops, invitations) = (self.loops, self.invitations)
         Task {

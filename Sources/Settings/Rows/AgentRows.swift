@@ -1,6 +1,6 @@
 extension Setting {
     static let agentRows: [Setting] = [
-        servers, dnsServers, aclAgentToken, leaveOnTerminate,
+        servers, dnsServers, aclAgentToken, leaveOnTerminate, skipLeaveOnInterrupt,
     ]
 
     package static let servers = Setting(
@@ -37,5 +37,14 @@ extension Setting {
         for: .agents,
         consul: .key("leave_on_terminate"),
         help: "true: leave the catalog when stopped, which ends this machine's sessions."
+    )
+
+    package static let skipLeaveOnInterrupt = Setting(
+        "skipLeaveOnInterrupt",
+        topic: .agent,
+        kind: .bool(false),
+        for: .agents,
+        consul: .key("skip_leave_on_interrupt"),
+        help: "true: stay in the catalog at SIGINT; false: leave it. Unless set: as at SIGTERM."
     )
 }
