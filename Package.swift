@@ -124,7 +124,7 @@ let testFixtures: [String: [String]] = ["RaftTests": ["Transcripts"]]
 /// them.
 let fuzz = [
     "ZooKeeperFrame", "HTTPRequest", "DNSMessage", "LogRecord", "PeerFrame", "Snapshot",
-    "ConsulConfigurationText", "CheckResponse",
+    "ConsulConfigurationText", "CheckResponse", "HTTPBody",
 ]
 .compactMap { name -> Target? in
     let path = "Fuzz/\(name)"

@@ -28,6 +28,8 @@ package struct AgentConfiguration: Sendable {
     /// What responses say of clients without rights.
     package var defaultPolicy = DefaultPolicy.allow
     package var datacenter = "dc1"
+    /// Whether servers of another datacenter are refused: true if one was given.
+    package var requiresDatacenter = false
     /// HTTP addresses of servers, see `ServerAddresses`. Others are learned from the catalog.
     package var servers: [HostPort]
     /// DNS addresses of servers; empty: port 8600 of all servers.

@@ -36,6 +36,7 @@ extension AgentConfiguration {
         nameServers = try Self.addresses(settings.text(.dnsServers), port: ServerAddresses.namePort)
         pollMicroseconds = common.pollMicroseconds
         datacenter = common.datacenter
+        requiresDatacenter = settings.isGiven(.datacenter)
         advertise = Self.advertised(by: settings)
         nodeID = common.node.id
         metadata = common.node.metadata

@@ -101,7 +101,8 @@ final class NameRelay {
     private func ask(_ id: UInt16) {
         guard var entry = pending[id] else { return }
         guard entry.asked.count < limits.nameAttemptsMax,
-            let server = servers.next(after: entry.asked) ?? entry.asked.first
+            let server = servers.next(after: entry.asked)
+                ?? entry.asked.first(where: servers.mayAsk)
         else { return fail(id) }
         entry.asked.append(server)
         // Each attempt has twice the time of the one before: a server may have to ask others.

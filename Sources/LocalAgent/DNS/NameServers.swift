@@ -39,10 +39,17 @@ final class NameServers {
         var passed = addresses.filter { tried.contains($0.value) }.map(\.key)
         let now = agent.now().monotonic
         while let server = list.next(after: passed, now: now) {
-            if let address = addresses[server] { return address }
+            if let address = addresses[server], agent.pool.allowsDNS(to: server.host) {
+                return address
+            }
             passed.append(server)
         }
         return nil
+    }
+
+    /// False for a server that is not of the agent's cluster.
+    func mayAsk(_ address: SocketAddress) -> Bool {
+        server(at: address).map { agent.pool.allowsDNS(to: $0.host) } ?? true
     }
 
     func responded(_ address: SocketAddress) {

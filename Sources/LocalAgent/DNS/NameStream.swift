@@ -106,7 +106,7 @@ final class NameStream: ChannelInboundHandler {
     private func ask() {
         guard let query else { return }
         let isOver = asked.count >= limits.nameAttemptsMax
-        let kept = asked.isEmpty ? upstream?.server : nil
+        let kept = upstream.flatMap { asked.isEmpty && servers.mayAsk($0.server) ? $0.server : nil }
         guard !isOver, let server = kept ?? servers.next(after: asked) else {
             agent.counts.unansweredNames += 1
             return answer(NameQuestion.failure(of: query.message))

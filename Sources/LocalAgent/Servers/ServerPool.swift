@@ -47,7 +47,7 @@ final class ServerPool {
         self.clock = clock
         self.logger = logger
         datacenter = configuration.datacenter
-        binding = ClusterBinding(datacenter: datacenter)
+        binding = ClusterBinding(datacenter: configuration.requiresDatacenter ? datacenter : nil)
         list = ServerList(
             configuration.servers,
             pause: configuration.limits.failureMilliseconds,

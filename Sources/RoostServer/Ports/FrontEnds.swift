@@ -3,7 +3,9 @@ import ConsulConfiguration
 import ConsulProtocol
 import ConsulServer
 import Logging
+import Membership
 import NIOCore
+import PeerTransport
 import Raft
 import Replica
 import ServerMetrics
@@ -115,7 +117,12 @@ struct FrontEnds {
             "HTTP",
             logger
         )
-        let policy = configuration.access.http.policy
+        let cluster = ClusterGate(
+            datacenter: configuration.datacenter,
+            foundingID: engine.members.roster.read { $0.foundingID },
+            clusterID: { [members = engine.members] in members.clusterID }
+        )
+        let policy = configuration.access.http.policy.serving(cluster)
         return try await Listener.bind(
             consulEndpoints(configuration, security),
             engine.loops,
@@ -218,6 +225,11 @@ struct FrontEnds {
         settings.datacenter = configuration.datacenter
         settings.tokens = configuration.access.tokens(in: configuration.dataDirectory, logger)
         settings.limits.validatesKeys = configuration.access.validatesKeys
+        settings.limits.valueBytesMax = configuration.keyValueBytesMax
+        settings.limits.transactionBytesMax = configuration.transactionBytesMax
+        settings.configuredNodeID = configuration.node.id
+        settings.nodeMetadata = configuration.node.metadata
+        settings.taggedAddresses = configuration.node.taggedAddresses
         settings.allowsScripts = configuration.enableScriptChecks
         settings.runChecks = { [checks = engine.checks] in checks.run() }
         let networks = ContainerNetworks.current(advertised: settings.address)
