@@ -120,8 +120,8 @@ func tests(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
 /// Folders of test targets that hold recorded answers and transcripts, read from the source tree.
 let testFixtures: [String: [String]] = ["RaftTests": ["Transcripts"]]
 
-/// Tools/fuzz links them with libFuzzer, whose main they have (ROOST_FUZZ); Tools/test compiles
-/// them.
+/// Tools/develop/fuzz links them with libFuzzer, whose main they have (ROOST_FUZZ); Tools/test
+/// compiles them.
 let fuzz = [
     "ZooKeeperFrame", "HTTPRequest", "DNSMessage", "LogRecord", "PeerFrame", "Snapshot",
     "ConsulConfigurationText", "CheckResponse", "HTTPBody",

@@ -1,6 +1,6 @@
 import FuzzEntry
 
-/// libFuzzer's entry: `Tools/fuzz CheckResponse`.
+/// libFuzzer's entry: `Tools/develop/fuzz CheckResponse`.
 @_cdecl("LLVMFuzzerTestOneInput")
 public func fuzz(_ start: UnsafePointer<UInt8>?, _ count: Int) -> CInt {
     let input = unsafe [UInt8](UnsafeBufferPointer(start: start, count: count))

@@ -1,6 +1,6 @@
 import FuzzEntry
 
-/// libFuzzer's entry: `Tools/fuzz HTTPRequest`.
+/// libFuzzer's entry: `Tools/develop/fuzz HTTPRequest`.
 @_cdecl("LLVMFuzzerTestOneInput")
 public func fuzz(_ start: UnsafePointer<UInt8>?, _ count: Int) -> CInt {
     unsafe HTTPRequestEntry.run([UInt8](UnsafeBufferPointer(start: start, count: count)))

@@ -1,6 +1,6 @@
 import FuzzEntry
 
-/// libFuzzer's entry: `Tools/fuzz LogRecord`.
+/// libFuzzer's entry: `Tools/develop/fuzz LogRecord`.
 @_cdecl("LLVMFuzzerTestOneInput")
 public func fuzz(_ start: UnsafePointer<UInt8>?, _ count: Int) -> CInt {
     unsafe LogRecordEntry.run([UInt8](UnsafeBufferPointer(start: start, count: count)))

@@ -1,6 +1,6 @@
 import FuzzEntry
 
-/// libFuzzer's entry: `Tools/fuzz ZooKeeperFrame`.
+/// libFuzzer's entry: `Tools/develop/fuzz ZooKeeperFrame`.
 @_cdecl("LLVMFuzzerTestOneInput")
 public func fuzz(_ start: UnsafePointer<UInt8>?, _ count: Int) -> CInt {
     unsafe ZooKeeperFrameEntry.run([UInt8](UnsafeBufferPointer(start: start, count: count)))

@@ -250,7 +250,7 @@ def consul_dns(settings):
 
 
 class ZooKeeper(Server):
-    """The real one, in the folder that Tools/peers made."""
+    """The real one, in the folder that Tools/develop/peers made."""
 
     kind = "zookeeper"
     root = PEERS_HOME / "trixie"
@@ -282,7 +282,7 @@ class ZooKeeper(Server):
 
 
 class Consul(Server):
-    """The real one, unpacked by Tools/peers."""
+    """The real one, unpacked by Tools/develop/peers."""
 
     kind = "consul"
     node = "n1"

@@ -76,7 +76,7 @@ def test_a_dead_server_leaves_a_socket_that_the_next_one_takes(launch, place, tm
 @pytest.mark.parametrize("words", [["roost", "kv", "get", "a"], ["consul", "kv", "get", "a"]], ids=lambda w: w[0])
 def test_command_lines_use_the_socket(launch, place, words):
     if words[0] == "consul" and not CONSUL:
-        pytest.skip("no consul here; Tools/peers unpacks it")
+        pytest.skip("no consul here; Tools/develop/peers unpacks it")
     server = launch(arguments=[f"--http-socket={place}"])
     ask(tcp(server), "PUT", "/v1/kv/a", b"one")
     binary = {"roost": server.binary, "consul": CONSUL}[words[0]]

@@ -355,7 +355,7 @@ func write(_ entries: [Entry], term: UInt64 = 1, id: UInt64 = 1) -> LogWrite {
     }
 
     /// A server whose disk was full ended with an error when it was told to stop, because it marked
-    /// its data as closed in a new file (found by Tools/faults, five nodes, seed 401).
+    /// its data as closed in a new file (found by Tools/develop/faults, five nodes, seed 401).
     @Test func `the integrity marker is overwritten in place when the data is closed`() throws {
         let directory = ScratchDirectory()
         let marker = IntegrityMarker(directory: directory.path, bootID: "boot")
