@@ -48,7 +48,7 @@ package enum HTTPRequestEntry {
         _ = JSONIndent.indented(writer.bytes)
         _ = try? SessionBody(json: json)
         _ = try? TransactionBody(json: json)
-        _ = try? RegisterBody(json: json).problem()
+        _ = try? RegisterBody(json: json).validationError
         _ = try? DeregisterBody(json: json)
         _ = try? CheckUpdateBody(json: json)
         _ = try? ServiceBody(json: json, form: .agent).definition()

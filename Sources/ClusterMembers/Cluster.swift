@@ -53,7 +53,7 @@ package final class Cluster: Sendable {
             node: log.identity.node,
             foundingID: log.identity.clusterID,
             stored: stored,
-            members: log.standing.members.map(\.entry),
+            members: log.bootstrapRecord.members.map(\.entry),
             level: level,
             run: .random(in: .min ... .max)
         )

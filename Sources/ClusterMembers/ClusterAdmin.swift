@@ -180,7 +180,7 @@ package final class ClusterAdmin: Sendable {
         }
     }
 
-    private func text(of reason: LevelObjection) -> String {
+    private func text(of reason: LevelError) -> String {
         switch reason {
         case .isNewest(let level):
             return "the cluster is at level \(level), the newest that this version knows"

@@ -67,7 +67,7 @@ package struct NewNode {
         try WriteAheadLog.create(
             directory.logPath,
             identity: NodeIdentity(clusterID: founding.id, node: own.node, name: own.name),
-            standing: BootstrapRecord(
+            bootstrapRecord: BootstrapRecord(
                 directoryID: directoryID,
                 hasBegun: true,
                 members: isAlone ? [] : founding.voters.map(BootstrapRecord.Member.init)
@@ -90,7 +90,7 @@ package struct NewNode {
         try WriteAheadLog.create(
             directory.logPath,
             identity: NodeIdentity(clusterID: grant.clusterID, node: grant.node, name: name),
-            standing: BootstrapRecord(
+            bootstrapRecord: BootstrapRecord(
                 directoryID: directoryID,
                 hasBegun: true,
                 members: grant.members.map(BootstrapRecord.Member.init)
@@ -109,8 +109,8 @@ package struct NewNode {
     /// Deletes the log that a version before level 3 created while it waited for the other first
     /// voters. It has no vote and no entry; its directory ID may be known to them.
     package func discardUnbegun(_ log: WriteAheadLog) throws(StoreError) {
-        precondition(!log.standing.hasBegun, "a log that has begun")
-        try file.write(StoredMembership(directoryID: log.standing.directoryID))
+        precondition(!log.bootstrapRecord.hasBegun, "a log that has begun")
+        try file.write(StoredMembership(directoryID: log.bootstrapRecord.directoryID))
         try log.close()
         do {
             try FileSystem.removeDirectory(directory.statePath)
@@ -124,12 +124,14 @@ package struct NewNode {
     package func complete(_ log: WriteAheadLog, isToldToJoin: Bool) throws(StoreError)
         -> StoredMembership
     {
-        guard var stored = try file.read(), stored.directoryID == log.standing.directoryID else {
+        guard var stored = try file.read(), stored.directoryID == log.bootstrapRecord.directoryID
+        else {
             // A restore's directory, or an older version's, where a node that joined knows no IDs.
-            var stored = StoredMembership(directoryID: log.standing.directoryID)
+            var stored = StoredMembership(directoryID: log.bootstrapRecord.directoryID)
             stored.hasLog = true
             stored.hasJoined =
-                isToldToJoin && log.standing.members.contains { $0.directoryID == RandomID.unknown }
+                isToldToJoin
+                && log.bootstrapRecord.members.contains { $0.directoryID == RandomID.unknown }
             return stored
         }
         guard !stored.hasLog else { return stored }

@@ -44,7 +44,7 @@ package struct ConsulDefinitions: Equatable, Sendable {
         var errors = textErrors
         for service in services {
             let body = service.body
-            guard let reason = body.objection ?? body.checks.lazy.compactMap(refusal).first
+            guard let reason = body.validationError ?? body.checks.lazy.compactMap(refusal).first
             else { continue }
             errors.append("\(service.place): service \(Strconv.quoted(body.name.text)): \(reason)")
         }
@@ -54,7 +54,9 @@ package struct ConsulDefinitions: Equatable, Sendable {
             let unknown =
                 known.contains(body.serviceID)
                 ? nil : "ServiceID \(Strconv.quoted(body.serviceID.text)) is in no file"
-            guard let reason = body.objection ?? refusal(of: body) ?? unknown else { continue }
+            guard let reason = body.validationError ?? refusal(of: body) ?? unknown else {
+                continue
+            }
             errors.append("\(check.place): check \(Strconv.quoted(body.name.text)): \(reason)")
         }
         return errors
@@ -144,7 +146,7 @@ struct DefinitionSource: Sendable {
             throw invalid("service", name, "Invalid weight: Passing must be greater than 0")
         }
         for check in body.checks {
-            if let problem = check.probe.problem() { throw invalid("service", name, problem) }
+            if let problem = check.probe.typeError { throw invalid("service", name, problem) }
         }
         return .init(body: body, token: Self.text("token", in: members), place: place)
     }
@@ -162,7 +164,7 @@ struct DefinitionSource: Sendable {
             throw invalid("check", name, "CheckID missing")
         }
         if body.name.bytes.isEmpty { body.name = body.id }
-        if let problem = body.probe.problem() { throw invalid("check", name, problem) }
+        if let problem = body.probe.typeError { throw invalid("check", name, problem) }
         return .init(body: body, token: Self.text("token", in: members), place: place)
     }
 

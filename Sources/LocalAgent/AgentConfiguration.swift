@@ -19,7 +19,7 @@ package struct AgentConfiguration: Sendable {
     package var httpPort: Int? = 8_500
     package var dnsPort: Int? = 8_600
     /// Its recursors and domains are used; nil: all queries go to the servers.
-    package var names: DNSSettings?
+    package var dns: DNSSettings?
     /// Serves the HTTP API too.
     package var socket: UnixSocket?
     package var responseHeaders = ResponseHeaders.none
@@ -33,7 +33,7 @@ package struct AgentConfiguration: Sendable {
     /// HTTP addresses of servers, see `ServerAddresses`. Others are learned from the catalog.
     package var servers: [HostPort]
     /// DNS addresses of servers; empty: port 8600 of all servers.
-    package var nameServers: [HostPort] = []
+    package var dnsServers: [HostPort] = []
     /// The address of this machine in the catalog; "": the one that it has towards the servers.
     package var advertise = ""
     package var metadata: [Metadatum] = []
@@ -127,7 +127,7 @@ package struct AgentTokens: Sendable {
 package enum ServerAddresses {
     package static let plainPort = 8_500
     package static let securePort = 8_501
-    package static let namePort = 8_600
+    package static let dnsPort = 8_600
     private static let peerPorts = 8_300...8_302
 
     /// - Parameter port: stands for a missing one.

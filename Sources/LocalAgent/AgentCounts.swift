@@ -8,8 +8,8 @@ struct AgentCounts {
     var failed: UInt64 = 0
     /// Requests that the agent answered itself.
     var local: UInt64 = 0
-    var names: UInt64 = 0
-    var unansweredNames: UInt64 = 0
+    var dnsQueries: UInt64 = 0
+    var unansweredDNSQueries: UInt64 = 0
 
     func metrics(_ agent: AgentLoop) -> [Metric] {
         let sync = agent.sync.counts
@@ -32,8 +32,12 @@ struct AgentCounts {
             .counter("consul.client.rpc", passed + failed, "Requests for servers."),
             .counter("consul.client.rpc.failed", failed, "Requests that no server answered."),
             .counter("roost.agent.requests.local", local, "Requests answered by the agent."),
-            .counter("roost.agent.names", names, "DNS queries."),
-            .counter("roost.agent.names.failed", unansweredNames, "DNS queries without an answer."),
+            .counter("roost.agent.names", dnsQueries, "DNS queries."),
+            .counter(
+                "roost.agent.names.failed",
+                unansweredDNSQueries,
+                "DNS queries without an answer."
+            ),
             .counter(
                 "roost.agent.sync.comparisons",
                 sync.comparisons,

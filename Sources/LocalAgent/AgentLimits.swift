@@ -74,11 +74,11 @@ package struct AgentLimits: Sendable {
     // MARK: DNS
 
     /// How long a server has to answer before the next one is asked too, and how many are asked.
-    package var nameMilliseconds: Int64 = 300
-    package var nameAttemptsMax = 4
-    package var pendingNamesMax = 4_096
-    package var nameConnectionsMax = 200
-    package var nameIdleMilliseconds: Int64 = 30_000
+    package var dnsMilliseconds: Int64 = 300
+    package var dnsAttemptsMax = 4
+    package var pendingQueriesMax = 4_096
+    package var dnsConnectionsMax = 200
+    package var dnsIdleMilliseconds: Int64 = 30_000
     /// How often the addresses of servers that were given by name are looked up.
     package var resolveMilliseconds: Int64 = 60_000
 

@@ -21,9 +21,9 @@ final class AgentLoop {
     var rights: TokenRights
     var state: LocalState
     private(set) lazy var sync = CatalogSync(self)
-    private(set) lazy var nameServers = NameServers(self)
-    private(set) lazy var nameRelay = NameRelay(self)
-    private(set) lazy var forwarder = configuration.names.flatMap {
+    private(set) lazy var dnsServers = DNSServers(self)
+    private(set) lazy var dnsRelay = DNSRelay(self)
+    private(set) lazy var forwarder = configuration.dns.flatMap {
         Forwarder($0, on: eventLoop, logger: logger, random: random)
     }
     private lazy var heartbeat = Heartbeat(self)
@@ -106,7 +106,7 @@ final class AgentLoop {
         apply(state.restore(stored, services, checks, now: now()))
         sync.compare()
         heartbeat.start()
-        nameServers.start()
+        dnsServers.start()
         sweepLater()
     }
 
@@ -117,8 +117,8 @@ final class AgentLoop {
         isStopped = true
         sync.stop()
         heartbeat.stop()
-        nameRelay.stop()
-        nameServers.stop()
+        dnsRelay.stop()
+        dnsServers.stop()
         aliases.stop()
         deadline?.timer.cancel()
         sweep?.cancel()
@@ -182,7 +182,7 @@ final class AgentLoop {
         var checks: [LocalCheck] = []
         let limits = configuration.limits
         for given in configuration.services {
-            if let reason = given.body.objection ?? refusal(of: given.body.checks) {
+            if let reason = given.body.validationError ?? refusal(of: given.body.checks) {
                 logIgnored(kind: "service", name: given.body.name, reason: reason)
                 continue
             }
@@ -196,7 +196,7 @@ final class AgentLoop {
             checks += found.checks
         }
         for given in configuration.checks {
-            if let reason = given.body.objection ?? refusal(of: [given.body]) {
+            if let reason = given.body.validationError ?? refusal(of: [given.body]) {
                 logIgnored(kind: "check", name: given.body.name, reason: reason)
                 continue
             }
@@ -378,8 +378,8 @@ final class AgentLoop {
         let hosts = records.compactMap { ServerRecord($0)?.host }
         let port = configuration.servers.first?.port ?? ServerAddresses.plainPort
         pool.list.learn(hosts.map { HostPort(host: $0, port: port) })
-        guard configuration.nameServers.isEmpty else { return }
-        nameServers.learn(hosts.map { HostPort(host: $0, port: ServerAddresses.namePort) })
+        guard configuration.dnsServers.isEmpty else { return }
+        dnsServers.learn(hosts.map { HostPort(host: $0, port: ServerAddresses.dnsPort) })
     }
 
     func setToken(_ secret: ByteString, isAgents: Bool) {

@@ -44,11 +44,11 @@ struct AgentPorts: Sendable {
             let datagrams = DatagramSocket.Settings(
                 loop: agent.eventLoop,
                 logger: logger,
-                initialize: { try agent.value.nameRelay.serve(datagrams: $0) }
+                initialize: { try agent.value.dnsRelay.serve(datagrams: $0) }
             )
             let hosts = configuration.dnsBind
             _ = try await ports.add("DNS", hosts: hosts, port: port, datagrams: datagrams) {
-                try agent.value.nameRelay.serve(connection: $0)
+                try agent.value.dnsRelay.serve(connection: $0)
             }
         }
         guard let socket = configuration.socket else { return ports }

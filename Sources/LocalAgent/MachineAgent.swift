@@ -107,7 +107,7 @@ package struct MachineAgent: Sendable {
         control: @escaping @Sendable (AgentControl) -> Void
     ) async throws -> Parts {
         var resolved = self.configuration
-        await resolved.names?.recursors.resolveNames(logger: logger)
+        await resolved.dns?.recursors.resolveNames(logger: logger)
         let (configuration, logger) = (resolved, self.logger)
         let agent = try await loop.submit {
             let agent = AgentLoop(

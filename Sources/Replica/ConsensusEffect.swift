@@ -13,7 +13,7 @@ package enum ConsensusEffect: Sendable {
     /// later effects.
     case handingOver
     /// A peer sent an invalid message, which was ignored.
-    case offended(RaftError)
+    case invalidMessage(RaftError)
     case send([Message])
     /// Send requests of this follower's clients to the leader.
     case forward(to: NodeID, ForwardedRequests)

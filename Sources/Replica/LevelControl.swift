@@ -45,7 +45,7 @@ struct LevelControl {
         for members: [NodeID],
         own: NodeID,
         areStatesEqual: () -> Bool
-    ) -> Result<ClusterLevel, LevelObjection> {
+    ) -> Result<ClusterLevel, LevelError> {
         guard let next = level.next, next <= levelMax else { return .failure(.isNewest(level)) }
         guard isDue else { return .failure(.notReady) }
         let unable = members.filter { $0 != own && peers[$0]?.contains(next) != true }
@@ -55,7 +55,7 @@ struct LevelControl {
 }
 
 /// Why the level stays as it is.
-package enum LevelObjection: Error, Hashable, Sendable {
+package enum LevelError: Error, Hashable, Sendable {
     /// This node knows no higher one.
     case isNewest(ClusterLevel)
     /// The leader has not applied its log yet, or raises the level at this moment.
@@ -91,14 +91,14 @@ extension Consensus {
     }
 
     /// - Returns: why the level stays; nil if the next one is proposed.
-    package mutating func raiseLevel() throws(RaftError) -> LevelObjection? {
+    package mutating func raiseLevel() throws(RaftError) -> LevelError? {
         guard leadership?.role == .leader else { throw .notLeader(leader: leadership?.leader) }
         let states = memberStates
         let result = levelControl.next(for: node.status().membership.members, own: node.id) {
             states.values.allSatisfy { $0.divergence == nil && !$0.isDisputed }
         }
         switch result {
-        case .failure(let objection): return objection
+        case .failure(let error): return error
         case .success(let next):
             var payload = RaiseLevel(to: next).encode(CommandHeader())
             stamp(&payload)

@@ -16,7 +16,7 @@ package struct LoopEvent: Sendable {
         /// As `replaced`, by an equal state in another file.
         case moved(Environment, StateTables)
         /// This node stops serving clients; `ReplicaStatus.notServingReason` says why.
-        case unfit
+        case stoppedServing
     }
 
     /// The LMDB transaction that the loop's snapshot must include before this event is delivered.

@@ -11,7 +11,7 @@ extension Consensus {
     ) throws(ReplicaError) {
         do { try node.step(message) } catch {
             if case .storage = error { throw .raft(error) }
-            effects.append(.offended(error))
+            effects.append(.invalidMessage(error))
         }
     }
 

@@ -88,7 +88,7 @@ package struct ReplicaDriver: ~Copyable {
         case .removed(let peer): publishRemoval(by: peer, surroundings)
         case .excluded(let reason):
             sharedStatus.update { $0.exclusion = reason }
-            post(.unfit)
+            post(.stoppedServing)
         case .addressesChanged: publishServers(surroundings)
         case .stop:
             isStopping = true
@@ -137,7 +137,7 @@ package struct ReplicaDriver: ~Copyable {
             surroundings.committed(index)
         case .confirmed(let time): sharedStatus.update { $0.update(confirmedAt: time) }
         case .handingOver: sharedStatus.update { $0.isHandingOver = true }
-        case .offended(let error): surroundings.ignored(error)
+        case .invalidMessage(let error): surroundings.ignored(error)
         case .send(let messages): surroundings.peers.send(messages)
         case .forward(let leader, let requests): surroundings.peers.send(requests, to: leader)
         case .respond(let peer, let responses): surroundings.peers.send(responses, to: peer)
@@ -181,7 +181,7 @@ package struct ReplicaDriver: ~Copyable {
 
     private func publish(_ divergence: Divergence?, _ surroundings: some ReplicaSurroundings) {
         sharedStatus.update { $0.divergence = divergence }
-        if divergence != nil { post(.unfit) }
+        if divergence != nil { post(.stoppedServing) }
         surroundings.diverged(divergence)
     }
 
@@ -190,7 +190,7 @@ package struct ReplicaDriver: ~Copyable {
     private func publishRemoval(by peer: NodeID, _ surroundings: some ReplicaSurroundings) {
         guard !sharedStatus.current.isRemoved else { return }
         sharedStatus.update { $0.isRemoved = true }
-        post(.unfit)
+        post(.stoppedServing)
         surroundings.removed(by: peer)
     }
 }

@@ -236,7 +236,7 @@ package final class ReplicaHandle {
             counts.refusals.add(refusal, times: origins.count { $0.loop == loop })
             for origin in origins { complete(origin, .refused(refusal)) }
         case .replaced, .moved: return
-        case .unfit: sendAway()
+        case .stoppedServing: sendAway()
         }
     }
 
@@ -249,7 +249,7 @@ package final class ReplicaHandle {
             // Changes between the two have no events, as after a restart.
             deliveredIndex = index
             sendAway()
-        case .delivery, .barrier, .refused, .unfit: return false
+        case .delivery, .barrier, .refused, .stoppedServing: return false
         }
         return true
     }

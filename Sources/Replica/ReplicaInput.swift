@@ -65,7 +65,7 @@ package struct ReplicaOperation: Sendable {
 
     package enum Result: Sendable {
         /// What prevents a higher level.
-        case levelStays(LevelObjection)
+        case levelStays(LevelError)
         /// The log index of the change.
         case proposed(LogIndex)
         case begun
@@ -131,8 +131,8 @@ extension Consensus {
             case .admit(let node, let levels):
                 operation.respond(.proposed(try admit(node, levels).last))
             case .raiseLevel:
-                let objection = try raiseLevel()
-                operation.respond(objection.map(ReplicaOperation.Result.levelStays) ?? .begun)
+                let error = try raiseLevel()
+                operation.respond(error.map(ReplicaOperation.Result.levelStays) ?? .begun)
             }
         } catch { operation.respond(.failed(error)) }
     }

@@ -24,7 +24,7 @@ package struct ReplicaLimits: Sendable {
     package static let quietEventsMax = 16
     /// How long a confirmed leader serves reads without asking its peers again. Less than the
     /// shortest election timeout, which followers restart at each of its messages.
-    package static let leaderWordMilliseconds: Int64 = 400
+    package static let leaderLeaseMilliseconds: Int64 = 400
     /// How long a request waits for a leader before it is refused: Consul's rpc_hold_timeout.
     package var leaderWaitMilliseconds: Int64 = 7_000
     /// How long a request waits for its outcome once it is in the log or sent to the leader.

@@ -71,11 +71,11 @@ package struct ReplicaStatus: Sendable {
         }
     }
 
-    /// Whether leadership was confirmed within `leaderWordMilliseconds`, while followers do not
+    /// Whether leadership was confirmed within `leaderLeaseMilliseconds`, while followers do not
     /// vote for another node. A follower that restarted, or found the leader's port closed, may
     /// vote sooner. Always true for a single voter.
     package func isRecent(now: @autoclosure () -> Int64) -> Bool {
-        isAlone || !isHandingOver && now() - asOf < ReplicaLimits.leaderWordMilliseconds
+        isAlone || !isHandingOver && now() - asOf < ReplicaLimits.leaderLeaseMilliseconds
     }
 
     /// Whether the level is about to rise, as in a cluster that has just begun.

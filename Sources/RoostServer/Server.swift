@@ -114,7 +114,7 @@ package struct Server: Sendable {
 
     private func resolvingRecursors() async -> ServerConfiguration {
         var configuration = configuration
-        await configuration.names.settings.recursors.resolveNames(logger: logger)
+        await configuration.dns.settings.recursors.resolveNames(logger: logger)
         return configuration
     }
 

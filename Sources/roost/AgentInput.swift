@@ -33,7 +33,7 @@ extension AgentConfiguration {
         )
         self.security = tls
         addPorts(of: common)
-        nameServers = try Self.addresses(settings.text(.dnsServers), port: ServerAddresses.namePort)
+        dnsServers = try Self.addresses(settings.text(.dnsServers), port: ServerAddresses.dnsPort)
         pollMicroseconds = common.pollMicroseconds
         datacenter = common.datacenter
         requiresDatacenter = settings.isGiven(.datacenter)
@@ -62,8 +62,8 @@ extension AgentConfiguration {
         bind = common.clientAddresses.http
         httpPort = common.httpPort
         dnsBind = common.clientAddresses.dns
-        dnsPort = common.names.port
-        names = common.names.settings
+        dnsPort = common.dns.port
+        dns = common.dns.settings
         socket = common.access.http.socket
         responseHeaders = common.access.http.responseHeaders
         writers = common.access.http.writers

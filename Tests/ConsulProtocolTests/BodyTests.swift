@@ -286,14 +286,14 @@ struct BodyTests {
 
     @Test("a catalog registration says what is wrong with it")
     func registrations() throws {
-        #expect(try RegisterBody(json: json("{}")).problem() == "Must provide node")
+        #expect(try RegisterBody(json: json("{}")).validationError == "Must provide node")
         #expect(
-            try RegisterBody(json: json("{\"Node\":\"a\"}")).problem()
+            try RegisterBody(json: json("{\"Node\":\"a\"}")).validationError
                 == "Must provide address if SkipNodeUpdate is not set"
         )
         #expect(
             try RegisterBody(json: json("{\"Node\":\"a\",\"Address\":\"x\",\"ID\":\"xx\"}"))
-                .problem()
+                .validationError
                 == "Bad node ID: uuid string is wrong length"
         )
         let body = try RegisterBody(

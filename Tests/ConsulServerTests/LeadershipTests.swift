@@ -46,7 +46,7 @@ struct LeadershipTests {
     @Test func `a leader confirms its lease after a pause or a clock jump`()
         throws
     {
-        try node.replica.advance(milliseconds: ReplicaLimits.leaderWordMilliseconds)
+        try node.replica.advance(milliseconds: ReplicaLimits.leaderLeaseMilliseconds)
         node.replica.isPaused = true
         #expect(try !hasResponse("/v1/kv/a"))
         try node.replica.resume()

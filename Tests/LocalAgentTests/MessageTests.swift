@@ -203,7 +203,7 @@ import Testing
     }
 }
 
-@Suite struct NameQuestionTests {
+@Suite struct DNSQuestionTests {
     /// A query for the A record of `web.consul`, or a response to it.
     private func message(_ name: String, id: UInt16 = 7, flags: UInt16 = 0x0100) -> ByteBuffer {
         var buffer = ByteBuffer()
@@ -217,21 +217,21 @@ import Testing
     }
 
     @Test func `a response must have the ID and the question of its query`() throws {
-        let query = try #require(NameQuestion(message("web.consul")))
-        let response = try #require(NameQuestion(message("WEB.consul", id: 9, flags: 0x8580)))
+        let query = try #require(DNSQuestion(message("web.consul")))
+        let response = try #require(DNSQuestion(message("WEB.consul", id: 9, flags: 0x8580)))
         #expect(response.answers(query, id: 9))
         #expect(!response.answers(query, id: 7))
-        let other = try #require(NameQuestion(message("api.consul", id: 9, flags: 0x8580)))
+        let other = try #require(DNSQuestion(message("api.consul", id: 9, flags: 0x8580)))
         #expect(!other.answers(query, id: 9))
         #expect(!query.answers(query, id: 7))
-        #expect(NameQuestion(ByteBuffer(string: "short")) == nil)
+        #expect(DNSQuestion(ByteBuffer(string: "short")) == nil)
     }
 
     @Test func `a failure repeats the question`() throws {
-        let failure = NameQuestion.failure(of: message("web.consul"))
-        let parsed = try #require(NameQuestion(failure))
+        let failure = DNSQuestion.failure(of: message("web.consul"))
+        let parsed = try #require(DNSQuestion(failure))
         #expect(parsed.isResponse && parsed.id == 7)
-        #expect(parsed.question == NameQuestion(message("web.consul"))?.question)
+        #expect(parsed.question == DNSQuestion(message("web.consul"))?.question)
         #expect(failure.getInteger(at: 2, as: UInt16.self) == 0x8102)
     }
 }

@@ -63,7 +63,7 @@ func write(_ entries: [Entry], term: UInt64 = 1, id: UInt64 = 1) -> LogWrite {
                     directoryID: [UInt8](repeating: 0, count: 16)
                 )
             }
-            let standing = BootstrapRecord(
+            let bootstrapRecord = BootstrapRecord(
                 directoryID: [UInt8](repeating: 1, count: 16),
                 hasBegun: true,
                 members: members
@@ -73,14 +73,14 @@ func write(_ entries: [Entry], term: UInt64 = 1, id: UInt64 = 1) -> LogWrite {
                 try WriteAheadLog.create(
                     "\(directory.path)/wal",
                     identity: Sample.identity,
-                    standing: standing,
+                    bootstrapRecord: bootstrapRecord,
                     memberships: Sample.memberships,
                     settings: Sample.settings
                 )
             }
-            #expect(standing.isStorable == (count == 20))
-            #expect((try? made.get()) != nil || !standing.isStorable)
-            #expect((try? made.get()) == nil || standing.isStorable)
+            #expect(bootstrapRecord.isStorable == (count == 20))
+            #expect((try? made.get()) != nil || !bootstrapRecord.isStorable)
+            #expect((try? made.get()) == nil || bootstrapRecord.isStorable)
         }
     }
 

@@ -100,7 +100,7 @@ import Watches
             loop.drain(upTo: 0).map { event in
                 switch event.body {
                 case .refused(let origins, let refusal): "\(refusal) \(origins.map(\.tag))"
-                case .unfit: "unfit"
+                case .stoppedServing: "stoppedServing"
                 case .delivery, .barrier, .replaced, .moved: "other"
                 }
             }
@@ -145,7 +145,7 @@ import Watches
         for _ in 0..<2 { node.inbox.post(.removed(by: NodeID(2))) }
         try node.store(try node.turn(at: 0))
         #expect(node.sharedStatus.current.isRemoved)
-        #expect(node.events() == ["unfit"])
+        #expect(node.events() == ["stoppedServing"])
         #expect(node.surroundings.removals == [NodeID(2)])
     }
 

@@ -53,7 +53,7 @@ import Testing
             environment: ["ROOST_HTTP_PORT": "4"]
         )
         let resolved = settings.settings
-        #expect((settings.httpPort, settings.names.port, settings.peerPort) == (5, 3, 2))
+        #expect((settings.httpPort, settings.dns.port, settings.peerPort) == (5, 3, 2))
         #expect(settings.dataDirectory == "/x" && settings.zooKeeperPort == nil)
         #expect(resolved.entry(.httpPort).source == .flag)
         #expect(resolved.entry(.peerPort).source.description == "-server-port")

@@ -101,7 +101,7 @@ import Testing
                 .utf8
         )
         #expect(settings.name == "é😀\n\"" && settings.httpPort == 8500)
-        #expect(settings.names.port == nil && settings.join == nil)
+        #expect(settings.dns.port == nil && settings.join == nil)
     }
 
     /// A machine with another program's ROOST_HOME could not start a server.

@@ -210,7 +210,7 @@ import Watches
         )
         try pair.leader.take(.messages([rival]))
         let told = pair.leader.effects.compactMap { effect -> String? in
-            if case .offended(let error) = effect { "\(error)" } else { nil }
+            if case .invalidMessage(let error) = effect { "\(error)" } else { nil }
         }
         #expect(told.count == 1 && told[0].contains("claims to lead in term"))
     }

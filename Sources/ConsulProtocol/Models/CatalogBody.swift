@@ -55,7 +55,7 @@ public struct RegisterBody: Equatable, Sendable {
 
     /// The error that Consul returns before it proposes (catalog_endpoint.go, Register); nil:
     /// valid.
-    public func problem() -> String? {
+    public var validationError: String? {
         if node.name.bytes.isEmpty { return "Must provide node" }
         if node.address.bytes.isEmpty && !skipNodeUpdate {
             return "Must provide address if SkipNodeUpdate is not set"

@@ -351,7 +351,7 @@ public struct CheckProbe: Equatable, Sendable {
 
 extension CheckProbe {
     /// The error of CheckType.Validate; nil: valid.
-    public func problem() -> String? {
+    public var typeError: String? {
         let needsInterval =
             !arguments.isEmpty || !http.bytes.isEmpty || !tcp.bytes.isEmpty || !grpc.bytes.isEmpty
             || !udp.bytes.isEmpty || !h2ping.bytes.isEmpty || !osService.bytes.isEmpty

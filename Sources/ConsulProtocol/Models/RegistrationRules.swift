@@ -5,17 +5,17 @@ public import Commands
 /// agents of machines share it.
 extension ServiceBody {
     /// Nil: valid.
-    public var objection: String? {
+    public var validationError: String? {
         if name.bytes.isEmpty { return "Missing service name" }
         if address == "0.0.0.0" || address == "::" || address == "[::]" {
             return "Invalid service address"
         }
-        if let weights, let objection = Self.objection(to: weights) { return objection }
-        if let objection = MetadataRules.objection(to: metadata ?? []) {
-            return "Invalid Service Meta: \(objection)"
+        if let weights, let error = Self.validationError(of: weights) { return error }
+        if let error = MetadataRules.validationError(of: metadata ?? []) {
+            return "Invalid Service Meta: \(error)"
         }
         for check in checks {
-            if let objection = check.probe.objection { return "Invalid check: \(objection)" }
+            if let error = check.probe.validationError { return "Invalid check: \(error)" }
             if let status = check.status, !status.bytes.isEmpty, !CheckStatus.isName(status) {
                 return "Status for checks must 'passing', 'warning', 'critical'"
             }
@@ -23,7 +23,7 @@ extension ServiceBody {
         return nil
     }
 
-    private static func objection(to weights: (passing: Int, warning: Int)) -> String? {
+    private static func validationError(of weights: (passing: Int, warning: Int)) -> String? {
         if weights.passing < 1 { return "Invalid Weights: Passing must be greater than 0" }
         if weights.warning < 0 {
             return "Invalid Weights: Warning must be greater or equal than 0"
@@ -50,18 +50,18 @@ extension ServiceBody {
 
 extension CheckBody {
     /// Nil: valid.
-    public var objection: String? {
+    public var validationError: String? {
         if name.bytes.isEmpty { return "Missing check name" }
         if let status, !status.bytes.isEmpty, !CheckStatus.isName(status) {
             return "Bad check status"
         }
-        return probe.objection.map { "Invalid check: \($0)" }
+        return probe.validationError.map { "Invalid check: \($0)" }
     }
 }
 
 extension CheckProbe {
-    fileprivate var objection: String? {
-        if let problem = problem() { return problem }
+    fileprivate var validationError: String? {
+        if let error = typeError { return error }
         if outputBytesMax < 0 { return "MaxOutputMaxSize must be positive" }
         guard failuresBeforeWarning > failuresBeforeCritical else { return nil }
         return "FailuresBeforeWarning can't be higher than FailuresBeforeCritical"
@@ -94,18 +94,18 @@ extension CheckStatus {
 /// Limits of metadata (structs.ValidateServiceMetadata).
 public enum MetadataRules {
     /// Nil: valid.
-    public static func objection(to metadata: [Metadatum]) -> String? {
+    public static func validationError(of metadata: [Metadatum]) -> String? {
         if metadata.count > 64 {
             return "Node metadata cannot contain more than 64 key/value pairs"
         }
         for pair in metadata {
-            guard let reason = objection(to: pair) else { continue }
+            guard let reason = validationError(of: pair) else { continue }
             return "Couldn't load metadata pair ('\(pair.key)', '\(pair.value)'): \(reason)"
         }
         return nil
     }
 
-    private static func objection(to pair: Metadatum) -> String? {
+    private static func validationError(of pair: Metadatum) -> String? {
         if pair.key.bytes.isEmpty { return "Key cannot be blank" }
         let isPlain = pair.key.bytes.allSatisfy { byte in
             switch byte {

@@ -13,7 +13,7 @@ enum AgentRegistration {
         let body = try request.decodeBody(on: loop) { json throws(DecodeError) in
             try ServiceBody(json: json, form: .agent)
         }
-        if let error = body.objection { throw Response.text(400, error) }
+        if let error = body.validationError { throw Response.text(400, error) }
         return body
     }
 
@@ -95,7 +95,7 @@ enum AgentRegistration {
         let body = try request.decodeBody(on: loop) { json throws(DecodeError) in
             try CheckBody(json: json, form: .agent)
         }
-        if let error = body.objection { throw Response.text(400, error) }
+        if let error = body.validationError { throw Response.text(400, error) }
         return body
     }
 

@@ -14,7 +14,7 @@ enum CatalogHandler {
     ) throws(Response) -> RegisterBody {
         let body = try request.decodeBody(on: loop, with: RegisterBody.init(json:))
         try requireOwnDatacenter(body.datacenter, on: loop)
-        if let error = body.problem() { throw Response.text(500, error) }
+        if let error = body.validationError { throw Response.text(500, error) }
         return body
     }
 

@@ -16,7 +16,7 @@ enum RegistrationRoutes {
             body = try ServiceBody(json: json, form: .agent)
             token = Self.token(of: json, request)
         } catch { return refused("Request decode failed: \(error.text)") }
-        if let objection = body.objection { return refused(objection) }
+        if let error = body.validationError { return refused(error) }
         for check in body.checks {
             if let refusal = refusal(of: check.probe, facts) { return refusal }
         }
@@ -56,7 +56,7 @@ enum RegistrationRoutes {
             body = try CheckBody(json: json, form: .agent)
             token = Self.token(of: json, request)
         } catch { return refused("Request decode failed: \(error.text)") }
-        if let objection = body.objection { return refused(objection) }
+        if let error = body.validationError { return refused(error) }
         if let refusal = refusal(of: body.probe, facts) { return refusal }
         guard body.serviceID.bytes.isEmpty || state.services[body.serviceID] != nil else {
             let id = Strconv.quoted(body.serviceID.text)

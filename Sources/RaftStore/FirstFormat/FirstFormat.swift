@@ -162,8 +162,8 @@ package enum FirstFormat {
             record.transaction = transaction.id
             var records = StateRecords()
             try records.seal(identity.body(format: 1), under: StoreKey.identity)
-            if let standing = contents.standing {
-                try records.seal(standing.body, under: StoreKey.standing)
+            if let bootstrapRecord = contents.bootstrapRecord {
+                try records.seal(bootstrapRecord.body, under: StoreKey.bootstrapRecord)
             }
             for manifest in contents.manifests {
                 try records.seal(manifest.body, under: manifest.key)

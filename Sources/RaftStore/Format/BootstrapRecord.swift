@@ -80,6 +80,6 @@ package struct BootstrapRecord: Hashable, Sendable {
                     )
                 )
             }
-        } catch { throw Damage(.record, "standing: \(error)") }
+        } catch { throw Damage(.record, "bootstrap record: \(error)") }
     }
 }

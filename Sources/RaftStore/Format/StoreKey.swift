@@ -7,7 +7,7 @@ internal import Raft
 ///     01           for versions that know format 1 only (`FirstFormat.seal`)
 ///     02           the node's identity
 ///     04 I*8 T*8   the manifest of the snapshot of index I and term T
-///     06           the node's standing in its cluster
+///     06           the bootstrap record: directory ID and known members
 ///     07           eight random bytes of this log
 ///     10 SSSS      a slot for a segment: a large value that is written in place
 ///
@@ -18,7 +18,7 @@ enum StoreKey {
     static let identity: [UInt8] = [0x02]
     static let membershipTag: UInt8 = 0x03
     static let manifestTag: UInt8 = 0x04
-    static let standing: [UInt8] = [0x06]
+    static let bootstrapRecord: [UInt8] = [0x06]
     static let salt: [UInt8] = [0x07]
     static let logTag: UInt8 = 0x10
 

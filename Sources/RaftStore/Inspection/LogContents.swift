@@ -4,7 +4,7 @@ package import Raft
 package struct LogContents: Sendable {
     package var commit: LogCommit?
     package var identity: NodeIdentity?
-    package var standing: BootstrapRecord?
+    package var bootstrapRecord: BootstrapRecord?
     package var memberships: [MembershipRecord] = []
     /// The recorded snapshots, oldest first.
     package var manifests: [SnapshotManifest] = []
@@ -24,7 +24,7 @@ package struct LogContents: Sendable {
             for record in records.tagged(StoreKey.manifestTag) {
                 manifests.append(try SnapshotManifest(body: record.body))
             }
-            standing = try records[StoreKey.standing].map { record throws(Damage) in
+            bootstrapRecord = try records[StoreKey.bootstrapRecord].map { record throws(Damage) in
                 try BootstrapRecord(record.body)
             }
         } catch { damage.append(error) }

@@ -20,7 +20,7 @@ enum LogCopy {
         guard let identity = contents.identity, let commit = contents.commit else {
             throw .damaged(path: target, [Damage(.record, "node identity is missing")])
         }
-        var new = NewLog(identity, contents.standing, contents.memberships)
+        var new = NewLog(identity, contents.bootstrapRecord, contents.memberships)
         new.manifests = contents.manifests
         new.commit = commit
         new.commit.lastIndex = commit.firstIndex.previous

@@ -6,19 +6,19 @@ package import Raft
 /// What a new log begins with.
 struct NewLog {
     var identity: NodeIdentity
-    var standing: BootstrapRecord
+    var bootstrapRecord: BootstrapRecord
     var memberships: [MembershipRecord]
     var manifests: [SnapshotManifest] = []
     var commit = LogCommit()
 
-    /// - Parameter standing: nil for a single-node cluster.
+    /// - Parameter bootstrapRecord: nil for a single-node cluster.
     init(
         _ identity: NodeIdentity,
-        _ standing: BootstrapRecord?,
+        _ bootstrapRecord: BootstrapRecord?,
         _ memberships: [MembershipRecord]
     ) {
         self.identity = identity
-        self.standing = standing ?? BootstrapRecord(singleNode: identity)
+        self.bootstrapRecord = bootstrapRecord ?? BootstrapRecord(singleNode: identity)
         self.memberships = memberships
     }
 
@@ -40,7 +40,7 @@ struct NewLog {
         var saltBody = ByteWriter()
         saltBody.integer(salt)
         try records.seal(identity.body, under: StoreKey.identity)
-        try records.seal(standing.body, under: StoreKey.standing)
+        try records.seal(bootstrapRecord.body, under: StoreKey.bootstrapRecord)
         try records.seal(saltBody.bytes, under: StoreKey.salt)
         for manifest in manifests { try records.seal(manifest.body, under: manifest.key) }
         // First: a commit with records and no slot is one of format 1.
@@ -122,13 +122,13 @@ extension WriteAheadLog {
     /// Creates a log with its initial records, atomically: after a power failure it is complete or
     /// missing.
     /// - Parameters:
-    ///   - standing: nil for a single-node cluster.
+    ///   - bootstrapRecord: nil for a single-node cluster.
     ///   - firstIndex: that of the first entry.
     ///   - snapshot: a durable snapshot behind which the log begins, with its membership.
     package static func create(
         _ directory: String,
         identity: NodeIdentity,
-        standing: BootstrapRecord? = nil,
+        bootstrapRecord: BootstrapRecord? = nil,
         memberships: [MembershipRecord],
         firstIndex: LogIndex = LogIndex(1),
         behind snapshot: SnapshotManifest? = nil,
@@ -142,7 +142,7 @@ extension WriteAheadLog {
             try FileSystem.removeDirectory(temporary)
             try FileSystem.makeDirectory(temporary)
         } catch { throw StoreError(error) }
-        var new = NewLog(identity, standing, memberships)
+        var new = NewLog(identity, bootstrapRecord, memberships)
         new.commit.firstIndex = firstIndex
         new.commit.lastIndex = firstIndex.previous
         if let snapshot { new.begin(behind: snapshot) }

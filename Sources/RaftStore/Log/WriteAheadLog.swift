@@ -28,7 +28,7 @@ package final class WriteAheadLog {
     private var writer = LogFrameWriter()
     private var compactionTarget = LogIndex.zero
 
-    package private(set) var standing: BootstrapRecord
+    package private(set) var bootstrapRecord: BootstrapRecord
     /// The recorded snapshots, oldest first.
     package private(set) var manifests: [SnapshotManifest]
 
@@ -54,7 +54,7 @@ package final class WriteAheadLog {
         self.file = file
         self.identity = identity
         self.records = records
-        standing = known.standing ?? BootstrapRecord(singleNode: identity)
+        bootstrapRecord = known.bootstrapRecord ?? BootstrapRecord(singleNode: identity)
         manifests = known.manifests
         segments = loaded.segments
         slots = try SlotPool(
@@ -273,11 +273,11 @@ package final class WriteAheadLog {
     // MARK: Records
 
     /// Replaces the bootstrap record. Durable when it returns.
-    package func setStanding(_ standing: BootstrapRecord) throws(StoreError) {
+    package func setBootstrapRecord(_ bootstrapRecord: BootstrapRecord) throws(StoreError) {
         var records = records
-        try records.seal(standing.body, under: StoreKey.standing)
+        try records.seal(bootstrapRecord.body, under: StoreKey.bootstrapRecord)
         try store(records)
-        self.standing = standing
+        self.bootstrapRecord = bootstrapRecord
     }
 
     /// Records a durable, verified snapshot, and drops the records of all but the newest `count`.

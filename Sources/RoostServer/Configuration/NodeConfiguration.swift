@@ -21,7 +21,7 @@ package struct NodeConfiguration: Sendable {
         guard id != nil || text.isEmpty else { throw .value(.nodeId, text, wanted: "a UUID") }
         metadata = pairs(.nodeMeta)
         taggedAddresses = pairs(.taggedAddresses)
-        if let reason = MetadataRules.objection(to: metadata) {
+        if let reason = MetadataRules.validationError(of: metadata) {
             throw .value(.nodeMeta, settings.text(.nodeMeta), wanted: "valid metadata: \(reason)")
         }
     }

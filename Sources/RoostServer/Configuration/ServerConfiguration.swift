@@ -49,7 +49,7 @@ package struct ServerConfiguration: Sendable {
     package var snapshotLogBytesMin: Int
     package var security: SecuritySettings
     package var access: AccessConfiguration
-    package var names: DNSConfiguration
+    package var dns: DNSConfiguration
     /// Nil: no scheduled backups.
     var backup: BackupSchedule.Plan?
     package var logLevel: Logger.Level
@@ -143,7 +143,7 @@ package struct ServerConfiguration: Sendable {
         let resident = settings.number(.residentMegabytes)
         residentBytesMax = resident == 0 ? nil : resident << 20
         access = try AccessConfiguration(reading: settings)
-        names = try DNSConfiguration(reading: settings, datacenter: datacenter, access)
+        dns = try DNSConfiguration(reading: settings, datacenter: datacenter, access)
         let backupDirectory = settings.text(.backupDirectory)
         let interval = settings.number(.backupIntervalSeconds)
         let kept = settings.number(.backupKeep)

@@ -15,8 +15,8 @@ final class DNSLoops: Sendable {
         on clients: ClientLoops,
         logger: Logger
     ) async throws(StartupError) -> Listener? {
-        guard let port = configuration.names.port else { return nil }
-        let limits = configuration.names.settings.limits
+        guard let port = configuration.dns.port else { return nil }
+        let limits = configuration.dns.settings.limits
         let datagrams = DatagramSocket.Settings(
             loop: clients.contexts[0].loop,
             logger: logger,

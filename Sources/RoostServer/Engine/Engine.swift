@@ -61,7 +61,7 @@ final class Engine: Sendable {
         if WriteAheadLog.exists(directory.logPath) {
             storage = try Storage.open(directory, logger: logger)
         }
-        if let log = storage?.log, !log.standing.hasBegun {
+        if let log = storage?.log, !log.bootstrapRecord.hasBegun {
             storage = nil
             do { try NewNode(in: directory, logger: logger).discardUnbegun(log) } catch {
                 throw StartupError.storage(error)

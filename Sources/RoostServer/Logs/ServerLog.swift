@@ -4,10 +4,10 @@ import SafeText
 import Synchronization
 
 /// Logs to standard error and to `LogCopies`, as text or JSON lines.
-package enum ServerLog {
+enum ServerLog {
     /// Call once, before the first logger is created.
     /// - Returns: the level of all loggers; it can change while the server runs.
-    package static func bootstrap(_ configuration: ServerConfiguration) -> SharedLogLevel {
+    static func bootstrap(_ configuration: ServerConfiguration) -> SharedLogLevel {
         let level = SharedLogLevel(configuration.logLevel)
         let isJSON = configuration.isLogJSON
         LoggingSystem.bootstrap {
@@ -80,7 +80,7 @@ struct LineHandler: LogHandler {
 
     func log(event: LogEvent) {
         if isJSON {
-            return write(SafeText.PrintableText.escapingJSON(json(of: event)), event.level)
+            return write(PrintableText.escapingJSON(json(of: event)), event.level)
         }
         let stream = TextLine(level: event.level, destination: write)
         var text = StreamLogHandler(label: label, stream: stream)
@@ -95,7 +95,7 @@ struct LineHandler: LogHandler {
 
         func write(_ text: String) {
             let line = String(text.unicodeScalars.dropLast())
-            destination(SafeText.PrintableText.escaping(line), level)
+            destination(PrintableText.escaping(line), level)
         }
     }
 

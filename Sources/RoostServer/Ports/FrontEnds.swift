@@ -81,7 +81,7 @@ struct FrontEnds {
                 dnsLoops.open(
                     replica,
                     on: context.loop,
-                    settings: configuration.names.settings,
+                    settings: configuration.dns.settings,
                     logger: logger
                 )
             }.get()

@@ -171,7 +171,8 @@ struct Storage {
             throw .otherNode(directory: directory.path, owner: owner, name: configuration.name)
         }
         let isAlone = log.memberships.last?.membership.members.count == 1
-        guard configuration.cluster.count <= 1 || !log.standing.members.isEmpty || !isAlone else {
+        guard configuration.cluster.count <= 1 || !log.bootstrapRecord.members.isEmpty || !isAlone
+        else {
             throw .clusterOfOne(directory: directory.path)
         }
         let applied = LogIndex(machine.summary.appliedIndex)

@@ -12,7 +12,7 @@ struct LogState: Equatable {
     var entries: [Entry]
     var memberships: [MembershipRecord]
     var manifests: [SnapshotManifest]
-    var standing: BootstrapRecord
+    var bootstrapRecord: BootstrapRecord
 
     init(_ log: WriteAheadLog) throws {
         first = try log.firstIndex()
@@ -22,7 +22,7 @@ struct LogState: Equatable {
         entries = try log.entries(from: first, to: last.next, bytesMax: .max)
         memberships = log.memberships
         manifests = log.manifests
-        standing = log.standing
+        bootstrapRecord = log.bootstrapRecord
     }
 
     var summary: String {
@@ -105,9 +105,9 @@ struct LogHistory {
         }
         // A commit of records alone.
         if random.chance(1, in: 15) {
-            var standing = log.standing
+            var bootstrapRecord = log.bootstrapRecord
             let number = UInt64.random(in: 2...9, using: &random.generator)
-            standing.members = [
+            bootstrapRecord.members = [
                 BootstrapRecord.Member(
                     node: NodeID(number),
                     name: "n\(number)",
@@ -115,7 +115,7 @@ struct LogHistory {
                     directoryID: [UInt8](repeating: UInt8(number), count: 16)
                 )
             ]
-            return try log.setStanding(standing)
+            return try log.setBootstrapRecord(bootstrapRecord)
         }
         var write = random.next(model)
         if random.chance(1, in: 12) { write.memberships = memberships(model, &random) }

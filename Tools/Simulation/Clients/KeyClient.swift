@@ -139,7 +139,7 @@ final class KeyClient: LinkOwner {
     /// its lease ends, with a clock that may be a tenth slow. A successor within that time needs a
     /// voter that restarted, or that saw the leader's process die.
     private static let defaultReadAge =
-        ReplicaLimits.leaderWordMilliseconds * 1_000 * 10 / 9 + 2_000
+        ReplicaLimits.leaderLeaseMilliseconds * 1_000 * 10 / 9 + 2_000
 
     // MARK: Responses
 

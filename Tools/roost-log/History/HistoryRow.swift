@@ -109,9 +109,9 @@ extension HistoryRow.Version {
     init?(_ items: [StateItem]) {
         guard let first = items.first else { return nil }
         if items.count == 1, first.kind == .znode || first.kind == .key {
-            self.init(value: first.value, detail: first.standing)
+            self.init(value: first.value, detail: first.stateText)
         } else {
-            let parts = items.map { "\($0.name.text): \($0.standing)" }
+            let parts = items.map { "\($0.name.text): \($0.stateText)" }
             self.init(value: nil, hasValue: false, detail: parts.joined(separator: "; "))
         }
     }
@@ -119,7 +119,7 @@ extension HistoryRow.Version {
 
 extension StateItem {
     /// Everything that may change except the value.
-    var standing: String {
+    var stateText: String {
         switch self {
         case .znode(let znode):
             var parts = ["version \(znode.stat.version)"]

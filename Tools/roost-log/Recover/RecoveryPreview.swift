@@ -47,7 +47,7 @@ struct RecoveryPreview {
         let known = contents.memberships.last?.membership
         membership = known?.text ?? "unknown"
         isVoter = known?.isVoter(identity.node) ?? false
-        others = (contents.standing?.members ?? []).filter { $0.node != identity.node }.map {
+        others = (contents.bootstrapRecord?.members ?? []).filter { $0.node != identity.node }.map {
             "\($0.name) (\($0.address))"
         }
         try look(directory, contents, usesDiverged: replay.usesDiverged)

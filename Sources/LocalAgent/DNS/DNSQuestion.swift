@@ -7,7 +7,7 @@ import NIOCore
 /// ```
 /// | id 2 | flags 2 | counts 8 | question: name, type 2, class 2 | ...
 /// ```
-struct NameQuestion: Equatable {
+struct DNSQuestion: Equatable {
     let id: UInt16
     let isResponse: Bool
     /// Name, type and class, with the name in lower case; empty if there is not exactly one.
@@ -40,13 +40,13 @@ struct NameQuestion: Equatable {
     }
 
     /// Whether this response answers a query with this ID.
-    func answers(_ query: NameQuestion, id: UInt16) -> Bool {
+    func answers(_ query: DNSQuestion, id: UInt16) -> Bool {
         isResponse && self.id == id && (question == query.question || question.isEmpty)
     }
 
     /// "Server failure" for a query: its header and question with another result.
     static func failure(of query: ByteBuffer) -> ByteBuffer {
-        let question = NameQuestion(query)?.question.count ?? 0
+        let question = DNSQuestion(query)?.question.count ?? 0
         var response = ByteBuffer()
         let bytes = query.getBytes(at: query.readerIndex, length: headerBytes + question) ?? []
         response.writeBytes(bytes)

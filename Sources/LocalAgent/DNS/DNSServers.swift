@@ -4,7 +4,7 @@ import Logging
 import NIOCore
 
 /// The DNS ports of the servers, as addresses: a datagram cannot be sent to a name.
-final class NameServers {
+final class DNSServers {
     private unowned let agent: AgentLoop
     private var list: ServerList
     private var addresses: [HostPort: SocketAddress] = [:]
@@ -13,7 +13,7 @@ final class NameServers {
     init(_ agent: AgentLoop) {
         self.agent = agent
         let configuration = agent.configuration
-        let named = configuration.nameServers
+        let named = configuration.dnsServers
         list = ServerList(
             named.isEmpty ? Self.standard(configuration.servers) : named,
             pause: configuration.limits.failureMilliseconds,
@@ -22,7 +22,7 @@ final class NameServers {
     }
 
     private static func standard(_ servers: [HostPort]) -> [HostPort] {
-        servers.map { HostPort(host: $0.host, port: ServerAddresses.namePort) }
+        servers.map { HostPort(host: $0.host, port: ServerAddresses.dnsPort) }
     }
 
     func start() { resolve() }

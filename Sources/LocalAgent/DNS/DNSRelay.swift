@@ -5,12 +5,12 @@ import NIOCore
 
 /// Passes DNS queries over UDP to a server, and to further ones if it does not answer in time. The
 /// first response that belongs to the query is the client's.
-final class NameRelay {
+final class DNSRelay {
     private struct Pending {
         let client: Client
         /// As the client sent it.
         let query: ByteBuffer
-        let question: NameQuestion
+        let question: DNSQuestion
         var asked: [SocketAddress] = []
         /// When the next server is asked.
         var dueAt: Int64 = 0
@@ -27,7 +27,7 @@ final class NameRelay {
     }
 
     private unowned let agent: AgentLoop
-    private let servers: NameServers
+    private let servers: DNSServers
     private let limits: AgentLimits
     private lazy var ipv4 = upstreamSocket()
     private lazy var ipv6 = upstreamSocket()
@@ -40,7 +40,7 @@ final class NameRelay {
 
     init(_ agent: AgentLoop) {
         self.agent = agent
-        servers = agent.nameServers
+        servers = agent.dnsServers
         limits = agent.configuration.limits
     }
 
@@ -52,7 +52,7 @@ final class NameRelay {
 
     /// Serves a client over TCP, or closes its connection if there are too many.
     func serve(connection channel: any Channel) throws {
-        guard connectionCount < limits.nameConnectionsMax else {
+        guard connectionCount < limits.dnsConnectionsMax else {
             logRefusal()
             throw AgentError.system("too many DNS connections")
         }
@@ -60,14 +60,14 @@ final class NameRelay {
         channel.closeFuture.assumeIsolated().whenComplete { [weak self] _ in
             self?.connectionCount -= 1
         }
-        try channel.pipeline.syncOperations.addHandler(NameStream(agent))
+        try channel.pipeline.syncOperations.addHandler(DNSStream(agent))
     }
 
     private func logRefusal() {
         let now = agent.now().monotonic
-        if let refusalLoggedAt, now - refusalLoggedAt < limits.nameIdleMilliseconds { return }
+        if let refusalLoggedAt, now - refusalLoggedAt < limits.dnsIdleMilliseconds { return }
         refusalLoggedAt = now
-        let limit = limits.nameConnectionsMax
+        let limit = limits.dnsConnectionsMax
         agent.logger.warning("too many DNS connections", metadata: ["limit": "\(limit)"])
     }
 
@@ -80,10 +80,10 @@ final class NameRelay {
     // MARK: Queries
 
     private func received(query envelope: AddressedEnvelope<ByteBuffer>, on channel: any Channel) {
-        guard let question = NameQuestion(envelope.data), !question.isResponse,
-            pending.count < limits.pendingNamesMax
+        guard let question = DNSQuestion(envelope.data), !question.isResponse,
+            pending.count < limits.pendingQueriesMax
         else { return }
-        agent.counts.names += 1
+        agent.counts.dnsQueries += 1
         let client = Client(channel: channel, query: envelope)
         if forward(envelope.data, after: nil, of: client) { return }
         var id = UInt16(truncatingIfNeeded: agent.random())
@@ -100,13 +100,13 @@ final class NameRelay {
     /// Sends the query to the next server, or once more to the first: datagrams may be lost.
     private func ask(_ id: UInt16) {
         guard var entry = pending[id] else { return }
-        guard entry.asked.count < limits.nameAttemptsMax,
+        guard entry.asked.count < limits.dnsAttemptsMax,
             let server = servers.next(after: entry.asked)
                 ?? entry.asked.first(where: servers.mayAsk)
         else { return fail(id) }
         entry.asked.append(server)
         // Each attempt has twice the time of the one before: a server may have to ask others.
-        let pause = limits.nameMilliseconds << (entry.asked.count - 1)
+        let pause = limits.dnsMilliseconds << (entry.asked.count - 1)
         entry.dueAt = agent.now().monotonic + pause
         pending[id] = entry
         var query = entry.query
@@ -116,8 +116,8 @@ final class NameRelay {
 
     private func fail(_ id: UInt16) {
         guard let entry = pending.removeValue(forKey: id) else { return }
-        agent.counts.unansweredNames += 1
-        respond(NameQuestion.failure(of: entry.query), to: entry)
+        agent.counts.unansweredDNSQueries += 1
+        respond(DNSQuestion.failure(of: entry.query), to: entry)
     }
 
     /// False if the query is not for recursors.
@@ -136,7 +136,7 @@ final class NameRelay {
     // MARK: Responses
 
     private func received(response envelope: AddressedEnvelope<ByteBuffer>) {
-        guard let response = NameQuestion(envelope.data), let entry = pending[response.id],
+        guard let response = DNSQuestion(envelope.data), let entry = pending[response.id],
             response.answers(entry.question, id: response.id),
             entry.asked.contains(envelope.remoteAddress)
         else { return }
@@ -160,7 +160,7 @@ final class NameRelay {
 
     private func checkLater() {
         guard timer == nil, !pending.isEmpty else { return }
-        timer = agent.pool.after(limits.nameMilliseconds / 3) { [weak self] in
+        timer = agent.pool.after(limits.dnsMilliseconds / 3) { [weak self] in
             self?.timer = nil
             self?.askAgain()
             self?.checkLater()

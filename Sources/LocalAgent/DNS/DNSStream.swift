@@ -5,17 +5,17 @@ import NIOPosix
 /// A client that asks over TCP: messages with two bytes of length before each (RFC 1035, 4.2.2).
 /// Each query goes to a server over TCP too, one at a time, and to the next one if it does not
 /// answer.
-final class NameStream: ChannelInboundHandler {
+final class DNSStream: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
     private let agent: AgentLoop
-    private let servers: NameServers
+    private let servers: DNSServers
     private let limits: AgentLimits
     private var context: ChannelHandlerContext?
     private var intake = ByteBuffer()
     /// The query in work.
-    private var query: (message: ByteBuffer, question: NameQuestion)?
+    private var query: (message: ByteBuffer, question: DNSQuestion)?
     private var asked: [SocketAddress] = []
     /// The connection to a server; kept for the next query.
     private var upstream: (server: SocketAddress, channel: any Channel)?
@@ -24,7 +24,7 @@ final class NameStream: ChannelInboundHandler {
 
     init(_ agent: AgentLoop) {
         self.agent = agent
-        servers = agent.nameServers
+        servers = agent.dnsServers
         limits = agent.configuration.limits
     }
 
@@ -50,7 +50,7 @@ final class NameStream: ChannelInboundHandler {
 
     private func closeWhenIdle() {
         timeout?.cancel()
-        timeout = agent.pool.after(limits.nameIdleMilliseconds) { [weak self] in
+        timeout = agent.pool.after(limits.dnsIdleMilliseconds) { [weak self] in
             self?.context?.close(promise: nil)
         }
     }
@@ -83,10 +83,10 @@ final class NameStream: ChannelInboundHandler {
             if intake.readableBytes == 0 { intake = ByteBuffer() }
             return isInputClosed ? context.close(promise: nil) : closeWhenIdle()
         }
-        guard let question = NameQuestion(message), !question.isResponse else {
+        guard let question = DNSQuestion(message), !question.isResponse else {
             return context.close(promise: nil)
         }
-        agent.counts.names += 1
+        agent.counts.dnsQueries += 1
         query = (message, question)
         asked = []
         if !forward(after: nil) { ask() }
@@ -105,16 +105,16 @@ final class NameStream: ChannelInboundHandler {
 
     private func ask() {
         guard let query else { return }
-        let isOver = asked.count >= limits.nameAttemptsMax
+        let isOver = asked.count >= limits.dnsAttemptsMax
         let kept = upstream.flatMap { asked.isEmpty && servers.mayAsk($0.server) ? $0.server : nil }
         guard !isOver, let server = kept ?? servers.next(after: asked) else {
-            agent.counts.unansweredNames += 1
-            return answer(NameQuestion.failure(of: query.message))
+            agent.counts.unansweredDNSQueries += 1
+            return answer(DNSQuestion.failure(of: query.message))
         }
         asked.append(server)
         timeout?.cancel()
         // Longer than over UDP: nothing is lost here, and a server may have to ask others.
-        let pause = limits.nameMilliseconds << (asked.count + 2)
+        let pause = limits.dnsMilliseconds << (asked.count + 2)
         timeout = agent.pool.after(pause) { [weak self] in self?.failed(server) }
         if let upstream, upstream.server == server, upstream.channel.isActive {
             return send(query.message, upstream.channel)
@@ -137,7 +137,7 @@ final class NameStream: ChannelInboundHandler {
             guard let self, let query = self.query, asked.last == server else {
                 return channel.close(promise: nil)
             }
-            let reader = NameStreamReader { [weak self] message in
+            let reader = DNSStreamReader { [weak self] message in
                 self?.received(message, from: server)
             }
             do {
@@ -170,7 +170,7 @@ final class NameStream: ChannelInboundHandler {
             if upstream?.server == server { upstream = nil }
             return failed(server)
         }
-        guard let query, !asked.isEmpty, let response = NameQuestion(message),
+        guard let query, !asked.isEmpty, let response = DNSQuestion(message),
             response.answers(query.question, id: query.question.id)
         else { return }
         servers.responded(server)
@@ -191,7 +191,7 @@ final class NameStream: ChannelInboundHandler {
 }
 
 /// Reads a server's messages.
-private final class NameStreamReader: ChannelInboundHandler {
+private final class DNSStreamReader: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
 
     private let receive: (ByteBuffer?) -> Void
