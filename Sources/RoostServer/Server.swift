@@ -1,9 +1,12 @@
+import ClusterMembers
 import ConsulConfiguration
 import DNSServer
 import Daemon
 import LMDB
 package import Logging
+package import NodeMetrics
 import Raft
+import RequestTracing
 import ServiceLifecycle
 package import Tracing
 
@@ -13,11 +16,11 @@ package import Tracing
 /// It must never hold state that another module owns, or respond to a client.
 ///
 /// Map: `Configuration/` has the checked settings. `Storage/` opens the data directory. `Threads/`
-/// are the threads and event loops, and `Engine/` holds them together. `Ports/` and `DNS/` listen
-/// for clients, under the limits of `Access/` and the TLS of `Security/`. `Members/` runs the
-/// module `Membership`, and changes the cluster. `Checks/` runs the health checks of this server's
-/// catalog node, `Backups/` its snapshots for users. `Probes/`, `Metrics/`, `Tracing/` and `Logs/`
-/// report on the node. `Process/` has signals, the PID file, clocks and memory.
+/// are the threads and event loops, and `Engine/` joins them with the modules `ClusterMembers`,
+/// `NodeMetrics` and `RequestTracing`. `Ports/` and `DNS/` listen for clients, under the limits of
+/// `Access/` and the TLS of `Security/`. `Checks/` runs the health checks of this server's catalog
+/// node, `Backups/` its snapshots for users. `Probes/` and `Logs/` report on the node. `Process/`
+/// has signals, the PID file, clocks and memory.
 package struct Server: Sendable {
     private let configuration: ServerConfiguration
     private let registry: MetricsRegistry

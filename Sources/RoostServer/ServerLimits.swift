@@ -50,35 +50,15 @@ enum ServerLimits {
     static let listenBacklog: Int32 = 4_096
     /// Reads of one connection before its event loop serves others.
     static let readsPerTurnMax: UInt = 4
-    /// How often `Bootstrap` is advanced, and how often the `Roster` gets a tick.
-    static let bootstrapStepMilliseconds = 10
-    static let rosterTickMilliseconds = 100
     /// Pause before the services of configuration files are registered again after a failure.
     static let registerRetryMilliseconds = 200
     /// How often the services of configuration files look whether the cluster's level has risen.
     static let levelPollMilliseconds = 50
     /// A node that waits so long for its cluster tells the service manager that it has started.
     static let waitingReadyMilliseconds = 2_000
-    /// Timeout of membership changes and leadership transfers, and the polling interval.
-    static let operationMilliseconds: Int64 = 10_000
-    /// Timeout of the node's own proposals and barriers.
-    static let oneShotMilliseconds: Int64 = 60_000
-    static let operationPollMilliseconds = 20
-    /// Interval of the JSON of /v1/agent/metrics, as in Consul.
-    static let metricsIntervalSeconds: Int64 = 10
-    /// Series of the metrics of libraries and rare events.
-    static let metricSeriesMax = 1_000
-    /// Pause between a joined node's requests for promotion.
-    static let promotionRetryMilliseconds = 500
-    /// Shutdown: timeout of the leadership transfer, timeout of draining connections, and the
-    /// polling interval.
-    static let shutdownTransferMilliseconds: Int64 = 2_000
+    /// Shutdown: timeout of draining connections, and the polling interval.
     static let drainMilliseconds: Int64 = 2_000
     static let drainPollMilliseconds = 5
-    /// How often the leader checks its members, and after which silence one is critical: about as
-    /// long as Consul's gossip takes.
-    static let memberHealthMilliseconds: Int64 = 500
-    static let memberSilenceMilliseconds: Int64 = 5_000
     /// Pause between log lines of one kind that any client can cause.
     static let repeatedLogMilliseconds: Int64 = 10_000
     /// Idle time before TCP keep-alive probes, and between them, as in Go's servers.
@@ -88,15 +68,6 @@ enum ServerLimits {
     static let notLiveMilliseconds: Int64 = 30_000
     /// Longest duration of a temporary log level.
     static let logLevelMillisecondsMax: Int64 = 86_400_000
-    /// Batches whose times are kept for slow and traced requests: a busy node's second.
-    static let stageBatchesMax = 4_096
-    /// Log lines about slow requests, and the bytes of a path or key in them.
-    static let slowLinesPerSecond = 10
-    static let slowSubjectBytesMax = 256
-    /// Spans waiting to be written, events and links of a span, and the size of the trace file.
-    static let traceSpansMax = 20_000
-    static let spanEventsMax = 32
-    static let traceFileBytesMax = 256 << 20
     /// A single node must be ready this long after its start.
     static let startSeconds: Int64 = 60
 }

@@ -3,6 +3,8 @@ import Console
 import CoreMetrics
 import Foundation
 import Logging
+import NodeMetrics
+import RequestTracing
 import RoostServer
 import Settings
 

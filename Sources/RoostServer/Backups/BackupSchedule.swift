@@ -3,6 +3,7 @@ import Bytes
 import Disk
 import Foundation
 import Logging
+import NodeMetrics
 import ServiceLifecycle
 
 /// Writes backups of this node's state into a directory at an interval, and deletes the oldest. The

@@ -1,4 +1,5 @@
 import Backup
+import ClusterMembers
 import ConsulServer
 import Disk
 import LMDB

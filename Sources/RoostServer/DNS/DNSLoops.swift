@@ -3,6 +3,7 @@ import DNSServer
 import Logging
 import NIOCore
 import NIOPosix
+import NodeMetrics
 import Replica
 
 /// The DNS front end of each event loop; created and used on that loop.

@@ -8,23 +8,6 @@ import StateMachine
 
 /// Log and error texts for failures of the replica.
 enum FailureText {
-    /// Why Raft refused an admin request.
-    static func operation(_ error: RaftError) -> String {
-        switch error {
-        case .notLeader: "leadership changed; retry"
-        case .transferring(let target):
-            "transferring leadership to member \(target.rawValue); retry"
-        case .membershipChangePending:
-            "another membership change is in progress; retry later"
-        case .termNotCommitted: "leader is still starting; retry"
-        case .membershipChangeInvalid: "invalid membership change"
-        case .learnerBehind(_, let match, let last):
-            "learner is behind (\(match.rawValue) of \(last.rawValue) entries); retry later"
-        case .transferTargetInvalid: "leadership can only move to another voter"
-        default: "\(error)"
-        }
-    }
-
     static func replica(_ error: ReplicaError) -> String {
         switch error {
         case .log(let error) where error.isFatal:

@@ -1,10 +1,12 @@
 import Bytes
+import ClusterMembers
 import ConsulConfiguration
 import ConsulProtocol
 import ConsulServer
 import Logging
 import Membership
 import NIOCore
+import NodeMetrics
 import PeerTransport
 import Raft
 import Replica

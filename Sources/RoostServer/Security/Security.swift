@@ -2,6 +2,7 @@ import ConsulProtocol
 import Disk
 import Logging
 import NIOCore
+import NodeMetrics
 import PeerTransport
 import TransportSecurity
 

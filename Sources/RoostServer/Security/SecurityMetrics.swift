@@ -1,4 +1,5 @@
 import CoreMetrics
+import NodeMetrics
 import TransportSecurity
 
 /// Counters of TLS. All of it happens at most once per connection.

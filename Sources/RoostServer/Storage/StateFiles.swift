@@ -1,5 +1,6 @@
 import LMDB
 import Logging
+import NodeMetrics
 import Raft
 import RaftStore
 import Replica

@@ -1,4 +1,5 @@
 import Backup
+import ClusterMembers
 import Disk
 import Foundation
 import LMDB

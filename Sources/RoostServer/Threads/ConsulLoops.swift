@@ -1,6 +1,7 @@
 import ConsulServer
 import Logging
 import NIOCore
+import NodeMetrics
 import Replica
 
 /// The Consul front end of each event loop; created and used on that loop.

@@ -1,3 +1,0 @@
-@_exported import ClusterMembers
-@_exported import NodeMetrics
-@_exported import RequestTracing
