@@ -166,6 +166,12 @@ public struct File: ~Copyable, Sendable {
         guard code == 0 else { throw DiskError(.allocate, path, code: code) }
     }
 
+    /// Allocates blocks behind the file's end for its next `count` bytes, and keeps its size.
+    public borrowing func reserve(count: Int) throws(DiskError) {
+        let end = try status().size
+        _ = try checked(.allocate, path) { fallocate(descriptor, FALLOC_FL_KEEP_SIZE, end, count) }
+    }
+
     /// Gives the blocks of a range back to the file system; it reads as zeros afterwards.
     public borrowing func deallocate(at offset: Int, count: Int) throws(DiskError) {
         let mode = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE

@@ -162,6 +162,10 @@ final class LogFile: LogDisk {
     // MARK: Table and marker
 
     func addSlot(key: UInt32, byteCount: Int) throws(StoreError) -> Slot {
+        // LMDB reports a write that is cut short, as by a quota, as EIO (`mdb_page_flush`).
+        do throws(DiskError) { if keepsBlocks { try file.reserve(count: byteCount) } } catch {
+            guard error.isUnsupported else { throw StoreError(error) }
+        }
         do throws(StoreError) { return try table.addSlot(key, byteCount) } catch {
             throw marker.commitFailed(error)
         }
