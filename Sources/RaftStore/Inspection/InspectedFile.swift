@@ -26,6 +26,8 @@ final class InspectedFile {
         var options = EnvironmentOptions()
         options.isReadOnly = true
         options.tablesMax = StateSettings().tablesMax
+        // LMDB would take the size that the file records, which is the largest that it ever had.
+        if MapSize.limitedBytes != nil { options.mapBytes = try MapSize.choices(at: directory)[0] }
         do { environment = try Environment(path: directory, options: options) } catch {
             throw StoreError(error, directory)
         }
