@@ -14,7 +14,9 @@ extension InspectedDirectory {
     /// - Throws: `system` if no server is running or the target is not empty.
     package func copy(to target: String, progress: (String) -> Void) throws(StoreError) {
         guard isServed else {
-            throw .system("\(path): no server is running; copy it with cp -a --sparse=always")
+            throw .system(
+                "\(path): no server is running; copy it with cp -a --sparse=always --reflink=never"
+            )
         }
         let isFresh: Bool
         do {
