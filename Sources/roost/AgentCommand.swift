@@ -12,16 +12,16 @@ struct AgentCommand: AsyncParsableCommand, SettingCommand {
         commandName: "agent",
         abstract: "Run the agent of a machine whose programs use Consul's API.",
         discussion: """
-            Programs ask it on 127.0.0.1:8500 and 127.0.0.1:8600, as they ask a Consul agent. It
+            Programs ask it on 127.0.0.1:8500 and 127.0.0.1:8600, as they ask a Consul agent. It \
             keeps their services and checks, and passes everything else to a server.
 
-            Settings come from flags, the environment (ROOST_DATA_DIR for --data-dir) and a JSON
-            file (--config), as for roost server. The flags and files of consul agent work too. As
+            Settings come from flags, the environment (ROOST_DATA_DIR for --data-dir) and a JSON \
+            file (--config), as for roost server. The flags and files of consul agent work too. As \
             there, -server, -dev or server = true start a server.
 
             EXAMPLES
               roost agent --servers 10.0.0.1,10.0.0.2,10.0.0.3
-              roost agent --name web1 --data-dir /var/lib/roost-agent --servers consul.example
+              roost agent --name web1 --data-dir /var/lib/roost --servers consul.example
               roost agent --config /etc/roost/agent.json
               roost agent -config-dir /etc/consul.d
               roost agent -dev

@@ -26,9 +26,9 @@ struct ConfigCheck: AsyncParsableCommand {
         commandName: "check",
         abstract: "Print effective settings and their sources.",
         discussion: """
-            Takes the flags of a start and reads the same file, environment and certificates, but
-            starts nothing. Brackets show the effective value. Secrets are hidden. Suspicious
-            settings are warnings on standard error. As in Consul, files without server = true are
+            Takes the flags of a start and reads the same file, environment and certificates, but \
+            starts nothing. Brackets show the effective value. Secrets are hidden. Suspicious \
+            settings are warnings on standard error. As in Consul, files without server = true are \
             a client agent's.
 
             Exit code 4: invalid configuration, or a service or check that would not work.
@@ -114,7 +114,7 @@ struct ConfigShow: AsyncParsableCommand {
         commandName: "show",
         abstract: "Print the effective settings as a configuration file.",
         discussion: """
-            Omits defaults (add them with --all) and secrets (add them with --secrets). The peer
+            Omits defaults (add them with --all) and secrets (add them with --secrets). The peer \
             key is never printed.
 
             EXAMPLES

@@ -14,11 +14,11 @@ struct ServerCommand: AsyncParsableCommand, SettingCommand {
         commandName: "server",
         abstract: "Run a server until Ctrl-C or SIGTERM.",
         discussion: """
-            Every flag can also be set in the environment (ROOST_DATA_DIR for --data-dir) or in a
-            JSON file (--config, "dataDir"). Flags override the environment, which overrides the
+            Every flag can also be set in the environment (ROOST_DATA_DIR for --data-dir) or in a \
+            JSON file (--config, "dataDir"). Flags override the environment, which overrides the \
             file. Port 0 takes any free port; the log names it.
 
-            The flags of consul agent work too, and so do its files (-config-dir, -config-file) in
+            The flags of consul agent work too, and so do its files (-config-dir, -config-file) in \
             HCL and JSON; see Migrating.md. What is set in Roost's way overrides them.
 
             EXAMPLES
