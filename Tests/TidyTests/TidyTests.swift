@@ -100,7 +100,7 @@ import Testing
         let pure = [
             "Bytes", "Commands", "Raft", "StateMachine", "Watches", "Replica", "ZooKeeperProtocol",
             "ConsulProtocol", "LMDB", "Disk", "RaftStore", "ServerMetrics", "Backup", "Membership",
-            "ConsulConfiguration", "DNSProtocol", "SafeText",
+            "ConsulConfiguration", "DNSProtocol", "SafeText", "Settings",
         ]
         let banned = ["NIO", "Foundation", "Dispatch"]
         let found = tree.lines(in: "Sources/") { code in
