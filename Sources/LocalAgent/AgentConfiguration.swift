@@ -85,13 +85,10 @@ package struct AgentConfiguration: Sendable {
         self.servers = servers
     }
 
-    /// Why the agent cannot work with these settings; nil: it can.
-    package var objection: String? {
-        if name.isEmpty { return "the node has no name" }
-        if servers.isEmpty { return "there is no server to ask" }
-        let ownHosts = ListenAddress.hosts(in: bind) + Self.loopbacks
-        let own = servers.first { ownHosts.contains($0.host) && $0.port == httpPort }
-        return own.map { "server \($0.text) is this agent itself; set another --http-port" }
+    /// Whether a request to this address would come back to the agent.
+    package func isOwnAddress(_ address: HostPort) -> Bool {
+        address.port == httpPort
+            && (ListenAddress.hosts(in: bind) + Self.loopbacks).contains(address.host)
     }
 
     private static let loopbacks = ["127.0.0.1", "::1", "localhost"]

@@ -40,12 +40,12 @@ struct AgentCommand: AsyncParsableCommand, SettingCommand {
         guard settings.role == .agent else { return try await ServerCommand.serve(settings) }
         do {
             let security = try tls.resolved(ProcessInfo.processInfo.environment)
-            let configuration = try AgentConfiguration(settings, security: security)
+            let configuration = try AgentConfiguration.complete(settings, security: security)
             try await HostProcess.run(settings) { _, logger in
                 let agent = MachineAgent(configuration: configuration, logger: logger) {
                     let settings = try ServerConfiguration.load(from: sources)
                     settings.definitionErrors.forEach { logger.warning("\($0)") }
-                    return try AgentConfiguration(settings, security: security)
+                    return try AgentConfiguration.complete(settings, security: security)
                 }
                 try await agent.run()
             }

@@ -9,27 +9,22 @@ import Settings
 
 extension AgentConfiguration {
     static let missingServers =
-        "--servers is not set; expected HOST:PORT of one server or more, there or in retry_join"
+        "no server is named, other than this agent itself; set --servers or retry_join"
 
-    /// - Parameter servers: stand in if the settings name none.
+    /// The result may have no servers, with which the agent cannot start.
     /// - Throws: `CommandFailure` or `AgentError`.
-    init(
-        _ common: ServerConfiguration,
-        security: ClientSecurity.Settings,
-        servers fallback: String = ""
-    ) throws {
+    init(_ common: ServerConfiguration, security: ClientSecurity.Settings) throws {
         guard common.role == .agent else {
             throw CommandFailure.configuration("server = true: restart the agent to make a server")
         }
         let settings = common.settings
         let tls = try ServerSecurity.make(for: common, options: security)
         let port = tls == nil ? ServerAddresses.plainPort : ServerAddresses.securePort
-        let servers = try Self.addresses(Self.servers(in: settings) ?? fallback, port: port)
-        guard !servers.isEmpty else { throw CommandFailure.configuration(Self.missingServers) }
+        let named = [Setting.servers, .retryJoin, .join].map(settings.text).first { !$0.isEmpty }
         self.init(
             name: common.name,
             dataDirectory: settings.isGiven(.dataDir) ? common.dataDirectory : "./roost-agent",
-            servers: servers
+            servers: try Self.addresses(named ?? "", port: port)
         )
         self.security = tls
         addPorts(of: common)
@@ -50,12 +45,23 @@ extension AgentConfiguration {
             leavesOnInterrupt = !settings.bool(.skipLeaveOnInterrupt)
         }
         add(common.consul?.definitions ?? ConsulDefinitions())
-        if let objection { throw CommandFailure.configuration(objection) }
+        guard let own = servers.first(where: isOwnAddress) else { return }
+        guard settings.text(.servers).isEmpty else {
+            let reason = "server \(own.text) is this agent itself; set another --http-port"
+            throw CommandFailure.configuration(reason)
+        }
+        // In Consul any member may be joined, so one list often serves all machines.
+        servers = servers.filter { !isOwnAddress($0) }
     }
 
-    /// Nil if no setting names one.
-    static func servers(in settings: ResolvedSettings) -> String? {
-        [Setting.servers, .retryJoin, .join].map(settings.text).first { !$0.isEmpty }
+    /// For a start or a reload.
+    static func complete(
+        _ common: ServerConfiguration,
+        security: ClientSecurity.Settings
+    ) throws -> AgentConfiguration {
+        let configuration = try AgentConfiguration(common, security: security)
+        guard configuration.servers.isEmpty else { return configuration }
+        throw CommandFailure.configuration(missingServers)
     }
 
     private mutating func addPorts(of common: ServerConfiguration) {

@@ -95,8 +95,7 @@ struct ConfigCheck: AsyncParsableCommand {
                 ProcessInfo.processInfo.environment
             )
             // A unit may name the servers by a flag, as with consul validate.
-            _ = try AgentConfiguration(settings, security: security, servers: "server.invalid")
-            guard AgentConfiguration.servers(in: settings.settings) == nil else {
+            guard try AgentConfiguration(settings, security: security).servers.isEmpty else {
                 return settings.warnings
             }
             return settings.warnings + [

@@ -247,3 +247,15 @@ def test_the_check_judges_a_client_as_a_client(tmp_path):
     file.write_text(client + 'check { name = "a", ttl = "9s", service_id = "wbe" }')
     done = run("config", "check", "-config-file", str(file))
     assert done.returncode == 4 and 'main.hcl:4: check "a": ServiceID "wbe"' in done.stderr, done
+
+
+def test_a_client_may_be_in_its_own_list_of_servers(tmp_path):
+    file = tmp_path / "main.hcl"
+    client = f'data_dir = "{tmp_path}"\nbind_addr = "127.0.0.1"\n'
+    file.write_text(client + 'retry_join = ["127.0.0.1", "n1"]')
+    done = run("validate", str(file))
+    assert (done.returncode, done.stderr) == (0, ""), done
+    file.write_text(client + 'retry_join = ["127.0.0.1"]')
+    for words, code in ((["config", "check"], 0), (["agent"], 4)):
+        done = run(*words, "-config-file", str(file))
+        assert done.returncode == code and "other than this agent itself" in done.stderr, done
