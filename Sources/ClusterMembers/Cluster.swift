@@ -132,7 +132,7 @@ package final class Cluster: Sendable {
         let introduction = members.roster.read { $0.introduction }
         let responses = await PeerLinks.inquire(address, introduction, security)
         links.update { $0.record(responses, from: address) }
-        let errors = members.roster.read { responses.map($0.objection(toInviting:)) }
+        let errors = members.roster.read { responses.map($0.validationError(ofInviting:)) }
         return .invitation(of: address, errors: errors)
     }
 

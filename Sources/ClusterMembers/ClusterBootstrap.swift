@@ -87,7 +87,7 @@ package final class ClusterBootstrap: Sendable {
         let introduction = bootstrap.withLock { $0.introduction }
         let responses = await PeerLinks.inquire(address, introduction, security)
         let errors = bootstrap.withLock { bootstrap in
-            let errors = responses.map { bootstrap.objection(toInviting: $0) }
+            let errors = responses.map { bootstrap.validationError(ofInviting: $0) }
             if errors.contains(nil) { bootstrap.add(seed: address) }
             return errors
         }

@@ -40,7 +40,8 @@ public struct ClusterLevel: Hashable, Comparable, Sendable, CustomStringConverti
     public var description: String { "\(number)" }
 
     /// Why a node that applies these levels cannot follow a cluster at this one; nil if it can.
-    public func objection(to levels: ClosedRange<ClusterLevel>, of node: String) -> String? {
+    public func incompatibility(with levels: ClosedRange<ClusterLevel>, of node: String) -> String?
+    {
         guard !levels.contains(self) else { return nil }
         return "the cluster is at level \(self), and \(node) applies levels "
             + "\(levels.lowerBound) to \(levels.upperBound); install a newer version of Roost there"

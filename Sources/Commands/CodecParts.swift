@@ -15,7 +15,7 @@ extension SpanReader {
     }
 
     @_lifetime(self: copy self)
-    mutating func truth() throws(BytesError) -> Bool {
+    mutating func bool() throws(BytesError) -> Bool {
         let at = offset
         let byte: UInt8 = try integer()
         guard byte <= 1 else { throw .badTag(offset: at, tag: UInt64(byte)) }
@@ -71,7 +71,7 @@ extension SpanReader {
 extension ByteWriter {
     mutating func byteString(_ value: ByteString) { varBytes(value.bytes) }
 
-    mutating func truth(_ value: Bool) { integer(UInt8(value ? 1 : 0)) }
+    mutating func bool(_ value: Bool) { integer(UInt8(value ? 1 : 0)) }
 
     mutating func signedVarint32(_ value: Int32) { signedVarint(Int64(value)) }
 

@@ -79,7 +79,7 @@ package struct DNSSettings: Sendable {
 /// Consul's `service_ttl`: a TTL for a service, for those whose names begin alike (`db-*`), or for
 /// all (`*`).
 package struct ServiceSecondsToLive: Sendable {
-    private var standard: UInt32 = 0
+    private var defaultSeconds: UInt32 = 0
     private var byName: [ByteString: UInt32] = [:]
     /// The longest prefix is first.
     private var byPrefix: [(prefix: [UInt8], seconds: UInt32)] = []
@@ -90,7 +90,7 @@ package struct ServiceSecondsToLive: Sendable {
     package mutating func set(_ seconds: UInt32, for pattern: ByteString) {
         let pattern = pattern.lowercased
         if pattern == "*" {
-            standard = seconds
+            defaultSeconds = seconds
         } else if pattern.bytes.last == UInt8(ascii: "*") {
             byPrefix.append((Array(pattern.bytes.dropLast()), seconds))
             byPrefix.sort { $0.prefix.count > $1.prefix.count }
@@ -101,10 +101,10 @@ package struct ServiceSecondsToLive: Sendable {
 
     /// - Parameter service: its name in lower case.
     func seconds(of service: ByteString) -> UInt32 {
-        if byName.isEmpty, byPrefix.isEmpty { return standard }
+        if byName.isEmpty, byPrefix.isEmpty { return defaultSeconds }
         if let seconds = byName[service] { return seconds }
         let longest = byPrefix.first { service.bytes.starts(with: $0.prefix) }
-        return longest?.seconds ?? standard
+        return longest?.seconds ?? defaultSeconds
     }
 }
 

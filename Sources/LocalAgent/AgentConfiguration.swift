@@ -59,7 +59,7 @@ package struct AgentConfiguration: Sendable {
 
     package struct Service: Sendable {
         package var body: ServiceBody
-        /// The secret to register it with; "": `AgentTokens.standard`.
+        /// The secret to register it with; "": `AgentTokens.fallback`.
         package var token: ByteString
 
         package init(_ body: ServiceBody, token: ByteString = "") {
@@ -97,12 +97,12 @@ package struct AgentConfiguration: Sendable {
 /// Secrets of ACL tokens; "": none.
 package struct AgentTokens: Sendable {
     /// For clients that send none.
-    package var standard: ByteString = "" { didSet { standard = Self.trimmed(standard) } }
-    /// For the agent's own requests; "": `standard`.
+    package var fallback: ByteString = "" { didSet { fallback = Self.trimmed(fallback) } }
+    /// For the agent's own requests; "": `fallback`.
     package var agent: ByteString = "" { didSet { agent = Self.trimmed(agent) } }
 
-    package init(standard: ByteString = "", agent: ByteString = "") {
-        self.standard = Self.trimmed(standard)
+    package init(fallback: ByteString = "", agent: ByteString = "") {
+        self.fallback = Self.trimmed(fallback)
         self.agent = Self.trimmed(agent)
     }
 
@@ -113,7 +113,7 @@ package struct AgentTokens: Sendable {
         return ByteString(Array(rest))
     }
 
-    var own: ByteString { agent.bytes.isEmpty ? standard : agent }
+    var own: ByteString { agent.bytes.isEmpty ? fallback : agent }
 }
 
 /// Addresses of servers as operators write them: HOST or HOST:PORT, with or without http://.

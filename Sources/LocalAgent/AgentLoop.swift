@@ -386,7 +386,7 @@ final class AgentLoop {
         if isAgents {
             configuration.tokens.agent = secret
         } else {
-            configuration.tokens.standard = secret
+            configuration.tokens.fallback = secret
         }
         sync.compare()
     }
@@ -407,7 +407,7 @@ final class AgentLoop {
     func token(of write: CatalogWrite) -> ByteString {
         if !write.token.bytes.isEmpty { return write.token }
         switch write.subject {
-        case .service, .check: return configuration.tokens.standard
+        case .service, .check: return configuration.tokens.fallback
         case .node, .removedService, .removedCheck: return configuration.tokens.own
         }
     }

@@ -121,7 +121,7 @@ package struct Bootstrap: Sendable {
     // MARK: Events
 
     /// Why this node and the server that responded so will not be in one cluster; nil if they may.
-    package func objection(toInviting response: InquiryResponse) -> String? {
+    package func validationError(ofInviting response: InquiryResponse) -> String? {
         guard case .introduction(let other) = response.body else { return response.failure }
         return settings.isOwn(datacenter: other.datacenter)
             ? nil : settings.otherDatacenter(of: other.server.name, other.datacenter)

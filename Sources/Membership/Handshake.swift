@@ -37,17 +37,17 @@ extension Roster {
     }
 
     /// Why the process that sent this welcome is not that member; nil if it is.
-    package func objection(to welcome: PeerWelcome, of node: NodeID) -> String? {
+    package func validationError(of welcome: PeerWelcome, from node: NodeID) -> String? {
         guard let peer = peers[node] else { return "not a member" }
-        if let objection = level.objection(to: welcome.levels, of: peer.entry.name) {
-            return objection
+        if let error = level.incompatibility(with: welcome.levels, of: peer.entry.name) {
+            return error
         }
         var entry = peer.entry
         entry.directoryID = welcome.directoryID
-        return exclusion ?? objection(to: entry, welcome.credentials)?.text
+        return exclusion ?? validationError(of: entry, credentials: welcome.credentials)?.text
     }
 
-    /// The connection for messages was welcomed, and `objection` has none.
+    /// The connection for messages was welcomed, and `validationError` is nil.
     package mutating func connected(to node: NodeID, at address: String, _ welcome: PeerWelcome) {
         let before = peers[node]?.entry
         peers[node]?.reached(at: address, run: welcome.credentials?.run)
@@ -152,8 +152,8 @@ extension Roster {
             let text = "this is node \(own.node.rawValue) (\(own.name)), not \(hello.to.rawValue)"
             return PeerRefusal(.otherNode, text)
         }
-        if let objection = level.objection(to: hello.levels, of: hello.name) {
-            return PeerRefusal(.failed, objection)
+        if let error = level.incompatibility(with: hello.levels, of: hello.name) {
+            return PeerRefusal(.failed, error)
         }
         if removed.contains(hello.from) {
             // One that was away has no cluster ID yet, but knows this directory.
@@ -165,7 +165,9 @@ extension Roster {
             return PeerRefusal(.notMember, text)
         }
         guard hello.purpose != .bootstrap else { return nil }
-        if let objection = objection(to: hello.sender, hello.credentials) { return objection }
+        if let error = validationError(of: hello.sender, credentials: hello.credentials) {
+            return error
+        }
         if peers[hello.from] == nil,
             HostPort(hello.address) == nil || peers.count >= MembershipLimits.peersMax
         {
@@ -180,7 +182,8 @@ extension Roster {
     /// A member that this node does not know is accepted by its cluster ID: it may be the leader,
     /// and the only one that can tell of it. Where one side has no ID yet, the other must know its
     /// directory, which is as random.
-    private func objection(to sender: MemberEntry, _ credentials: PeerCredentials?) -> PeerRefusal?
+    private func validationError(of sender: MemberEntry, credentials: PeerCredentials?)
+        -> PeerRefusal?
     {
         let known = peers[sender.node]?.entry.directoryID ?? RandomID.unknown
         let expected = credentials?.receiverDirectoryID ?? RandomID.unknown
@@ -264,8 +267,8 @@ extension Roster {
             let text = "invalid name or HOST:PORT: \"\(request.name)\", \"\(request.address)\""
             return PeerRefusal(.failed, text)
         }
-        if let objection = level.objection(to: request.levels, of: request.name) {
-            return PeerRefusal(.failed, objection)
+        if let error = level.incompatibility(with: request.levels, of: request.name) {
+            return PeerRefusal(.failed, error)
         }
         for member in members where member.name == request.name {
             guard member.directoryID == request.directoryID else {

@@ -93,7 +93,7 @@ extension Roster {
     }
 
     /// Why the server that responded so will not become a member; nil if it is one, or may.
-    package func objection(toInviting response: InquiryResponse) -> String? {
+    package func validationError(ofInviting response: InquiryResponse) -> String? {
         switch response.body {
         case .failed(let reason), .notReady(let reason): return reason
         case .olderMember, .olderVoter:

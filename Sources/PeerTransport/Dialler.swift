@@ -69,9 +69,9 @@ enum Dialler {
                 throw error(reply.frame)
             }
             welcome.levels = shared.security.usableLevels(welcome.levels, over: reply.channel)
-            if let objection = roster.read({ $0.objection(to: welcome, of: address.node) }) {
+            if let error = roster.read({ $0.validationError(of: welcome, from: address.node) }) {
                 reply.channel.close(promise: nil)
-                throw DialError.unfit(objection)
+                throw DialError.unfit(error)
             }
             try reply.channel.pipeline.syncOperations.addHandler(next(reply.channel))
             return Welcomed(channel: reply.channel, welcome: welcome)

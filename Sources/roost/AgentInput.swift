@@ -35,7 +35,7 @@ extension AgentConfiguration {
         advertise = Self.advertised(by: settings)
         nodeID = common.node.id
         metadata = common.node.metadata
-        tokens.standard = ByteString(common.access.defaultToken)
+        tokens.fallback = ByteString(common.access.defaultToken)
         tokens.agent = ByteString(settings.text(.aclAgentToken))
         checksTokens = common.access.isEnabled
         enableScriptChecks = settings.bool(.enableScriptChecks)

@@ -182,9 +182,9 @@ import Testing
     }
 
     @Test func `configured tokens lose the blanks around them`() {
-        var tokens = AgentTokens(standard: " a\r\n")
+        var tokens = AgentTokens(fallback: " a\r\n")
         tokens.agent = "b\t"
-        #expect(tokens.standard == "a" && tokens.agent == "b")
+        #expect(tokens.fallback == "a" && tokens.agent == "b")
     }
 
     @Test func `the agent's node stands for _agent`() throws {

@@ -66,7 +66,7 @@ extension Roster {
             failed(toReach: node, at: other.own.address, refusal, now: now)
             return refusal.reason
         case .success(let welcome):
-            guard objection(to: welcome, of: node) == nil else { return .failed }
+            guard validationError(of: welcome, from: node) == nil else { return .failed }
             connected(to: node, at: other.own.address, welcome)
             return nil
         }

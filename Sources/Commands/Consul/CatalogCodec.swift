@@ -48,7 +48,7 @@ extension ServiceDefinition: Definition {
         writer.metadata(metadata)
         writer.signedVarint32(weightPassing)
         writer.signedVarint32(weightWarning)
-        writer.truth(enableTagOverride)
+        writer.bool(enableTagOverride)
         writer.varBytes(proxy)
         writer.varBytes(connect)
     }
@@ -66,7 +66,7 @@ extension ServiceDefinition: Definition {
         metadata = try reader.metadata()
         weightPassing = try reader.signedVarint32()
         weightWarning = try reader.signedVarint32()
-        enableTagOverride = try reader.truth()
+        enableTagOverride = try reader.bool()
         proxy = try reader.byteArray()
         connect = try reader.byteArray()
     }

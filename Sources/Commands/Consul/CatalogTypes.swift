@@ -186,7 +186,7 @@ extension ServiceDefinition {
             var ports: [ServicePort] = []
             while !reader.isAtEnd {
                 guard let name = try? reader.byteString(), let port = try? reader.signedVarint32(),
-                    let isDefault = try? reader.truth()
+                    let isDefault = try? reader.bool()
                 else { return ports }
                 ports.append(ServicePort(name: name, port: port, isDefault: isDefault))
             }
@@ -197,7 +197,7 @@ extension ServiceDefinition {
             for port in newValue {
                 writer.byteString(port.name)
                 writer.signedVarint32(port.port)
-                writer.truth(port.isDefault)
+                writer.bool(port.isDefault)
             }
             optional[2] = newValue.isEmpty ? nil : ByteString(writer.bytes)
         }

@@ -5,8 +5,8 @@ extension Register {
         var writer = ByteWriter(reserving: 512)
         header.encode(Self.kind, into: &writer)
         node.encode(into: &writer, header.level)
-        writer.truth(skipNodeUpdate)
-        writer.truth(service != nil)
+        writer.bool(skipNodeUpdate)
+        writer.bool(service != nil)
         service?.encode(into: &writer, header.level)
         writer.varint(UInt64(checks.count))
         for check in checks { check.encode(into: &writer, header.level) }
@@ -16,8 +16,8 @@ extension Register {
     @_lifetime(reader: copy reader)
     init(from reader: inout SpanReader, _ level: ClusterLevel) throws(BytesError) {
         node = try NodeDefinition(from: &reader, level)
-        skipNodeUpdate = try reader.truth()
-        service = try reader.truth() ? try ServiceDefinition(from: &reader, level) : nil
+        skipNodeUpdate = try reader.bool()
+        service = try reader.bool() ? try ServiceDefinition(from: &reader, level) : nil
         checks = []
         for _ in 0..<(try reader.elementCount()) {
             checks.append(try CheckDefinition(from: &reader, level))
@@ -51,7 +51,7 @@ extension UpdateCheck {
         writer.byteString(checkID)
         writer.byteString(status.text)
         writer.byteString(output)
-        writer.truth(expired)
+        writer.bool(expired)
         writer.varint(term)
         return writer.bytes
     }
@@ -62,7 +62,7 @@ extension UpdateCheck {
         checkID = try reader.byteString()
         status = CheckStatus(try reader.byteString())
         output = try reader.byteString()
-        expired = try reader.truth()
+        expired = try reader.bool()
         term = try reader.varint()
     }
 }
@@ -100,7 +100,7 @@ extension DestroyConsulSession {
         var writer = ByteWriter(reserving: 96)
         header.encode(Self.kind, into: &writer)
         writer.byteString(id)
-        writer.truth(expired)
+        writer.bool(expired)
         writer.varint(term)
         return writer.bytes
     }
@@ -108,7 +108,7 @@ extension DestroyConsulSession {
     @_lifetime(reader: copy reader)
     init(from reader: inout SpanReader) throws(BytesError) {
         id = try reader.byteString()
-        expired = try reader.truth()
+        expired = try reader.bool()
         term = try reader.varint()
     }
 }

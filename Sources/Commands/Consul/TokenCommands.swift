@@ -141,14 +141,14 @@ public struct SetToken: Equatable, Sendable {
         var writer = ByteWriter(reserving: 256)
         header.encode(Self.kind, into: &writer)
         token.encode(into: &writer, header.level)
-        writer.truth(isNew)
+        writer.bool(isNew)
         return writer.bytes
     }
 
     @_lifetime(reader: copy reader)
     init(from reader: inout SpanReader, _ level: ClusterLevel) throws(BytesError) {
         token = try TokenDefinition(from: &reader, level)
-        isNew = try reader.truth()
+        isNew = try reader.bool()
     }
 }
 
@@ -182,7 +182,7 @@ extension TokenDefinition: Definition {
         writer.byteString(secret)
         writer.byteString(description)
         writer.byteStrings(policies)
-        writer.truth(isLocal)
+        writer.bool(isLocal)
     }
 
     @_lifetime(reader: copy reader)
@@ -191,7 +191,7 @@ extension TokenDefinition: Definition {
         secret = try reader.byteString()
         description = try reader.byteString()
         policies = try reader.byteStrings()
-        isLocal = try reader.truth()
+        isLocal = try reader.bool()
     }
 }
 

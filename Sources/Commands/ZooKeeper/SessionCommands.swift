@@ -83,14 +83,14 @@ extension CloseSession {
     public func encode(_ header: CommandHeader) -> [UInt8] {
         var writer = ByteWriter(reserving: 64)
         header.encode(Self.kind, into: &writer)
-        writer.truth(expired)
+        writer.bool(expired)
         writer.varint(term)
         return writer.bytes
     }
 
     @_lifetime(reader: copy reader)
     init(from reader: inout SpanReader) throws(BytesError) {
-        expired = try reader.truth()
+        expired = try reader.bool()
         term = try reader.varint()
     }
 }

@@ -166,8 +166,8 @@ extension JSONWriter {
         endObject()
     }
 
-    private mutating func mesh(_ stored: [UInt8], or standard: String) {
-        raw(stored.isEmpty ? Array(standard.utf8) : stored)
+    private mutating func mesh(_ stored: [UInt8], or fallback: String) {
+        raw(stored.isEmpty ? Array(fallback.utf8) : stored)
     }
 
     /// Omitted if there is none.

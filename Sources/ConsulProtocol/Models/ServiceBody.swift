@@ -204,11 +204,11 @@ public struct ServiceBody: Equatable, Sendable {
         guard Set(ports.map(\.name)).count == ports.count else {
             throw DecodeError("Ports: each port needs a name of its own")
         }
-        let standard = Int((defaults.first ?? ports[0]).port)
-        guard port == 0 || port == standard else {
+        let defaultPort = Int((defaults.first ?? ports[0]).port)
+        guard port == 0 || port == defaultPort else {
             throw DecodeError("Port and Ports cannot both be set")
         }
-        port = standard
+        port = defaultPort
     }
 
     /// Refused instead of ignored: the client would wait for a proxy.

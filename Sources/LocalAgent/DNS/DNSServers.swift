@@ -15,13 +15,13 @@ final class DNSServers {
         let configuration = agent.configuration
         let named = configuration.dnsServers
         list = ServerList(
-            named.isEmpty ? Self.standard(configuration.servers) : named,
+            named.isEmpty ? Self.atDefaultPort(configuration.servers) : named,
             pause: configuration.limits.failureMilliseconds,
             random: agent.random()
         )
     }
 
-    private static func standard(_ servers: [HostPort]) -> [HostPort] {
+    private static func atDefaultPort(_ servers: [HostPort]) -> [HostPort] {
         servers.map { HostPort(host: $0.host, port: ServerAddresses.dnsPort) }
     }
 

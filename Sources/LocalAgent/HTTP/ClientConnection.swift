@@ -180,7 +180,7 @@ final class ClientConnection: ChannelInboundHandler {
     private func authorize(_ request: AgentRequest) {
         guard agent.configuration.checksTokens else { return perform(request) }
         let token =
-            request.token.bytes.isEmpty ? agent.configuration.tokens.standard : request.token
+            request.token.bytes.isEmpty ? agent.configuration.tokens.fallback : request.token
         let decision = agent.rights.decision(for: token, now: agent.now().monotonic)
         guard decision == .unknown else { return perform(request, if: decision) }
         var inquiry = agent.request("GET", "/v1/agent/self")
@@ -283,7 +283,7 @@ final class ClientConnection: ChannelInboundHandler {
     private func pass(_ request: ClientRequest) {
         let forwarded = ForwardedRequest(
             node: agent.state.node,
-            token: agent.configuration.tokens.standard
+            token: agent.configuration.tokens.fallback
         )
         let message = forwarded.message(of: request)
         let sent = ServerRequest(

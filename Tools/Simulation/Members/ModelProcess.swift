@@ -272,7 +272,7 @@ final class ModelProcess {
             var refusal: PeerRefusal?
             if case .refusal(let given)? = response?.frame { refusal = given }
             if case .welcome(let welcome)? = response?.frame, let target = response?.from,
-                target.isRunning, self.roster?.objection(to: welcome, of: node) == nil
+                target.isRunning, self.roster?.validationError(of: welcome, from: node) == nil
             {
                 links[node]?.open = (target, hello)
                 update { $0.connected(to: node, at: address, welcome) }
