@@ -22,13 +22,15 @@ package struct ConsulFiles {
     /// - Parameter interfaces: the host's addresses, for templates.
     package func settings(
         for role: Role,
-        interfaces: [HostInterface]
+        interfaces: [HostInterface],
+        hasOwnHTTPSPort: Bool = false
     ) throws(SourceError) -> TranslatedSettings {
         let translation = try SettingTranslation(
             keys,
             for: role,
             isDevelopment: flags.isDevelopment,
-            interfaces: interfaces
+            interfaces: interfaces,
+            hasOwnHTTPSPort: hasOwnHTTPSPort
         )
         var settings = translation.result
         settings.definitions = definitions

@@ -61,7 +61,13 @@ extension SettingTranslation {
     /// Without a certificate the port stays closed: Consul's test SDK sets it for every server.
     /// - Returns: whether it is served.
     private mutating func translateHTTPSPort() throws(SourceError) -> Bool {
-        guard hasHTTPSPort else { return false }
+        guard hasHTTPSPort else {
+            guard hasOwnHTTPSPort else { return false }
+            if let key = enabled("verify_incoming", in: .https) {
+                set(.httpsClientAuth, to: "need", from: key)
+            }
+            return missingCertificateFiles(of: .https) == nil
+        }
         if let key = enabled("verify_incoming", in: .https) {
             try requireFiles(of: .https, for: key)
             set(.httpsClientAuth, to: "need", from: key)
@@ -105,7 +111,9 @@ extension SettingTranslation {
     // MARK: Agents
 
     private mutating func translateAgentTLS() throws(SourceError) {
-        if let key = authority(of: .internalRPC) { try setPath(.tlsCa, from: [key]) }
+        if let key = authority(of: .internalRPC) ?? authority(of: .https) {
+            try setPath(.tlsCa, from: [key])
+        }
         if let key = given("cert_file", in: .internalRPC) {
             try setPath(.tlsCert, from: [key])
             try setPath(.tlsKey, from: [given("key_file", in: .internalRPC)].compactMap { $0 })

@@ -11,6 +11,8 @@ struct SettingTranslation {
     let role: Role
     /// The host's addresses, for templates.
     let interfaces: [HostInterface]
+    /// Whether an HTTPS port is set in Roost's way; the keys of TLS then apply to that.
+    let hasOwnHTTPSPort: Bool
     private(set) var result = TranslatedSettings()
     private var handled: Set<String> = ["server"]
 
@@ -18,10 +20,12 @@ struct SettingTranslation {
         _ keys: MergedKeys,
         for role: Role,
         isDevelopment: Bool,
-        interfaces: [HostInterface]
+        interfaces: [HostInterface],
+        hasOwnHTTPSPort: Bool = false
     ) throws(SourceError) {
         self.keys = keys
         self.role = role
+        self.hasOwnHTTPSPort = hasOwnHTTPSPort
         self.interfaces = interfaces
         for assignment in keys.all { try translate(assignment) }
         try translateAddresses()

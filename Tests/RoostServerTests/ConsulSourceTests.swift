@@ -96,6 +96,12 @@ import Testing
         #expect(named.search == nil && named.cluster.count == 2)
     }
 
+    @Test func `verify_incoming guards an HTTPS port that a flag opens`() throws {
+        let files = #"ca_file = "ca" cert_file = "cert" key_file = "key" verify_incoming = true"#
+        let settings = try load("\(Self.usual) \(files)", flags: [.httpsPort: "8501"]).settings
+        #expect(settings.text(.httpsClientAuth) == "need")
+    }
+
     @Test func `definitions are handed on`() throws {
         let settings = try load("\(Self.usual) service { name = \"web\" }")
         let source = try #require(settings.consul)

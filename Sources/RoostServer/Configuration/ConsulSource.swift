@@ -23,11 +23,15 @@ package struct ConsulSource: Sendable {
         }
     }
 
-    init(_ files: ConsulFiles, role: Role, interfaces: [HostInterface]) throws(ConfigurationError) {
+    init(_ files: ConsulFiles, role: Role, hasOwnHTTPSPort: Bool) throws(ConfigurationError) {
         flags = files.flags
         statedRole = files.statedRole
         do throws(SourceError) {
-            settings = try files.settings(for: role, interfaces: interfaces)
+            settings = try files.settings(
+                for: role,
+                interfaces: HostInterface.all(),
+                hasOwnHTTPSPort: hasOwnHTTPSPort
+            )
         } catch { throw ConfigurationError(error) }
     }
 

@@ -43,7 +43,8 @@ package struct SettingSources: Sendable {
         let files = consul.isEmpty ? nil : try ConsulSource.files(consul)
         let role = try RoleChoice(command: command, own: own, files: files).role()
         guard let files else { return (try ResolvedSettings(layers: [own], role: role), nil) }
-        var source = try ConsulSource(files, role: role, interfaces: HostInterface.all())
+        let hasHTTPS = own[.httpsPort].map { $0.text != "-1" } ?? false
+        var source = try ConsulSource(files, role: role, hasOwnHTTPSPort: hasHTTPS)
         let settings = try ResolvedSettings(layers: [own, source.layer], role: role)
         source.allowsScripts =
             settings.bool(.enableScriptChecks) || settings.bool(.enableLocalScriptChecks)
