@@ -158,10 +158,14 @@ package struct Credentials: Sendable {
         }
         let own = parsed(chain)
         guard let leaf = own.first else { return "invalid certificate" }
-        var verifier = Verifier(rootCertificates: CertificateStore(parsed(roots))) {
-            RFC5280Policy()
-        }
-        let intermediates = CertificateStore(own.dropFirst())
+        // BoringSSL ends a chain only at a CA that has signed itself; Go ends it at any.
+        let authorities = parsed(roots)
+        let anchors = authorities.filter { $0.subject == $0.issuer }
+        guard !anchors.isEmpty else { return "it has only intermediate CAs; add their root" }
+        var verifier = Verifier(rootCertificates: CertificateStore(anchors)) { RFC5280Policy() }
+        let intermediates = CertificateStore(
+            own.dropFirst() + authorities.filter { $0.subject != $0.issuer }
+        )
         switch await verifier.validate(leaf: leaf, intermediates: intermediates) {
         case .validCertificate: return nil
         case .couldNotValidate(let failures):

@@ -85,7 +85,8 @@ package struct SecuritySettings: Sendable {
         let text = settings.text(.tlsCipherSuites)
         let names = text.split { $0 == "," || $0.isWhitespace }.map(String.init)
         let suites = names.compactMap(TLSOptions.CipherSuite.init(named:))
-        guard names.isEmpty || !suites.isEmpty else {
+        let isUnused = settings.text(.tlsCert).isEmpty && settings.text(.tlsCa).isEmpty
+        guard names.isEmpty || !suites.isEmpty || isUnused else {
             let wanted = "ECDHE suites of TLS 1.2, such as TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"
             throw .value(.tlsCipherSuites, text, wanted: wanted)
         }
