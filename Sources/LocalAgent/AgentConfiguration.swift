@@ -87,8 +87,11 @@ package struct AgentConfiguration: Sendable {
 
     /// Whether a request to this address would come back to the agent.
     package func isOwnAddress(_ address: HostPort) -> Bool {
-        address.port == httpPort
-            && (ListenAddress.hosts(in: bind) + Self.loopbacks).contains(address.host)
+        guard address.port == httpPort else { return false }
+        let hosts = ListenAddress.hosts(in: bind)
+        let meant = address.host == "localhost" ? Self.loopbacks : [address.host]
+        let isOnAll = hosts.contains("0.0.0.0") || hosts.contains("::")
+        return meant.contains { hosts.contains($0) || isOnAll && Self.loopbacks.contains($0) }
     }
 
     private static let loopbacks = ["127.0.0.1", "::1", "localhost"]
