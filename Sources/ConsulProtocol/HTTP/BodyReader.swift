@@ -112,6 +112,8 @@ package struct BodyReader: Sendable {
     private mutating func count(_ byte: UInt8, bytesMax: Int) throws(ChunkError) -> Int? {
         lineBytes += 1
         guard lineBytes <= bytesMax else { throw .malformed }
+        // RFC 9112, 2.2: a proxy in front may take a bare CR for the line's end.
+        guard !isAfterReturn || byte == Self.lineFeed else { throw .malformed }
         defer { isAfterReturn = byte == Self.carriageReturn }
         guard byte == Self.lineFeed else { return nil }
         guard isAfterReturn else { throw .malformed }
