@@ -117,6 +117,13 @@ def test_a_missing_directory_is_a_wrong_configuration(run, tmp_path, kind, flag)
     assert flag in node.log() and "a directory that exists" in node.log()
 
 
+def test_consul_s_keys_for_a_missing_directory_stop_no_start(run, tmp_path):
+    missing = tmp_path / "missing"
+    server = run(make("server", tmp_path, f"-pid-file={missing}/pid", f"-log-file={missing}/", "-bind=127.0.0.1"))
+    server.wait_until_serving()
+    assert server.log().count("going on without it") == 2
+
+
 class Confined(Roost):
     """Has a /dev and a log disk of its own; /dev/log leads to the test's socket."""
 

@@ -53,7 +53,8 @@ enum LogCopies {
     }
 
     private static func openFile(_ settings: ResolvedSettings, logger: Logger) throws {
-        let given = settings.text(.logFile)
+        var given = settings.text(.logFile)
+        if !given.hasSuffix("/"), FileSystem.exists(given + "/") { given += "/" }
         let name = given.hasSuffix("/") ? programName(for: .logFile, in: settings) + ".log" : ""
         let path = given + name
         var rotation = RotatingFile.Rotation()
@@ -65,7 +66,7 @@ enum LogCopies {
         } catch {
             // A full disk is reported with the first line, and stops no start.
             guard DiskError(.open, path, code: error.code).isDiskFull else {
-                throw settings.unwritable(.logFile, because: error)
+                return try settings.reportUnwritable(.logFile, because: error, to: logger)
             }
         }
         try add("the log file", at: path, threadName: "roost-log-file", logger: logger) {

@@ -22,7 +22,7 @@ package enum HostProcess {
         do {
             try LogCopies.open(configuration.settings, logger: logger)
             configuration.warnings.forEach { logger.warning("\($0)") }
-            try createPIDFile(configuration.settings)
+            try createPIDFile(configuration.settings, logger: logger)
             try await body(level, logger)
         } catch {
             // The command prints it on standard error.
@@ -40,14 +40,15 @@ package enum HostProcess {
         LogCopies.close(milliseconds: milliseconds)
     }
 
-    private static func createPIDFile(_ settings: ResolvedSettings) throws {
+    private static func createPIDFile(_ settings: ResolvedSettings, logger: Logger) throws {
         let path = settings.text(.pidFile)
         guard !path.isEmpty else { return }
         let file: PIDFile?
         do throws(DiskError) { file = try PIDFile.create(at: path) } catch {
             // Unlike a wrong path, a full disk may be over at the next start.
             if error.isDiskFull { throw StartupError.state("failed to write \(error)") }
-            throw settings.unwritable(.pidFile, because: SystemError(code: error.code))
+            let reason = SystemError(code: error.code)
+            return try settings.reportUnwritable(.pidFile, because: reason, to: logger)
         }
         guard let file else {
             throw StartupError.state(
@@ -60,9 +61,22 @@ package enum HostProcess {
 }
 
 extension ResolvedSettings {
-    /// The error for a setting that names a file which cannot be created.
-    func unwritable(_ setting: Setting, because error: SystemError) -> ConfigurationError {
+    /// Refuses a setting whose file cannot be created. A key of Consul's gets only a warning, since
+    /// nodes that were started with it before it was served must still start.
+    func reportUnwritable(
+        _ setting: Setting,
+        because error: SystemError,
+        to logger: Logger
+    ) throws(ConfigurationError) {
         let wanted = "a file that this user can write, in a directory that exists (\(error.text))"
-        return .value(setting, text(setting), wanted: wanted, source: entry(setting).source)
+        let source = entry(setting).source
+        let failure = ConfigurationError.value(
+            setting,
+            text(setting),
+            wanted: wanted,
+            source: source
+        )
+        guard case .consul = source else { throw failure }
+        logger.warning("\(failure); going on without it")
     }
 }

@@ -28,7 +28,7 @@ extension Setting {
         kind: .text(""),
         for: .both,
         consul: .key("log_file"),
-        help: "File, or directory with a slash at its end, that gets the log too; empty: none."
+        help: "File or directory that gets the log too; empty: none."
     )
 
     package static let logRotateSeconds = Setting(
@@ -43,7 +43,7 @@ extension Setting {
     package static let logRotateBytes = Setting(
         "logRotateBytes",
         topic: .logs,
-        kind: .number(0, in: 0...(1 << 50)),
+        kind: .number(0, in: -1...(1 << 50)),
         for: .both,
         consul: .key("log_rotate_bytes"),
         help: "Size at which a new log file is begun; 0: no limit."
