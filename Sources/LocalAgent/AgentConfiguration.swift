@@ -56,6 +56,8 @@ package struct AgentConfiguration: Sendable {
     /// How long to poll for a server's response, up to `AgentLimits.pollMicrosecondsMax`.
     package var pollMicroseconds: Int64 = 0
     package var limits = AgentLimits()
+    /// Of one that was read again: why the reload fails, though the rest is taken up.
+    package var reloadError: String?
 
     package struct Service: Sendable {
         package var body: ServiceBody

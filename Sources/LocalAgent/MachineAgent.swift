@@ -158,7 +158,10 @@ package struct MachineAgent: Sendable {
         do {
             let new = try reread()
             try await parts.agent.eventLoop.submit { parts.agent.value.adopt(new) }.get()
-            return nil
+            if let error = new.reloadError {
+                logger.error("failed to reload the configuration", metadata: ["error": "\(error)"])
+            }
+            return new.reloadError
         } catch {
             logger.error("failed to read the configuration again", metadata: ["error": "\(error)"])
             return "\(error)"

@@ -66,7 +66,12 @@ package struct Server: Sendable {
             source: configuration.consul,
             definitions: definitions.continuation,
             logger: logger,
-            peerKeys: security.peerKeys
+            peerKeys: security.peerKeys,
+            changes: SettingChanges(
+                since: configuration.settings,
+                logLevel: logLevel,
+                logger: logger
+            )
         )
         // Starts before the engine: peers may refuse this node until its certificate is renewed.
         async let _: Void = reload.watch(signals.hangups)

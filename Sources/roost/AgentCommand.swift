@@ -41,11 +41,18 @@ struct AgentCommand: AsyncParsableCommand, SettingCommand {
         do {
             let security = try tls.resolved(ProcessInfo.processInfo.environment)
             let configuration = try AgentConfiguration.complete(settings, security: security)
-            try await HostProcess.run(settings) { _, logger in
+            try await HostProcess.run(settings) { level, logger in
+                let changes = SettingChanges(
+                    since: settings.settings,
+                    logLevel: level,
+                    logger: logger
+                )
                 let agent = MachineAgent(configuration: configuration, logger: logger) {
                     let settings = try ServerConfiguration.load(from: sources)
                     settings.definitionErrors.forEach { logger.warning("\($0)") }
-                    return try AgentConfiguration.complete(settings, security: security)
+                    var new = try AgentConfiguration.complete(settings, security: security)
+                    new.reloadError = try changes.apply(settings.settings)
+                    return new
                 }
                 try await agent.run()
             }

@@ -102,6 +102,21 @@ import Testing
         #expect(settings.text(.httpsClientAuth) == "need")
     }
 
+    @Test func `a reload takes the log level, names the rest, and fails for a protection`() throws {
+        let (lines, level) = (Lines(), SharedLogLevel(.info))
+        let changes = SettingChanges(
+            since: try load(Self.usual).settings,
+            logLevel: level,
+            logger: lines.logger
+        )
+        #expect(try changes.apply(load("\(Self.usual) log_level = \"debug\"").settings) == nil)
+        #expect(level.level == .debug && lines.all.withLock { $0.isEmpty })
+        #expect(try changes.apply(load("\(Self.usual) domain = \"x\"").settings) == nil)
+        #expect(level.level == .info && lines.all.withLock { $0.count } == 1)
+        let error = try changes.apply(load("\(Self.usual) acl { enabled = true }").settings)
+        #expect(error == "changes take effect only after a restart: acl.enabled")
+    }
+
     @Test func `definitions are handed on`() throws {
         let settings = try load("\(Self.usual) service { name = \"web\" }")
         let source = try #require(settings.consul)

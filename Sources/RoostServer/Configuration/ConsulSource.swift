@@ -35,7 +35,7 @@ package struct ConsulSource: Sendable {
         } catch { throw ConfigurationError(error) }
     }
 
-    /// Reads the files again, for a reload. Settings need a restart.
+    /// Reads the files again, for a reload.
     func reread() throws(ConfigurationError) -> (ConsulDefinitions, warnings: [String]) {
         let found = try Self.files(flags).definitions
         return (found, found.warnings + found.validationErrors(allowsScripts: allowsScripts))

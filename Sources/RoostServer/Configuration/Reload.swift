@@ -1,9 +1,10 @@
 import ConsulConfiguration
 import Logging
+import Settings
 import TransportSecurity
 
-/// Reads again what can change without a restart: TLS files, peer keys, and the definitions of
-/// services and checks in Consul's configuration files.
+/// Reads again what can change without a restart: TLS files, peer keys, the log level, and the
+/// definitions of services and checks in Consul's configuration files.
 struct Reload: Sendable {
     /// Nil: TLS is off.
     let credentialStore: CredentialStore?
@@ -12,6 +13,7 @@ struct Reload: Sendable {
     let definitions: AsyncStream<ConsulDefinitions>.Continuation
     let logger: Logger
     let peerKeys: PeerKeyReload
+    let changes: SettingChanges
 
     /// - Throws: `ConfigurationError` or `CredentialError`; what could not be read stays as it was.
     func perform() async throws {
@@ -22,6 +24,9 @@ struct Reload: Sendable {
             definitions.yield(found)
         }
         try peerKeys.perform()
+        if let reason = try changes.apply(peerKeys.sources.read().settings) {
+            throw ConfigurationError.file(path: "reload", reason: reason)
+        }
     }
 
     /// Reloads at each SIGHUP, as Consul does, and TLS files also when they change. Runs until
@@ -49,7 +54,7 @@ struct Reload: Sendable {
             let metadata: Logger.Metadata = ["error": "\(error)"]
             return logger.error("failed to reload the configuration", metadata: metadata)
         }
-        if credentialStore == nil, source == nil, !hadKeys, !hasKeys {
+        if credentialStore == nil, source == nil, !peerKeys.sources.hasFile, !hadKeys, !hasKeys {
             logger.notice("ignored SIGHUP: TLS is off, nothing to reload")
         }
     }

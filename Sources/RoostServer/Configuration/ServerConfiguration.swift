@@ -98,7 +98,7 @@ package struct ServerConfiguration: Sendable {
         }
     }
 
-    private static func isEveryAddress(_ address: String) -> Bool {
+    static func isEveryAddress(_ address: String) -> Bool {
         address == "0.0.0.0" || address == "::"
     }
 
@@ -150,7 +150,7 @@ package struct ServerConfiguration: Sendable {
         backup =
             backupDirectory.isEmpty
             ? nil : .init(directory: backupDirectory, intervalSeconds: interval, keptMax: kept)
-        logLevel = try Self.logLevel(settings)
+        logLevel = try Self.logLevel(in: settings)
         isLogJSON = settings.text(.logFormat) == "json"
         _ = try LogCopies.facility(in: settings)
         security = try SecuritySettings(reading: settings)
@@ -172,8 +172,8 @@ package struct ServerConfiguration: Sendable {
     }
 
     /// As Consul names levels, too: `WARN`, `err`.
-    private static func logLevel(
-        _ settings: ResolvedSettings
+    static func logLevel(
+        in settings: ResolvedSettings
     ) throws(ConfigurationError) -> Logger.Level {
         let text = settings.text(.logLevel)
         let name = text.lowercased()

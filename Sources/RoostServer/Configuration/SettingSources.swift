@@ -28,6 +28,8 @@ package struct SettingSources: Sendable {
         variables = SettingVariables(environment)
     }
 
+    var hasFile: Bool { file != nil }
+
     /// Reads the files. The source is nil if nothing of Consul's own configuration was given.
     func read() throws(ConfigurationError) -> (settings: ResolvedSettings, source: ConsulSource?) {
         var own = variables.values.mapValues { GivenValue($0, from: .environment) }

@@ -34,13 +34,23 @@ enum ServerLog {
 
 /// The log level of all loggers of the process.
 package final class SharedLogLevel: Sendable {
-    package let configured: Logger.Level
-    /// Index in `Logger.Level.allCases`.
+    /// Indexes in `Logger.Level.allCases`.
     private let current: Atomic<Int>
+    private let ofSettings: Atomic<Int>
 
     package init(_ level: Logger.Level) {
-        configured = level
+        ofSettings = Atomic(Self.index(of: level))
         current = Atomic(Self.index(of: level))
+    }
+
+    package var configured: Logger.Level {
+        Logger.Level.allCases[ofSettings.load(ordering: .relaxed)]
+    }
+
+    /// For a reload. A level that was set by hand stays, unless the configured one has changed.
+    func configure(_ new: Logger.Level) {
+        let index = Self.index(of: new)
+        if ofSettings.exchange(index, ordering: .relaxed) != index { level = new }
     }
 
     package var level: Logger.Level {

@@ -1,0 +1,50 @@
+package import Logging
+package import Settings
+
+/// What a reload does with settings that differ from those of the start: it takes up a few, and
+/// names the others.
+package struct SettingChanges: Sendable {
+    private let started: ResolvedSettings
+    private let logLevel: SharedLogLevel
+    private let logger: Logger
+
+    package init(since started: ResolvedSettings, logLevel: SharedLogLevel, logger: Logger) {
+        self.started = started
+        self.logLevel = logLevel
+        self.logger = logger
+    }
+
+    private var reloaded: [Setting] {
+        switch started.role {
+        case .server:
+            [.logLevel, .peerKey, .peerKeyFile, .peerKeyVerifyIncoming, .peerKeyVerifyOutgoing]
+        case .agent:
+            [.logLevel, .aclDefaultToken, .aclAgentToken, .nodeMeta, .tlsCa, .tlsCert, .tlsKey]
+        }
+    }
+
+    /// Sets the log level, and warns of changes that need a restart.
+    /// - Returns: why the reload fails, if one of those protects something. Whoever tightens access
+    ///   must not be told of success.
+    package func apply(_ new: ResolvedSettings) throws(ConfigurationError) -> String? {
+        logLevel.configure(try ServerConfiguration.logLevel(in: new))
+        let changed = Setting.all.filter {
+            !reloaded.contains($0) && new.entry($0).value != started.entry($0).value
+        }
+        guard !changed.isEmpty else { return nil }
+        let names = changed.map { setting in
+            for source in [new.entry(setting).source, started.entry(setting).source] {
+                if case .consul(let key, _) = source { return key }
+            }
+            return setting.key
+        }
+        let text = "changes take effect only after a restart: \(names.joined(separator: ", "))"
+        if changed.contains(where: Self.protects) { return text }
+        logger.warning("\(text)")
+        return nil
+    }
+
+    private static func protects(_ setting: Setting) -> Bool {
+        setting.topic == .access || setting.topic == .security || setting == .allowWriteHttpFrom
+    }
+}
