@@ -88,17 +88,19 @@ struct ConfigCheck: AsyncParsableCommand {
             guard errors.isEmpty else {
                 throw CommandFailure.configuration(errors.joined(separator: "; "))
             }
+            try settings.checkPorts()
+            let warnings = settings.warnings + settings.machineWarnings
             guard settings.role == .agent else {
-                return settings.warnings + (try await settings.security.checkFiles())
+                return warnings + (try await settings.security.checkFiles())
             }
             let security = try ClientSecurity.parse([]).resolved(
                 ProcessInfo.processInfo.environment
             )
             // A unit may name the servers by a flag, as with consul validate.
             guard try AgentConfiguration(settings, security: security).servers.isEmpty else {
-                return settings.warnings
+                return warnings
             }
-            return settings.warnings + [
+            return warnings + [
                 "these are a client agent's settings, and it cannot start with them alone: "
                     + AgentConfiguration.missingServers
             ]

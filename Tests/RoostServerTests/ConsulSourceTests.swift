@@ -117,6 +117,23 @@ import Testing
         #expect(error == "changes take effect only after a restart: acl.enabled")
     }
 
+    @Test func `the check finds what a start would meet on this machine`() throws {
+        let shared = try load("\(Self.usual) ports { dns = 8500 }")
+        #expect(throws: ConfigurationError.self) { try shared.checkPorts() }
+        try load("\(Self.usual) ports { dns = 8500 } addresses { dns = \"127.0.0.2\" }")
+            .checkPorts()
+        #expect(shared.machineWarnings == [])
+        let text = #"client_addr = "203.0.113.77" pid_file = "/no/such/directory/pid""#
+        #expect(try load("\(Self.usual) \(text)").machineWarnings.count == 2)
+    }
+
+    @Test func `a server that agents of other machines cannot reach says so`() throws {
+        let text = #"data_dir = "/x" bind_addr = "10.0.0.1" server = true"#
+        #expect(try load(text).warnings.contains { $0.contains("client_addr") })
+        let open = try load("\(text) client_addr = \"0.0.0.0\"")
+        #expect(!open.warnings.contains { $0.contains("client_addr") })
+    }
+
     @Test func `definitions are handed on`() throws {
         let settings = try load("\(Self.usual) service { name = \"web\" }")
         let source = try #require(settings.consul)

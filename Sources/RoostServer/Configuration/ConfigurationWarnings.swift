@@ -1,4 +1,5 @@
 import Bytes
+import ClientPorts
 import ConsulConfiguration
 import Disk
 import PeerTransport
@@ -25,7 +26,8 @@ extension ServerConfiguration {
     /// Valid but suspicious settings, and those without effect.
     package var warnings: [String] {
         guard role == .server else { return commonWarnings + agentWarnings }
-        return commonWarnings + roleWarnings + peerPortWarnings + addressSpaceWarnings
+        return commonWarnings + roleWarnings + reachWarnings + peerPortWarnings
+            + addressSpaceWarnings
     }
 
     private var agentWarnings: [String] {
@@ -41,6 +43,18 @@ extension ServerConfiguration {
         return [
             "this node is a server and votes, but Consul would be a client with these files: "
                 + "start it with roost agent, or say server = true"
+        ]
+    }
+
+    /// Consul's agents use the port of servers, so its servers' HTTP ports are often on loopback.
+    private var reachWarnings: [String] {
+        let hosts = [clientAddresses.http, clientAddresses.https].flatMap(ListenAddress.hosts(in:))
+        guard consul != nil, !Self.isLoopback(bind), hosts.allSatisfy(Self.isLoopback) else {
+            return []
+        }
+        return [
+            "agents on other machines cannot reach this server: they use its HTTP port, which is "
+                + "on loopback; for them, add its address to client_addr"
         ]
     }
 

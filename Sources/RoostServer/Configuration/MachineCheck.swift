@@ -1,0 +1,56 @@
+import Bytes
+import ClientPorts
+import ConsulConfiguration
+import DNSProtocol
+import Disk
+package import Settings
+
+/// What a start finds out by trying, for `roost config check`.
+extension ServerConfiguration {
+    /// Only warnings, since files are often checked on another machine, or before a unit has made
+    /// its directories.
+    package var machineWarnings: [String] {
+        var warnings: [String] = []
+        for setting in [Setting.logFile, .pidFile, .httpSocket] {
+            let path = settings.text(setting).trimmingPrefix("unix://")
+            guard let slash = path.lastIndex(of: "/"), !FileSystem.exists(String(path[...slash]))
+            else { continue }
+            warnings.append("\(setting.key): there is no directory \(path[...slash]) here")
+        }
+        let own = Set(HostInterface.all().compactMap { Address(ByteString($0.text)) })
+        for host in Set(listeners.flatMap(\.hosts)).sorted() {
+            guard let address = Address(ByteString(host)), !own.contains(address),
+                !Self.isLoopback(host), !Self.isEveryAddress(host)
+            else { continue }
+            warnings.append("\(host) is not an address of this host: a start here would fail")
+        }
+        return warnings
+    }
+
+    /// Refuses two ports with one number on one address.
+    package func checkPorts() throws(ConfigurationError) {
+        let all = listeners
+        for (index, one) in all.enumerated() where one.port != 0 {
+            for other in all[..<index] where other.port == one.port {
+                let isShared = one.hosts.contains { other.hosts.contains($0) }
+                guard isShared || (one.hosts + other.hosts).contains("0.0.0.0") else { continue }
+                let wanted = "another port than that of \(other.setting.key)"
+                let source = settings.entry(one.setting).source
+                throw .value(one.setting, "\(one.port)", wanted: wanted, source: source)
+            }
+        }
+    }
+
+    private var listeners: [(setting: Setting, port: Int, hosts: [String])] {
+        let all: [(Setting, String)] = [
+            (.httpPort, clientAddresses.http), (.httpsPort, clientAddresses.https),
+            (.dnsPort, clientAddresses.dns), (.zookeeperPort, clientAddresses.zooKeeper),
+            (.zookeeperSecurePort, clientAddresses.zooKeeper), (.peerPort, bind),
+        ]
+        return all.compactMap { setting, hosts in
+            let port = setting == .peerPort ? ownPeerPort : settings.port(setting)
+            guard setting.isUsed(by: role), let port else { return nil }
+            return (setting, port, ListenAddress.hosts(in: hosts))
+        }
+    }
+}
