@@ -31,7 +31,8 @@ extension AgentConfiguration {
         dnsServers = try Self.addresses(settings.text(.dnsServers), port: ServerAddresses.dnsPort)
         pollMicroseconds = common.pollMicroseconds
         datacenter = common.datacenter
-        requiresDatacenter = settings.isGiven(.datacenter)
+        // Consul's files mean dc1 if they name none.
+        requiresDatacenter = settings.isGiven(.datacenter) || common.consul != nil
         advertise = Self.advertised(by: settings)
         nodeID = common.node.id
         metadata = common.node.metadata
