@@ -76,7 +76,10 @@ package final class ConsulAgent: LoopClient {
         do throws(StateError) {
             return try loop.replica.read { view throws(StateError) in try missing(view) }
         } catch {
-            loop.logger.error("failed to read the catalog", metadata: ["error": "\(error)"])
+            loop.logger.error(
+                "failed to read the catalog",
+                metadata: ["error": "\(error)"]
+            )
             return missingWithoutState()
         }
     }
@@ -143,10 +146,13 @@ package final class ConsulAgent: LoopClient {
             guard case .consul(.failed(let error)) = outcome else { return }
             loop.logger.error(
                 "failed to create the initial management token",
-                metadata: ["error": "\(error)"]
+                metadata: ["error": "\(ErrorTexts.text(error))"]
             )
         case .applied(_, .consul(.failed(let error))):
-            loop.logger.error("catalog rejected this node's name", metadata: ["error": "\(error)"])
+            loop.logger.error(
+                "catalog rejected this node's name",
+                metadata: ["error": "\(ErrorTexts.text(error))"]
+            )
             tryAgain(milliseconds: isRegistered ? loop.limits.registrationMilliseconds : 5_000)
         case .applied, .barrier: finish()
         case .refused: tryAgain(milliseconds: 100)

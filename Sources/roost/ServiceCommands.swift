@@ -64,8 +64,10 @@ struct ReloadCommand: AsyncParsableCommand {
 struct LeaveCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "leave",
-        abstract: "Have a server or agent leave the cluster and stop.",
+        abstract: "Have an agent leave the catalog and stop.",
         discussion: """
+            A server refuses this: stop it by a signal, or use roost raft remove.
+
             EXAMPLE
               roost leave --address 127.0.0.1:8500
             """
@@ -114,6 +116,7 @@ struct VersionCommand: ParsableCommand {
 /// Consul's flags have one dash, and its address is `-http-addr`.
 enum ConsulSpelling {
     static func translated(_ words: [String]) -> [String] {
+        if words == ["-v"] || words == ["-version"] { return ["version"] }
         guard ["validate", "reload", "leave", "version"].contains(words.first) else { return words }
         return words.map { word in
             let name = word.drop { $0 == "-" }

@@ -1,6 +1,7 @@
 import ClusterMembers
 import Commands
 import ConsulConfiguration
+import ConsulProtocol
 import ConsulServer
 import Logging
 import NIOCore
@@ -97,7 +98,7 @@ struct ConfiguredServices: Service {
         // Trying again would not help.
         logger.error(
             "catalog rejected a service of the configuration",
-            metadata: ["error": "\(error)"]
+            metadata: ["error": "\(ErrorTexts.text(error))"]
         )
     }
 }
