@@ -10,14 +10,19 @@ final class AliasWatches {
 
     private final class Watch {
         let probe: CheckProbe
+        /// The registrant's; "": the clients' default.
+        let token: ByteString
         var index: UInt64 = 0
         var failures = 0
         var exchange: ServerExchange?
         var pause: Scheduled<Void>?
 
-        init(_ probe: CheckProbe) {
-            self.probe = probe
+        init(_ check: LocalCheck) {
+            probe = check.probe
+            token = check.token
         }
+
+        func serves(_ check: LocalCheck?) -> Bool { check?.probe == probe && check?.token == token }
 
         func end() {
             exchange?.cancel()
@@ -33,14 +38,14 @@ final class AliasWatches {
 
     /// Watches what these checks stand for, and nothing else.
     func follow(_ checks: [LocalCheck]) {
-        var probes: [ByteString: CheckProbe] = [:]
-        for check in checks { probes[check.definition.id] = check.probe }
-        for (id, watch) in watches where probes[id] != watch.probe {
+        var wanted: [ByteString: LocalCheck] = [:]
+        for check in checks { wanted[check.definition.id] = check }
+        for (id, watch) in watches where !watch.serves(wanted[id]) {
             watch.end()
             watches[id] = nil
         }
-        for (id, probe) in probes where watches[id] == nil {
-            let watch = Watch(probe)
+        for (id, check) in wanted where watches[id] == nil {
+            let watch = Watch(check)
             watches[id] = watch
             ask(id, watch: watch)
         }
@@ -52,6 +57,9 @@ final class AliasWatches {
         var target = "/v1/health/node/\(node)?stale"
         if watch.index > 0 { target += "&index=\(watch.index)&wait=60s" }
         var request = agent.request("GET", target)
+        // The output quotes what is read, so the agent's own rights must not count.
+        request.token =
+            watch.token.bytes.isEmpty ? agent.configuration.tokens.fallback : watch.token
         request.timeoutMilliseconds = 75_000
         watch.exchange = agent.ask(request) { [weak self] result in
             guard let self, watches[id] === watch else { return }
