@@ -389,8 +389,9 @@ let package = Package(
         tests(
             "HealthChecksTests",
             [
-                "HealthChecks", "ConsulProtocol", "Commands", "Bytes", "SeededRandom", crypto,
-                logging, nioCore, nioPosix, nioSSL, nioHTTP2, nioHPACK, swiftASN1, x509,
+                "HealthChecks", "TransportSecurity", "ConsulProtocol", "Commands", "Bytes",
+                "SeededRandom", crypto, logging, nioCore, nioPosix, nioSSL, nioHTTP2, nioHPACK,
+                swiftASN1, x509,
             ]
         ),
         tests("DNSProtocolTests", ["DNSProtocol", "Bytes"]),

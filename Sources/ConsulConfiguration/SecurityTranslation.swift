@@ -29,6 +29,10 @@ extension SettingTranslation {
         var secured: [Block] = []
         if try translatePeerPort() { secured.append(.internalRPC) }
         if try translateHTTPSPort() { secured.append(.https) }
+        // Checks use the files also if no port does.
+        if secured.isEmpty, keys.flag("enable_agent_tls_for_checks") == true {
+            secured.append(.internalRPC)
+        }
         try setPath(.tlsCert, from: secured.compactMap { given("cert_file", in: $0) })
         try setPath(.tlsKey, from: secured.compactMap { given("key_file", in: $0) })
         // The CA of the HTTPS port matters only for clients' certificates.

@@ -14,9 +14,9 @@ import NIOPosix
 /// and alias checks, which follow from the catalog, are the owner's.
 ///
 /// Map: `RunnableCheck` has what goes in and comes out, `ScriptPolicy` whose commands may run.
-/// `Plans` is pure: definitions of checks, requests and responses. `Schedule` decides what runs
-/// when, and which results are reported. `Runs` has one file for each kind of check, over
-/// `ServiceConnection`.
+/// `Plans` is pure: definitions of checks, requests, responses and proxies. `Schedule` decides what
+/// runs when, and which results are reported. `Runs` has one file for each kind of check, over
+/// `ServiceConnection` and `TLSContexts`.
 package final class CheckRunner: Sendable {
     private let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
     private let entry: LoopEntry

@@ -1,7 +1,7 @@
 package import Bytes
 package import Commands
 package import ConsulProtocol
-package import NIOSSL
+package import TransportSecurity
 
 /// A check that a `CheckRunner` runs.
 package struct RunnableCheck: Equatable, Sendable {
@@ -45,9 +45,11 @@ package struct CheckRunnerSettings: Sendable {
     package var outputBytesMax = 4_096
     /// `check_update_interval`: a change of the output alone is reported at most this often.
     package var updateOutputAfterMilliseconds: Int64 = 300_000
-    /// CA certificates, and the certificate that services may ask for. Server names, verification
-    /// and application protocols are set for each check.
-    package var tls = TLSConfiguration.makeClientConfiguration()
+    /// `enable_agent_tls_for_checks`: the node's CAs, and its certificate for services that ask for
+    /// one. Nil: the system's CAs, and no certificate.
+    package var nodeTLS: ClientTLS?
+    /// The process's variables, for proxies and the system's CAs.
+    package var environment: [String: String] = [:]
     /// A random number from 0 up to the given one, which is positive and excluded.
     package var random: @Sendable (Int64) -> Int64 = { Int64.random(in: 0..<$0) }
     package var limits = HealthCheckLimits()

@@ -3,6 +3,7 @@ import ClientPorts
 package import Commands
 package import ConsulProtocol
 package import DNSServer
+package import TransportSecurity
 package import UnixSockets
 
 /// All settings of an agent, checked.
@@ -40,6 +41,10 @@ package struct AgentConfiguration: Sendable {
     package var tokens = AgentTokens()
     /// Nil: the servers are asked without TLS.
     package var security: ServerSecurity?
+    /// Nil unless health checks use the agent's certificates.
+    package var checkTLS: ClientTLS?
+    /// The process's variables; checks read their proxies and CAs there.
+    package var environment: [String: String] = [:]
     /// Whether clients need tokens; the servers must have ACLs enabled then.
     package var checksTokens = false
     /// Whether programs may register checks that run commands.

@@ -145,6 +145,8 @@ package struct MachineAgent: Sendable {
             enablesAll: configuration.enableScriptChecks,
             enablesLocal: configuration.enableLocalScriptChecks
         )
+        settings.nodeTLS = configuration.checkTLS
+        settings.environment = configuration.environment
         settings.outputBytesMax = configuration.limits.http.checkOutputBytesMax
         // The agent's own routes show each output; only the catalog gets them later.
         settings.updateOutputAfterMilliseconds = 0

@@ -56,7 +56,7 @@ extension CertificateFacts {
     }
 
     /// Whether it names the host or the address. A wildcard stands for one label (RFC 9525, 6.3).
-    func isValid(forHost host: String, address: String?) -> Bool {
+    package func isValid(forHost host: String, address: String?) -> Bool {
         if let address, addresses.contains(address) { return true }
         guard (try? SocketAddress(ipAddress: host, port: 0)) == nil else { return false }
         let labels = host.lowercased().split(separator: ".")

@@ -11,10 +11,10 @@ import Synchronization
 /// `CertificateFacts` is what a certificate says. `ClusterRole` has the names of nodes,
 /// `TLSOptions` versions and ciphers. `TLSPortPolicy` has a port's TLS rules, `TLSDetectionHandler`
 /// applies them to a connection, and `TLSErrorText` explains errors. `ClientCredentials` are the
-/// files of agents and commands, `ServerIdentity` is what an agent requires of a server, and
-/// `ServerVerificationHandler` applies it. `PeerKey` is the secret that nodes may share instead of
-/// certificates, `KeyCredentials` its TLS, `PeerKeyPolicy` its rules, and `PeerKeyring` has the
-/// keys in use.
+/// files of agents and commands, and `ClientTLS` those of health checks. `ServerIdentity` is what
+/// an agent requires of a server, and `ServerVerificationHandler` applies it. `PeerKey` is the
+/// secret that nodes may share instead of certificates, `KeyCredentials` its TLS, `PeerKeyPolicy`
+/// its rules, and `PeerKeyring` has the keys in use.
 package final class CredentialStore: Sendable {
     private let source: Source
     private let wallSeconds: @Sendable () -> Int64

@@ -27,6 +27,8 @@ extension AgentConfiguration {
             servers: try Self.addresses(named ?? "", port: port)
         )
         self.security = tls
+        checkTLS = common.security.ofChecks
+        environment = ProcessInfo.processInfo.environment
         addPorts(of: common)
         dnsServers = try Self.addresses(settings.text(.dnsServers), port: ServerAddresses.dnsPort)
         pollMicroseconds = common.pollMicroseconds

@@ -35,6 +35,16 @@ import Testing
         #expect(try translate(Self.files + text).values[.peerTls]?.text == "dial")
     }
 
+    @Test(arguments: [Role.server, .agent])
+    func `checks get the files although no port uses them`(_ role: Role) throws {
+        let found = try translate(Self.files + "enable_agent_tls_for_checks = true", for: role)
+        let wanted: [Setting: String] = [
+            .tlsCa: "ca", .tlsCert: "cert", .tlsKey: "key", .enableAgentTlsForChecks: "true",
+        ]
+        for (setting, text) in wanted { #expect(found.values[setting]?.text == text) }
+        #expect(found.values[.peerTls] == nil && found.warnings == [])
+    }
+
     /// With `ca_path`, or without a CA, it sent plain text.
     @Test(arguments: [
         "verify_outgoing = true", "verify_server_hostname = true",

@@ -2,12 +2,7 @@ import Bytes
 import Commands
 import ConsulProtocol
 import HealthChecks
-import NIOSSL
 import Testing
-
-private func response(_ status: String, _ body: String = "", _ fields: String = "") -> String {
-    "HTTP/1.1 \(status)\r\nContent-Length: \(body.utf8.count)\r\n\(fields)\r\n\(body)"
-}
 
 /// HTTP checks of servers on this machine, with the results that Consul's agent has.
 @Suite(.timeLimit(.minutes(1))) struct HTTPCheckTests {
@@ -94,6 +89,21 @@ private func response(_ status: String, _ body: String = "", _ fields: String = 
         try await server.stop()
     }
 
+    @Test func `no host and the unspecified addresses are this machine`() async throws {
+        let server = try await LocalServer { _ in .open(response("200 OK")) }
+        for host in ["", "0.0.0.0", "[::]", "[0::0]"] {
+            let place = "\(host):\(server.port)"
+            let page = try await Results.first(
+                of: probe { $0.http = ByteString("http://\(place)") }
+            )
+            #expect(page == .passing("HTTP GET http://\(place): 200 OK Output: "))
+            #expect(server.requests.last?.contains("\r\nHost: \(place)\r\n") == true)
+            let port = try await Results.first(of: probe { $0.tcp = ByteString(place) })
+            #expect(port == .passing("TCP connect \(place): Success"))
+        }
+        try await server.stop()
+    }
+
     @Test func `nobody listens`() async throws {
         let port = try await LocalServer.closedPort()
         let reason = "dial tcp 127.0.0.1:\(port): connect: connection refused"
@@ -151,9 +161,10 @@ private func response(_ status: String, _ body: String = "", _ fields: String = 
     {
         let certificate = try LocalCertificate()
         let server = try await LocalServer(certificate) { _ in .open(response("200 OK")) }
-        let trust: (inout CheckRunnerSettings) -> Void = {
-            $0.tls.trustRoots = .certificates([certificate.certificate])
-        }
+        let folder = try Folder()
+        defer { withExtendedLifetime(folder) {} }
+        let variables = try folder.trusting(certificate)
+        let trust: (inout CheckRunnerSettings) -> Void = { $0.environment = variables }
         var probe = probe { $0.http = ByteString("https://localhost:\(server.port)/") }
         #expect(try await Results.first(of: probe, trust).status == "passing")
         let untrusted = try await Results.first(of: probe)

@@ -23,6 +23,7 @@ struct LocalServer: Sendable {
 
         var count: Int { all.withLock { $0.count } }
         var first: String? { all.withLock { $0.first } }
+        var last: String? { all.withLock { $0.last } }
 
         fileprivate func append(_ request: String) { all.withLock { $0.append(request) } }
     }
@@ -43,6 +44,28 @@ struct LocalServer: Sendable {
                 try channel.pipeline.syncOperations.addHandler(NIOSSLServerHandler(context: tls))
             }
             try channel.pipeline.syncOperations.addHandler(Responder(requests, respond))
+        }
+        port = listener.localAddress?.port ?? 0
+    }
+
+    /// A proxy that is also the service behind it: it answers each message with the next of
+    /// `replies`, and from then on each request with 200.
+    /// - Parameters:
+    ///   - own: secures the connection to the proxy.
+    ///   - service: secures the tunnel.
+    init(
+        proxyReplies replies: [[UInt8]],
+        own: LocalCertificate? = nil,
+        service: LocalCertificate?
+    ) async throws {
+        let (outer, inner) = (try own?.serverContext(), try service?.serverContext())
+        let requests = self.requests
+        listener = try await Self.listen { channel in
+            let handlers = channel.pipeline.syncOperations
+            if let outer { try handlers.addHandler(NIOSSLServerHandler(context: outer)) }
+            try handlers.addHandler(TunnelEnd(replies, requests))
+            if let inner { try handlers.addHandler(NIOSSLServerHandler(context: inner)) }
+            try handlers.addHandler(Responder(requests) { _ in .open(response("200 OK")) })
         }
         port = listener.localAddress?.port ?? 0
     }
@@ -120,6 +143,30 @@ private final class Responder: ChannelInboundHandler {
     }
 }
 
+func response(_ status: String, _ body: String = "", _ fields: String = "") -> String {
+    "HTTP/1.1 \(status)\r\nContent-Length: \(body.utf8.count)\r\n\(fields)\r\n\(body)"
+}
+
+private final class TunnelEnd: ChannelInboundHandler {
+    typealias InboundIn = ByteBuffer
+    typealias OutboundOut = ByteBuffer
+
+    private var replies: [[UInt8]]
+    private let requests: LocalServer.Requests
+
+    init(_ replies: [[UInt8]], _ requests: LocalServer.Requests) {
+        self.replies = replies
+        self.requests = requests
+    }
+
+    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        guard !replies.isEmpty else { return context.fireChannelRead(data) }
+        requests.append(String(buffer: unwrapInboundIn(data)))
+        let reply = ByteBuffer(bytes: replies.removeFirst())
+        context.writeAndFlush(wrapOutboundOut(reply), promise: nil)
+    }
+}
+
 private final class Greeter: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
@@ -172,38 +219,76 @@ private final class HealthService: ChannelInboundHandler {
     }
 }
 
-/// A certificate for "localhost" that signs itself.
+/// A certificate that signs itself.
 struct LocalCertificate {
-    let certificate: NIOSSLCertificate
-    private let key: NIOSSLPrivateKey
+    let text: String
+    let keyText: String
+    /// What a server with it serves.
+    var newestVersion = TLSVersion.tlsv13
+    /// The certificate that such a server requires of clients.
+    var clientText: String?
 
-    init() throws {
-        let key = P256.Signing.PrivateKey()
-        let name = try DistinguishedName { CommonName("localhost") }
+    init(
+        for name: GeneralName = .dnsName("localhost"),
+        key: Certificate.PrivateKey = Certificate.PrivateKey(P256.Signing.PrivateKey())
+    ) throws {
+        let subject = try DistinguishedName { CommonName(UUID().uuidString) }
         let made = try Certificate(
             version: .v3,
             serialNumber: Certificate.SerialNumber(),
-            publicKey: Certificate.PublicKey(key.publicKey),
+            publicKey: key.publicKey,
             notValidBefore: Date() - 3_600,
             notValidAfter: Date() + 3_600,
-            issuer: name,
-            subject: name,
-            extensions: Certificate.Extensions {
-                SubjectAlternativeNames([.dnsName("localhost")])
-            },
-            issuerPrivateKey: Certificate.PrivateKey(key)
+            issuer: subject,
+            subject: subject,
+            extensions: Certificate.Extensions { SubjectAlternativeNames([name]) },
+            issuerPrivateKey: key
         )
-        let text = try made.serializeAsPEM().pemString
-        certificate = try NIOSSLCertificate(bytes: Array(text.utf8), format: .pem)
-        self.key = try NIOSSLPrivateKey(bytes: Array(key.pemRepresentation.utf8), format: .pem)
+        text = try made.serializeAsPEM().pemString + "\n"
+        keyText = try key.serializeAsPEM().pemString
+    }
+
+    init(forAddress bytes: [UInt8]) throws {
+        try self.init(for: .ipAddress(ASN1OctetString(contentBytes: bytes[...])))
     }
 
     func serverContext(protocols: [String] = []) throws -> NIOSSLContext {
+        let chain = try NIOSSLCertificate.fromPEMBytes(Array(text.utf8))
         var configuration = TLSConfiguration.makeServerConfiguration(
-            certificateChain: [.certificate(certificate)],
-            privateKey: .privateKey(key)
+            certificateChain: chain.map { .certificate($0) },
+            privateKey: .privateKey(try NIOSSLPrivateKey(bytes: Array(keyText.utf8), format: .pem))
         )
         configuration.applicationProtocols = protocols
+        configuration.maximumTLSVersion = newestVersion
+        if let clientText {
+            let roots = try NIOSSLCertificate.fromPEMBytes(Array(clientText.utf8))
+            configuration.trustRoots = .certificates(roots)
+            configuration.certificateVerification = .noHostnameVerification
+        }
         return try NIOSSLContext(configuration: configuration)
+    }
+}
+
+/// A temporary directory, which is removed with this object.
+final class Folder: Sendable {
+    let path = NSTemporaryDirectory() + "/roost-checks-\(UUID().uuidString)"
+
+    init() throws {
+        try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
+    }
+
+    deinit { try? FileManager.default.removeItem(atPath: path) }
+
+    /// Returns the file's path.
+    @discardableResult
+    func write(_ text: String, to name: String) throws -> String {
+        try text.write(toFile: "\(path)/\(name)", atomically: true, encoding: .utf8)
+        return "\(path)/\(name)"
+    }
+
+    /// Variables by which only these certificates are trusted.
+    func trusting(_ certificates: LocalCertificate...) throws -> [String: String] {
+        let file = try write(certificates.map(\.text).joined(), to: "trusted")
+        return ["SSL_CERT_FILE": file, "SSL_CERT_DIR": "\(path)/none"]
     }
 }

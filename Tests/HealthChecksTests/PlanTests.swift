@@ -9,6 +9,8 @@ import Testing
     @Test(arguments: [
         ("http://a", "a", 80, "/"), ("HTTPS://a:/b?c=d e#f", "a", 443, "/b?c=d%20e"),
         ("http://[::1]:8080?x", "::1", 8_080, "/?x"), ("http://u:p@a:1/@", "a", 1, "/@"),
+        ("http://:81/", "", 81, "/"), ("http://[fe80::1%25eth0]/", "fe80::1%eth0", 80, "/"),
+        ("http://a/{b}|c?{d}", "a", 80, "/%7Bb%7D%7Cc?{d}"),
     ])
     func `a URL has a host, a port and a target`(
         _ text: String,
@@ -53,9 +55,36 @@ import Testing
     }
 
     @Test(arguments: [
+        "http://me:sesame@a/\n", "me:sesame@a/", "http:/me:sesame@a", "http://me:sesame/x@a/",
+        "http://me:sesame#x@a/", "http://me:x?sesame@a/", "http://me:x@sesame@a:b/",
+        "http://me:sesame@/", "ftp://me:sesame@a/", "//me:sesame@a b/",
+    ])
+    func `no error shows a password`(_ text: String) throws {
+        let invalid = probe { $0.http = ByteString(text) }
+        let own = try #require(#expect(throws: CheckError.self) { try HTTPRequest(invalid) })
+        #expect(own.text.contains("me:***@") && !own.text.contains("sesame"))
+        #expect(!invalid.withoutSecrets.http.text.contains("sesame"))
+        let redirected = #expect(throws: CheckError.self) {
+            try HTTPRequest(probe { $0.http = "http://a" }).redirected(302, to: text)
+        }
+        #expect(redirected?.text.contains("sesame") == false)
+    }
+
+    @Test(arguments: ["http://a:80/b@c", "http://me@[::1]/b:c@d", "http://a?b:c@d", ""])
+    func `a URL without a password is shown as it is`(_ text: String) {
+        #expect(URLPassword.hidden(in: text) == text)
+    }
+
+    @Test func `the Host field has no zone and no empty port`() throws {
+        #expect(try CheckURL("http://[fe80::1%25eth0]:81/").hostField == "[fe80::1]:81")
+        #expect(try CheckURL("http://a:/").hostField == "a")
+    }
+
+    @Test(arguments: [
         ("http://b/c", "http://b/c"), ("//b:1/c", "https://b:1/c"), ("/c?d", "https://a:5/c?d"),
         ("c", "https://a:5/x/c"), ("../c/./d", "https://a:5/c/d"), ("?q", "https://a:5/x/y?q"),
-        ("..", "https://a:5/"), ("../../../c", "https://a:5/c"),
+        ("..", "https://a:5/"), ("../../../c", "https://a:5/c"), ("/b/../c", "https://a:5/c"),
+        ("http://b/./c?d/..", "http://b/c?d/.."), ("#f", "https://a:5/x/y?z"),
     ])
     func `a location is resolved`(_ location: String, _ expected: String) throws {
         let next = try CheckURL("https://a:5/x/y?z").resolving(location)
@@ -89,6 +118,27 @@ import Testing
         let other = text(try first.redirected(302, to: "http://b/y"))
         #expect(other.hasPrefix("GET /y HTTP/1.1\r\nHost: b\r\nUser-Agent: "))
         #expect(other.hasSuffix("\r\n\r\n"))
+    }
+
+    @Test func `a redirect names the previous URL, unless it leaves TLS`() throws {
+        let first = try request { $0.http = "https://me:sesame@a/x" }
+        #expect(text(try first.redirected(302, to: "/y")).contains("Referer: https://a/x\r\n"))
+        let plain = try first.redirected(302, to: "/y").redirected(302, to: "http://a/")
+        #expect(!text(plain).contains("Referer"))
+        let given = try request { $0.header = [(name: "referer", values: ["own"])] }
+        let kept = text(try given.redirected(302, to: "/y"))
+        #expect(kept.contains("referer: own\r\n") && !kept.contains("Referer"))
+    }
+
+    @Test func `redirects are judged by the first request`() throws {
+        let first = try request {
+            $0.method = "POST"
+            $0.header = ["Cookie", "Content-Type", "Host"].map { (name: $0, values: ["v"]) }
+        }
+        let back = try first.redirected(303, to: "//b.A/").redirected(303, to: "//a/")
+        #expect(text(back).contains("Cookie: v") && !text(back).contains("Content-Type"))
+        #expect(back.failure("EOF").text == "Post \"http://a/\": EOF")
+        #expect(text(try first.redirected(307, to: "/in?next=http://b/")).contains("Host: v\r\n"))
     }
 
     @Test func `what would be another request is refused`() {
@@ -127,6 +177,9 @@ import Testing
         ),
         ("HTTP/1.1 103 Early\r\n\r\nHTTP/1.1 204 None\r\n\r\nmore", "204 None", ""),
         ("HTTP/1.1 200\r\n\r\n", "200", ""),
+        ("HTTP/1.1 200 OK\r\nA: b;\r\n  c\r\nContent-Length:\r\n\t1 \r\n\r\nab", "200 OK", "a"),
+        ("HTTP/1.1 200 OK\r\nA: b\r\n Content-Length: 1\r\n\r\nab", "200 OK", "ab"),
+        ("HTTP/1.1 100 Go\r\nContent-Length: 0\r\n\r\nHTTP/1.1 200 OK\r\n\r\na", "200 OK", "a"),
         // Errors in the body only end it.
         ("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\na\r\nx\r\nb", "200 OK", "a"),
     ])
@@ -160,6 +213,11 @@ import Testing
     func `an error before the body is told`(_ text: String, _ reason: String) {
         #expect(throws: CheckError(reason)) { try read(text) }
         #expect(throws: CheckError(reason)) { try read(text, piece: 1) }
+    }
+
+    @Test(arguments: ["/new \t", "\r\n /new", "/new\r\nLocation: /other"])
+    func `the first location counts, without its blanks`(_ value: String) throws {
+        #expect(try read("HTTP/1.1 302 Found\r\nLocation: \(value)\r\n\r\n").location == "/new")
     }
 
     @Test func `damaged responses are errors or end`() {

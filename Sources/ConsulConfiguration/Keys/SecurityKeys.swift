@@ -37,9 +37,8 @@ extension KeyGroup {
             anything: "auto_config.authorization"
         ),
         KeyGroup(
-            .absent("checks use the system's CAs, and neither this node's certificate nor name"),
-            text: "server_name",
-            flag: "enable_agent_tls_for_checks"
+            .absent("a check verifies the host of its target, or its tls_server_name"),
+            text: "server_name"
         ),
         KeyGroup(
             .absent("the TLS library chooses curves, and the order of ciphers"),

@@ -74,12 +74,10 @@ extension CheckDefinition {
 }
 
 extension JSONWriter {
-    /// A check in /v1/agent/checks, with how it is run. Headers, bodies and commands may hold
-    /// secrets, and are left out.
+    /// A check in /v1/agent/checks, with how it is run.
     mutating func localCheck(_ record: CheckRecord) {
         let check = record.definition
-        guard var probe = check.decodedProbe else { return agentCheck(record) }
-        (probe.header, probe.body, probe.arguments) = ([], "", [])
+        guard let probe = check.decodedProbe?.withoutSecrets else { return agentCheck(record) }
         beginObject()
         member("Node", check.node)
         member("CheckID", check.id)

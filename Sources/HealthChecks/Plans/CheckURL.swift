@@ -4,11 +4,12 @@ import ConsulProtocol
 /// The URL of an HTTP check, parsed as by Go's net/url, with its errors.
 struct CheckURL: Equatable {
     /// As given, without the password.
-    private(set) var text: String
+    let text: String
     /// In lower case; empty if there is none.
     private(set) var scheme = ""
-    /// Host and port as written, for the `Host` field.
+    /// Host and port as written.
     private(set) var authority = ""
+    /// An empty host is this machine.
     private(set) var address = HostPort(host: "", port: 0)
     /// Path and query, for the request line.
     private(set) var target = "/"
@@ -16,7 +17,7 @@ struct CheckURL: Equatable {
     private(set) var credentials: [UInt8]?
 
     init(_ text: String) throws(CheckError) {
-        self.text = text
+        self.text = URLPassword.hidden(in: text)
         guard text.utf8.allSatisfy({ $0 >= 0x20 && $0 != 0x7f }) else {
             throw malformed("net/url: invalid control character in URL")
         }
@@ -38,14 +39,24 @@ struct CheckURL: Equatable {
         self.target = target.hasPrefix("/") ? target : "/\(target)"
     }
 
+    /// For the `Host` field: the zone of an IPv6 address means nothing to another machine.
+    var hostField: String {
+        guard authority.hasPrefix("["), let zone = authority.firstIndex(of: "%"),
+            let bracket = authority.lastIndex(of: "]")
+        else { return authority }
+        return "\(authority[..<zone])\(authority[bracket...])"
+    }
+
     var isSecure: Bool { scheme == "https" }
+    /// Only a proxy has such a URL.
+    var isSOCKS: Bool { scheme == "socks5" || scheme == "socks5h" }
 
     /// Why Go's client sends no request there; nil: it does.
     var validationError: String? {
         guard scheme == "http" || scheme == "https" else {
             return "unsupported protocol scheme \(Strconv.quoted(scheme))"
         }
-        return address.host.isEmpty ? "http: no Host in request URL" : nil
+        return authority.isEmpty ? "http: no Host in request URL" : nil
     }
 
     private func malformed(_ reason: String) -> CheckError {
@@ -69,43 +80,43 @@ struct CheckURL: Equatable {
             readUser(authority[..<at])
         }
         if server.contains(" ") { throw malformed("invalid character \" \" in host name") }
-        self.authority = String(server)
+        self.authority = String(server.hasSuffix(":") ? server.dropLast() : server)
         let host: Substring
         var end = server.lastIndex(of: ":") ?? server.endIndex
         if server.hasPrefix("["), let bracket = server.lastIndex(of: "]") {
-            host = server[..<bracket].dropFirst()
+            host = server[..<bracket].dropFirst().replacing("%25", with: "%", maxReplacements: 1)
             end = server.index(after: bracket)
         } else {
             host = server[..<end]
         }
-        address = HostPort(host: String(host), port: try port(server[end...]))
+        guard let port = port(server[end...]) else {
+            // It may be the beginning of a password.
+            let shown = text.contains(server) ? String(server[end...]) : ":***"
+            throw malformed("invalid port \(Strconv.quoted(shown)) after host")
+        }
+        address = HostPort(host: String(host), port: port)
     }
 
     /// - Parameter text: a colon and a number, or empty.
-    private func port(_ text: Substring) throws(CheckError) -> Int {
+    private func port(_ text: Substring) -> Int? {
+        if text.isEmpty || text == ":" { return isSecure ? 443 : isSOCKS ? 1_080 : 80 }
         let digits = text.dropFirst()
-        if digits.isEmpty, text.isEmpty || text == ":" { return isSecure ? 443 : 80 }
-        guard text.hasPrefix(":"), let port = UInt16(digits) else {
-            throw malformed("invalid port \(Strconv.quoted(String(text))) after host")
-        }
-        return Int(port)
+        guard text.hasPrefix(":"), digits.allSatisfy(\.isNumber) else { return nil }
+        return UInt16(digits).map { Int($0) }
     }
 
     private mutating func readUser(_ user: Substring) {
         let plain = URLEscape.path(Array(user.utf8).rawSpan) ?? Array(user.utf8)
-        guard let colon = user.firstIndex(of: ":") else {
-            credentials = plain + [UInt8(ascii: ":")]
-            return
-        }
-        credentials = plain
-        text.replaceSubrange(user.index(after: colon)..<user.endIndex, with: "***")
+        credentials = user.contains(":") ? plain : plain + [UInt8(ascii: ":")]
     }
 
-    /// Escapes what a request line cannot contain.
+    /// Escapes what a request line cannot contain, and what Go escapes in a path.
     private static func escaped(_ text: Substring) -> String {
         var escaped: [UInt8] = []
+        var isQuery = false
         for byte in text.utf8 {
-            if byte > 0x20, byte < 0x7f {
+            isQuery = isQuery || byte == UInt8(ascii: "?")
+            if byte > 0x20, byte < 0x7f, isQuery || !"\"<>\\^`{|}".utf8.contains(byte) {
                 escaped.append(byte)
             } else {
                 escaped += "%\(Hexadecimal.text([byte]).uppercased())".utf8
@@ -116,29 +127,36 @@ struct CheckURL: Equatable {
 }
 
 extension CheckURL {
+    /// Whether a `Location` names neither scheme nor host.
+    static func isRelative(_ location: String) -> Bool {
+        scheme(of: location[...]) == nil && !location.hasPrefix("//")
+    }
+
     /// The URL that a `Location` in a response from this one means.
     func resolving(_ location: String) throws(CheckError) -> CheckURL {
-        if Self.scheme(of: location[...]) != nil { return try CheckURL(location) }
-        if location.hasPrefix("//") { return try CheckURL("\(scheme):\(location)") }
-        let path = target.prefix { $0 != "?" }
         var next: CheckURL
-        if location.hasPrefix("/") {
-            next = try CheckURL("\(scheme)://\(authority)\(location)")
-        } else if location.isEmpty || location.hasPrefix("?") || location.hasPrefix("#") {
-            next = try CheckURL("\(scheme)://\(authority)\(path)\(location)")
+        if Self.isRelative(location) {
+            next = try CheckURL("\(scheme)://\(authority)\(target(of: location))")
+            next.credentials = credentials
         } else {
-            // A path begins with a slash.
-            let folder = path[...(path.lastIndex(of: "/") ?? path.startIndex)]
-            let target = Self.withoutDots("\(folder)\(location)")
-            next = try CheckURL("\(scheme)://\(authority)\(target)")
+            next = try CheckURL(location.hasPrefix("//") ? "\(scheme):\(location)" : location)
         }
-        next.credentials = credentials
+        next.target = Self.withoutDots(next.target)
         return next
+    }
+
+    private func target(of relative: String) -> String {
+        if relative.hasPrefix("/") { return relative }
+        if relative.isEmpty || relative.hasPrefix("#") { return target }
+        let path = target.prefix { $0 != "?" }
+        if relative.hasPrefix("?") { return "\(path)\(relative)" }
+        // A path begins with a slash.
+        return "\(path[...(path.lastIndex(of: "/") ?? path.startIndex)])\(relative)"
     }
 
     /// Resolves "." and ".." in the path.
     private static func withoutDots(_ target: String) -> String {
-        let path = target.prefix { $0 != "?" && $0 != "#" }
+        let path = target.prefix { $0 != "?" }
         var kept: [Substring] = []
         for part in path.split(separator: "/", omittingEmptySubsequences: false) {
             switch part {

@@ -6,6 +6,8 @@ import ConsulProtocol
 struct HTTPRequest {
     private(set) var url: CheckURL
     private(set) var method: String
+    /// Of the first request, which redirects do not change.
+    private let first: (method: String, host: String, hasReferer: Bool)
     /// The `Host` field that the check gives.
     private var host: String?
     private var fields: [(name: String, value: String)] = []
@@ -15,6 +17,15 @@ struct HTTPRequest {
 
     /// Fields that follow from the request itself.
     private static let computed = ["host", "content-length", "transfer-encoding", "trailer"]
+    /// Fields that a redirect to another domain drops.
+    private static let secrets = [
+        "authorization", "www-authenticate", "cookie", "cookie2", "proxy-authorization",
+        "proxy-authenticate",
+    ]
+    /// Fields that a redirect drops with the body.
+    private static let ofBody = [
+        "content-encoding", "content-language", "content-location", "content-type",
+    ]
 
     init(_ probe: CheckProbe) throws(CheckError) {
         method = probe.method.bytes.isEmpty ? "GET" : probe.method.text
@@ -23,6 +34,8 @@ struct HTTPRequest {
             throw CheckError("net/http: invalid method \(Strconv.quoted(method))")
         }
         url = try CheckURL(probe.http.text)
+        let hasReferer = probe.header.contains { $0.name.text.lowercased() == "referer" }
+        first = (method: method, host: url.address.host.lowercased(), hasReferer: hasReferer)
         if let reason = url.validationError { throw failure(reason) }
         for (name, values) in probe.header {
             for value in values { try add(name.text, value.text) }
@@ -37,7 +50,7 @@ struct HTTPRequest {
 
     /// An error as Go's client words it: `Get "http://...": REASON`.
     func failure(_ reason: String) -> CheckError {
-        let operation = "\(method.prefix(1))\(method.dropFirst().lowercased())"
+        let operation = "\(first.method.prefix(1))\(first.method.dropFirst().lowercased())"
         return CheckError("\(operation) \(Strconv.quoted(url.text)): \(reason)")
     }
 
@@ -74,15 +87,16 @@ struct HTTPRequest {
             }
     }
 
-    private func encoded() -> [UInt8] {
+    /// - Parameter proxy: one that reads the request and passes it on; nil: none, or a tunnel.
+    func encoded(for proxy: CheckURL? = nil) -> [UInt8] {
         var out = ByteWriter(reserving: 256 + body.count)
-        out.append("\(method) \(url.target) HTTP/1.1\r\nHost: \(host ?? url.authority)\r\n")
+        let host = host ?? url.hostField
+        // As in Go, a `Host` field of the check also tells the proxy where to go.
+        let origin = proxy == nil ? "" : "\(url.scheme)://\(host)"
+        out.append("\(method) \(origin)\(url.target) HTTP/1.1\r\nHost: \(host)\r\n")
         for field in fields { out.append("\(field.name): \(field.value)\r\n") }
-        if let credentials = url.credentials, !has("authorization") {
-            out.append("Authorization: Basic ")
-            out.append(Base64.encoded(credentials.rawSpan))
-            out.append("\r\n")
-        }
+        if !has("authorization") { url.appendCredentials(as: "Authorization", to: &out) }
+        proxy?.appendCredentials(as: "Proxy-Authorization", to: &out)
         if !body.isEmpty || ["POST", "PUT", "PATCH"].contains(method) {
             out.append("Content-Length: \(body.count)\r\n")
         }
@@ -102,22 +116,41 @@ struct HTTPRequest {
     func redirected(_ code: Int, to location: String) throws(CheckError) -> HTTPRequest {
         var next = self
         do throws(CheckError) { next.url = try url.resolving(location) } catch {
-            let quoted = Strconv.quoted(location)
+            let quoted = Strconv.quoted(URLPassword.hidden(in: location))
             throw failure("failed to parse Location header \(quoted): \(error.text)")
         }
         if let reason = next.url.validationError { throw next.failure(reason) }
         if code != 307, code != 308 {
             if method != "HEAD" { next.method = "GET" }
             next.body = []
+            next.remove(Self.ofBody)
         }
-        // Only a relative location keeps the host that the check gives.
-        if location.contains("://") || location.hasPrefix("//") { next.host = nil }
-        let (old, new) = (url.address.host, next.url.address.host)
-        if new != old, !new.hasSuffix(".\(old)") {
-            let secrets = ["authorization", "www-authenticate", "cookie", "cookie2"]
-            next.fields.removeAll { secrets.contains($0.name.lowercased()) }
+        if !CheckURL.isRelative(location) { next.host = nil }
+        let new = next.url.address.host.lowercased()
+        let isSubdomain = new.hasSuffix(".\(first.host)") && !new.contains(":")
+        if new != first.host, !isSubdomain { next.remove(Self.secrets) }
+        if !first.hasReferer {
+            next.remove(["referer"])
+            if next.url.isSecure || !url.isSecure {
+                let previous = "\(url.scheme)://\(url.authority)\(url.target)"
+                next.fields.append((name: "Referer", value: previous))
+            }
         }
         next.bytes = next.encoded()
         return next
+    }
+
+    private mutating func remove(_ names: [String]) {
+        fields.removeAll { names.contains($0.name.lowercased()) }
+    }
+}
+
+extension CheckURL {
+    /// Writes a field with the user and password, if there are any.
+    func appendCredentials(as name: String, to out: inout ByteWriter) {
+        guard let credentials else { return }
+        out.append("\(name): Basic ")
+        out.append(Base64.encoded(credentials.rawSpan))
+        out.append("\r\n")
     }
 }

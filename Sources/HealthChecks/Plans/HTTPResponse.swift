@@ -18,6 +18,8 @@ package struct HTTPResponse {
     private let endsAtRedirect: Bool
     private var line = ByteWriter()
     private var expected = Line.status
+    /// The last field, which the next line may continue.
+    private var field: (name: String, value: String)?
     /// Bytes of lines since the beginning of the head, or of the body.
     private var lineBytes = 0
     private var bodyReader = BodyReader(.length(0))
@@ -145,26 +147,51 @@ package struct HTTPResponse {
         self.code = Int(code)
         status = String(text.prefix(limits.quotedBytesMax))
         expected = .field
+        // The fields of an informational response say nothing of this one.
+        (location, contentLength, isChunked) = ("", nil, false)
     }
 
     private mutating func readField(_ line: String) throws(CheckError) {
+        // A line that begins with a blank continues the field (RFC 9112, 5.2).
+        if field != nil, line.first.map(Self.isBlank) == true {
+            field?.value += " \(Self.trimmed(line[...]))"
+            return
+        }
+        try endField()
         guard let colon = line.firstIndex(of: ":") else {
             throw Self.broken("malformed MIME header line:", quoting: line.utf8, limits)
         }
-        let value = line[line.index(after: colon)...].drop { $0 == " " || $0 == "\t" }
-        switch line[..<colon].lowercased() {
+        let value = Self.trimmed(line[line.index(after: colon)...])
+        field = (name: line[..<colon].lowercased(), value: String(value))
+    }
+
+    private mutating func endField() throws(CheckError) {
+        guard let field = field.take() else { return }
+        let value = Self.trimmed(field.value[...])
+        switch field.name {
         case "content-length":
             guard let length = Int(value.prefix { $0 != " " }), length >= 0 else {
                 throw Self.broken("bad Content-Length", quoting: value.utf8, limits)
             }
             contentLength = length
         case "transfer-encoding": isChunked = value.lowercased().contains("chunked")
-        case "location": location = String(value)
+        case "location": if location.isEmpty { location = String(value) }
         default: break
         }
     }
 
+    private static func isBlank(_ character: Character) -> Bool {
+        character == " " || character == "\t"
+    }
+
+    private static func trimmed(_ text: Substring) -> Substring {
+        var text = text.drop(while: isBlank)
+        while text.last.map(isBlank) == true { text.removeLast() }
+        return text
+    }
+
     private mutating func endHead() throws(CheckError) {
+        try endField()
         if code < 200, code != 101 {
             informationalResponses += 1
             guard informationalResponses <= limits.informationalResponsesMax else {

@@ -40,24 +40,36 @@ final class HTTPRun: ProbeRun {
     private func send() {
         requests += 1
         let tls = request.url.isSecure ? TLSChoice(plan, applicationProtocol: "http/1.1") : nil
-        let connection = ServiceConnection(context, to: request.url.address, tls)
+        let proxy = context.proxies.proxy(for: request.url).map(route(through:))
+        let bytes = proxy?.tunnels == false ? request.encoded(for: proxy?.url) : request.bytes
+        let connection = ServiceConnection(context, to: request.url.address, tls, proxy: proxy)
         self.connection = connection
         connection.open(until: deadline) { opened in
             switch opened {
-            case .success(let channel): self.send(on: channel)
+            case .success(let channel): self.send(bytes, on: channel)
             case .failure(let error): self.fail(error.text)
             }
         }
     }
 
-    private func send(on channel: any Channel) {
+    private func route(through proxy: CheckURL) -> ServiceConnection.Proxy {
+        var tls = TLSChoice(plan, applicationProtocol: "http/1.1")
+        tls.serverName = ""
+        return ServiceConnection.Proxy(
+            url: proxy,
+            tls: proxy.isSecure ? tls : nil,
+            tunnels: request.url.isSecure || proxy.isSOCKS
+        )
+    }
+
+    private func send(_ bytes: [UInt8], on channel: any Channel) {
         let response = HTTPResponse(
             hasBody: request.hasResponseBody,
             endsAtRedirect: followsRedirects,
             outputBytesMax: plan.outputBytesMax,
             context.limits
         )
-        let exchange = HTTPExchange(request, response) { self.received($0) }
+        let exchange = HTTPExchange(bytes, response) { self.received($0) }
         self.exchange = exchange
         do {
             try channel.syncOptions?.setOption(.recvAllocator, value: Self.buffers)
@@ -120,12 +132,12 @@ private final class HTTPExchange: ChannelInboundHandler {
     typealias OutboundOut = ByteBuffer
 
     private(set) var response: HTTPResponse
-    private let request: HTTPRequest
+    private let request: [UInt8]
     private var onEnd: ((Result<HTTPResponse, CheckError>) -> Void)?
 
     /// - Parameter onEnd: called once.
     init(
-        _ request: HTTPRequest,
+        _ request: [UInt8],
         _ response: HTTPResponse,
         _ onEnd: @escaping (Result<HTTPResponse, CheckError>) -> Void
     ) {
@@ -135,7 +147,7 @@ private final class HTTPExchange: ChannelInboundHandler {
     }
 
     func handlerAdded(context: ChannelHandlerContext) {
-        let bytes = ByteBuffer(bytes: request.bytes)
+        let bytes = ByteBuffer(bytes: request)
         context.writeAndFlush(wrapOutboundOut(bytes), promise: nil)
     }
 

@@ -42,8 +42,10 @@ final class HostNames {
 
     /// The addresses that follow from the name itself. RFC 6761 reserves "localhost".
     private static func addresses(in name: String) -> [String]? {
-        if name == "localhost" { return ["127.0.0.1", "::1"] }
-        return (try? SocketAddress(ipAddress: name, port: 0)) == nil ? nil : [name]
+        if name == "localhost" || name.isEmpty { return ["127.0.0.1", "::1"] }
+        guard let address = try? SocketAddress(ipAddress: name, port: 0) else { return nil }
+        // As in Go: a service that reports "::" as its address may listen on IPv4 alone.
+        return name.contains(":") && address.ipAddress == "::" ? [name, "0.0.0.0"] : [name]
     }
 
     private func startLookups() {

@@ -1,21 +1,35 @@
 import Bytes
 import NIOCore
 import NIOPosix
+import NIOSSL
 import NIOTLS
+import TransportSecurity
 
-/// Connects to a service: finds its addresses, tries one after the other, and adds TLS. Used only
-/// on its event loop.
+/// Connects to a service: finds its addresses, tries one after the other, passes a proxy, and adds
+/// TLS. Used only on its event loop.
 final class ServiceConnection {
     typealias Opened = Result<any Channel, CheckError>
+
+    struct Proxy {
+        let url: CheckURL
+        /// Of the connection to the proxy itself.
+        let tls: TLSChoice?
+        /// False: the proxy reads the request, and passes it on.
+        let tunnels: Bool
+    }
 
     private enum Step {
         case lookup
         case dial(SocketAddress)
+        case tunnel
         case handshake
     }
 
     private var step = Step.lookup
     private let context: ProbeContext
+    private let service: HostPort
+    private let proxy: Proxy?
+    /// What is dialled: the proxy, or else the service.
     private let target: HostPort
     private let tls: TLSChoice?
     private var deadline = NIODeadline.distantPast
@@ -27,9 +41,11 @@ final class ServiceConnection {
     private var onOpen: ((Opened) -> Void)?
 
     /// - Parameter tls: nil for a connection without it.
-    init(_ context: ProbeContext, to target: HostPort, _ tls: TLSChoice?) {
+    init(_ context: ProbeContext, to service: HostPort, _ tls: TLSChoice?, proxy: Proxy? = nil) {
         self.context = context
-        self.target = target
+        self.service = service
+        self.proxy = proxy
+        target = proxy?.url.address ?? service
         self.tls = tls
     }
 
@@ -40,7 +56,7 @@ final class ServiceConnection {
         context.names.find(target.host, for: self) { found in
             switch found {
             case .success(let hosts): self.connect(toAnyOf: hosts)
-            case .failure(let error): self.finish(.failure(CheckError("dial tcp: \(error.text)")))
+            case .failure(let error): self.fail(CheckError("dial tcp: \(error.text)"))
             }
         }
     }
@@ -48,11 +64,19 @@ final class ServiceConnection {
     /// What to say if the time is up now.
     var timeoutError: CheckError {
         switch step {
-        case .lookup: CheckError("dial tcp: lookup \(target.host): i/o timeout")
-        case .dial(let address): dialError(address, "i/o timeout")
+        case .lookup: named(CheckError("dial tcp: lookup \(target.host): i/o timeout"))
+        case .dial(let address): named(dialError(address, "i/o timeout"))
+        case .tunnel: named(CheckError("i/o timeout"))
         case .handshake: CheckError("TLS handshake timeout")
         }
     }
+
+    /// An error of the connection to `target`, which says whether that is a proxy.
+    private func named(_ error: CheckError) -> CheckError {
+        proxy == nil ? error : CheckError("proxyconnect tcp: \(error.text)")
+    }
+
+    private func fail(_ error: CheckError) { finish(.failure(named(error))) }
 
     private func dialError(_ address: SocketAddress, _ reason: String) -> CheckError {
         let name = HostPort(host: address.ipAddress ?? "", port: target.port).text
@@ -78,7 +102,7 @@ final class ServiceConnection {
     private func connectToNext() {
         guard let address = addresses.popLast() else {
             let error = CheckError("dial tcp: lookup \(target.host): no such host")
-            return finish(.failure(failure ?? error))
+            return fail(failure ?? error)
         }
         step = .dial(address)
         // An address that does not answer leaves time for the others.
@@ -105,19 +129,69 @@ final class ServiceConnection {
     private func connected(_ channel: any Channel) {
         guard onOpen != nil else { return channel.close(promise: nil) }
         self.channel = channel
-        guard let tls else { return finish(.success(channel)) }
+        guard let proxy else { return reached(channel) }
+        secure(channel, proxy.tls, host: target.host, isTunnelled: false) { error in
+            if let error { return self.fail(error) }
+            if proxy.tunnels { self.tunnel(channel, proxy.url) } else { self.reached(channel) }
+        }
+    }
+
+    // MARK: Tunnel and TLS
+
+    private func tunnel(_ channel: any Channel, _ proxy: CheckURL) {
+        step = .tunnel
+        let handshake = TunnelHandshake(through: proxy, to: service, context.limits)
+        let opener = TunnelOpener(handshake) { error in
+            if let error { return self.finish(.failure(error)) }
+            self.reached(channel)
+        }
+        do { try channel.pipeline.syncOperations.addHandler(opener) } catch {
+            fail(CheckError(NetworkErrorText.reason(error)))
+        }
+    }
+
+    /// What is written to the channel now gets to the service.
+    private func reached(_ channel: any Channel) {
+        secure(channel, tls, host: service.host, isTunnelled: proxy != nil) { error in
+            self.finish(error.map(Opened.failure) ?? .success(channel))
+        }
+    }
+
+    /// - Parameter onEnd: receives nil if the connection is as secure as `choice` asks.
+    private func secure(
+        _ channel: any Channel,
+        _ choice: TLSChoice?,
+        host: String,
+        isTunnelled: Bool,
+        _ onEnd: @escaping (CheckError?) -> Void
+    ) {
+        guard onOpen != nil else { return }
+        guard let choice else { return onEnd(nil) }
         step = .handshake
         do {
+            let (handler, name) = try context.tls.handler(
+                choice,
+                host: host,
+                isTunnelled: isTunnelled
+            )
             let handlers = channel.pipeline.syncOperations
-            try handlers.addHandler(context.tlsHandler(tls, host: target.host))
+            try handlers.addHandler(handler)
             try handlers.addHandler(
                 HandshakeWaiter { error in
-                    self.finish(error.map(Opened.failure) ?? .success(channel))
+                    onEnd(error ?? name.flatMap { Self.mismatch(handler.peerCertificate, $0) })
                 }
             )
         } catch {
-            finish(.failure(CheckError(NetworkErrorText.text(error, call: "connect"))))
+            onEnd(CheckError(NetworkErrorText.text(error, call: "connect")))
         }
+    }
+
+    /// Nil if the certificate is for that host or address.
+    private static func mismatch(_ certificate: NIOSSLCertificate?, _ name: String) -> CheckError? {
+        let facts = certificate.flatMap { try? CertificateFacts($0) }
+        let address = (try? SocketAddress(ipAddress: name, port: 0))?.clientHost
+        if facts?.isValid(forHost: name, address: address) == true { return nil }
+        return CheckError("tls: certificate is not valid for \(name)")
     }
 }
 

@@ -56,6 +56,13 @@ final class CheckSchedule {
         self.settings = settings
         self.logger = logger
         self.report = report
+        for variable in context.proxies.invalidVariables {
+            // The value may have a password.
+            logger.warning(
+                "checks ignore an invalid proxy; expected http://HOST:PORT",
+                metadata: ["variable": "\(variable)"]
+            )
+        }
     }
 
     // MARK: The set

@@ -243,15 +243,13 @@ extension LocalService {
 }
 
 extension JSONWriter {
-    /// A check in /v1/agent/checks, with how it is run. Headers, bodies and commands may hold
-    /// secrets, and are left out.
+    /// A check in /v1/agent/checks, with how it is run.
     fileprivate mutating func localCheck(_ local: LocalCheck) {
         let check = local.definition
-        var probe = local.probe
+        let probe = local.probe.withoutSecrets
         guard probe.type != "ttl", !probe.type.isEmpty else {
             return agentCheck(CheckRecord(definition: check, createIndex: 0, modifyIndex: 0))
         }
-        (probe.header, probe.body, probe.arguments) = ([], "", [])
         beginObject()
         for (name, text) in [
             ("Node", check.node), ("CheckID", check.id), ("Name", check.name),

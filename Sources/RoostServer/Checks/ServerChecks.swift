@@ -1,6 +1,7 @@
 import Bytes
 import ConsulConfiguration
 import ConsulServer
+import Foundation
 import HealthChecks
 import Logging
 import NIOCore
@@ -33,6 +34,8 @@ final class ServerChecks: Sendable {
             enablesAll: configuration.enableScriptChecks,
             enablesLocal: configuration.enableLocalScriptChecks
         )
+        settings.nodeTLS = configuration.security.ofChecks
+        settings.environment = ProcessInfo.processInfo.environment
         let files = FileDefinitions(configuration.consul?.definitions ?? ConsulDefinitions())
         fileCommands = Mutex(files.commands)
         self.settings = settings

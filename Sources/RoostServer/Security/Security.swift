@@ -31,6 +31,7 @@ struct Security: Sendable {
         let credentialStore: CredentialStore?
         do throws(CredentialError) {
             try keyring.use(settings.peerKeys.policy())
+            try settings.ofChecks?.checkFiles()
             credentialStore = try await openCredentials(settings, metrics: metrics, logger: logger)
         } catch { throw .tls(error) }
         if credentialStore != nil, !settings.encryptsPeers, configuration.isOneOfSeveral {

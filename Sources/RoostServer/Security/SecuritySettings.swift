@@ -11,6 +11,8 @@ package struct SecuritySettings: Sendable {
     package let authority: String?
     package let role: ClusterRole
     package let options: TLSOptions
+    /// Nil unless health checks use this node's files.
+    package private(set) var ofChecks: ClientTLS?
     /// Nil if the port is off.
     package var httpsPort: Int?
     package var zooKeeperSecurePort: Int?
@@ -41,6 +43,14 @@ package struct SecuritySettings: Sendable {
         let chosen = try Self.options(in: settings)
         options = chosen.options
         warnings = chosen.warnings
+        if settings.bool(.enableAgentTlsForChecks) {
+            let credentials = ClientCredentials(
+                authority: authority,
+                certificate: files?.certificate,
+                key: files?.key
+            )
+            ofChecks = ClientTLS(credentials: credentials, options: options)
+        }
         try check()
         warnings += agentWarnings(in: settings)
     }
@@ -72,6 +82,7 @@ package struct SecuritySettings: Sendable {
     /// Reads the keys and certificates as a server's start does; returns the warnings.
     package func checkFiles() async throws(CredentialError) -> [String] {
         _ = try peerKeys.policy()
+        try ofChecks?.checkFiles()
         guard let files else { return [] }
         let now = wallMilliseconds() / 1_000
         return try await Credentials.read(files, role: ownRole, options: options, now: now).warnings
@@ -106,7 +117,8 @@ package struct SecuritySettings: Sendable {
     ) throws(ConfigurationError) -> CredentialFiles? {
         let certificate = settings.text(.tlsCert)
         let key = settings.text(.tlsKey)
-        let needsNone = authority == nil || settings.role == .agent
+        let needsNone =
+            authority == nil || settings.role == .agent || settings.bool(.enableAgentTlsForChecks)
         if certificate.isEmpty, key.isEmpty, needsNone { return nil }
         if certificate.isEmpty { throw .value(.tlsCert, "", wanted: "a certificate file") }
         if key.isEmpty { throw .value(.tlsKey, "", wanted: "the certificate's key file") }

@@ -3,7 +3,7 @@ extension Setting {
         httpsBind, tlsCert, tlsKey, tlsCa, tlsMinVersion, tlsCipherSuites, tlsVerifyOutgoing,
         tlsVerifyServerHostname, httpsPort, httpsClientAuth, zookeeperSecurePort,
         zookeeperClientAuth, peerTls, peerKey, peerKeyFile, peerKeyVerifyIncoming,
-        peerKeyVerifyOutgoing,
+        peerKeyVerifyOutgoing, enableAgentTlsForChecks,
     ]
 
     package static let httpsBind = Setting(
@@ -157,5 +157,14 @@ extension Setting {
         for: .servers,
         consul: .key("encrypt_verify_outgoing"),
         help: "false: also connect to nodes that lack the key."
+    )
+
+    package static let enableAgentTlsForChecks = Setting(
+        "enableAgentTlsForChecks",
+        topic: .security,
+        kind: .bool(false),
+        for: .both,
+        consul: .key("enable_agent_tls_for_checks"),
+        help: "true: health checks trust --tls-ca, and show --tls-cert to services."
     )
 }
