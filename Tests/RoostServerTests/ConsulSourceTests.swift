@@ -3,6 +3,7 @@ import ConsulProtocol
 import Foundation
 import Logging
 import Settings
+import Synchronization
 import Testing
 
 @testable import ConsulConfiguration
