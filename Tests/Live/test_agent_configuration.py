@@ -96,7 +96,8 @@ def test_what_only_servers_use_is_named(launch, configured):
         server = true
         alt_domain = "example.test"
         dns_config { service_ttl { "*" = "30s" } }""").start()
-    assert "set it for roost server: server, alt_domain, dns_config.service_ttl" in agent.log()
+    assert "set it for roost server: dns_config.service_ttl\n" in agent.log()
+    assert "ignored server = true: --servers makes this a client agent" in agent.log()
 
 
 @pytest.fixture

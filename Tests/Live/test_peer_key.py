@@ -140,6 +140,6 @@ def test_the_key_is_never_printed(build):
     binary = build(count=1).nodes[0].binary
     for words in (["check"], ["check", "--json"], ["show", "--all", "--secrets"]):
         for given, code in (f"--peer-key={FIRST}", 0), (f"-encrypt={FIRST}", 0), (f"-encrypt={FIRST}x,", 4):
-            done = subprocess.run([binary, "config", *words, "--data-dir=data", "--bind=127.0.0.1", given],
+            done = subprocess.run([binary, "config", *words, "-server", "--data-dir=data", "--bind=127.0.0.1", given],
                                   capture_output=True, text=True, timeout=60, check=False)
             assert done.returncode == code and FIRST[:20] not in done.stdout + done.stderr, done
