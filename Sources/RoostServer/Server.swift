@@ -61,17 +61,14 @@ package struct Server: Sendable {
             bufferingPolicy: .bufferingNewest(1)
         )
         definitions.continuation.yield(configuration.consul?.definitions ?? ConsulDefinitions())
+        let settings = configuration.settings
         let reload = Reload(
             credentialStore: security.credentialStore,
             source: configuration.consul,
             definitions: definitions.continuation,
             logger: logger,
             peerKeys: security.peerKeys,
-            changes: SettingChanges(
-                since: configuration.settings,
-                logLevel: logLevel,
-                logger: logger
-            )
+            changes: SettingChanges(since: settings, logLevel: logLevel, logger: logger)
         )
         // Starts before the engine: peers may refuse this node until its certificate is renewed.
         async let _: Void = reload.watch(signals.hangups)
