@@ -20,6 +20,7 @@ final class AgentLoop {
     let pool: ServerPool
     var rights: TokenRights
     var state: LocalState
+    var tenure = NodeTenure()
     private(set) lazy var sync = CatalogSync(self)
     private(set) lazy var dnsServers = DNSServers(self)
     private(set) lazy var dnsRelay = DNSRelay(self)
@@ -130,17 +131,29 @@ final class AgentLoop {
     func leave(done: @escaping () -> Void) {
         sync.stop()
         heartbeat.stop()
+        if let reason = tenure.refusal { return leaveNothing(reason: reason, done: done) }
         // The servers show it as one that left. Older ones only know how to deregister it.
         let name = URLEscape.escapedPath(state.node.bytes)
-        let leaving = request("PUT", "/v1/agent/force-leave/\(name)")
+        let leaving = request("PUT", "/v1/agent/force-leave/\(name)?\(claim)")
         ask(leaving) { [weak self] result in
             guard let self else { return }
             if case .success(let response) = result, response.status == 200 {
                 logger.notice("left the catalog")
                 return done()
             }
+            if case .success(let response) = result, response.status == 409 {
+                return leaveNothing(reason: response.text, done: done)
+            }
             deregister(done: done)
         }
+    }
+
+    private func leaveNothing(reason: String, done: () -> Void) {
+        logger.notice(
+            "node is another machine's, and stays in the catalog",
+            metadata: ["reason": "\(reason)"]
+        )
+        done()
     }
 
     private func deregister(done: @escaping () -> Void) {
@@ -148,7 +161,7 @@ final class AgentLoop {
         json.beginObject()
         json.member("Node", state.node)
         json.endObject()
-        var request = self.request("PUT", "/v1/catalog/deregister")
+        var request = self.request("PUT", "/v1/catalog/deregister?\(claim)")
         request.body = json.bytes
         ask(request) { [logger] result in
             if case .success(let response) = result, response.status == 200 {
@@ -344,6 +357,9 @@ final class AgentLoop {
     }
 
     // MARK: Requests
+
+    /// The query parameter with which servers act only if the node is this agent's.
+    var claim: String { "node-id=\(nodeID)" }
 
     /// This node's entry in the catalog.
     var node: NodeDefinition {

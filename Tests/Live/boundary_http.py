@@ -24,11 +24,11 @@ ROUTES = [
     ("GET", "/v1/kv/", "key", f"{READ} keys separator recurse raw"),
     ("PUT DELETE", "/v1/kv/", "key", "flags cas acquire release recurse"),
     ("PUT", "/v1/txn", "", READ),
-    ("PUT", "/v1/session/create", "", ""),
+    ("PUT", "/v1/session/create", "", "node-id"),
     *[("PUT", f"/v1/session/{verb}/", "{session}", "") for verb in ("destroy", "renew")],
     ("GET", "/v1/session/info/", "{session}", READ),
     ("GET", "/v1/session/node/", "n1", READ),
-    *[("PUT", f"/v1/catalog/{verb}", "", "") for verb in ("register", "deregister")],
+    *[("PUT", f"/v1/catalog/{verb}", "", "node-id") for verb in ("register", "deregister")],
     *[("GET", f"/v1/{path}", "", READ) for path in words(
         "session/list catalog/datacenters catalog/nodes catalog/services status/leader status/peers query "
         "coordinate/datacenters coordinate/nodes event/list operator/raft/configuration operator/usage "
@@ -49,13 +49,13 @@ ROUTES = [
       for verb in ("pass", "warn", "fail", "update", "deregister")],
     ("PUT", "/v1/agent/reload", "", ""),
     ("PUT", "/v1/agent/leave", "", ""),
-    ("PUT", "/v1/agent/force-leave/", "far", "prune"),
+    ("PUT", "/v1/agent/force-leave/", "far", "prune node-id"),
     ("PUT", "/v1/agent/join/", Framed("127.0.0.1:{}", 1), "wan"),
     ("PUT", "/v1/agent/token/", "default", ""),
     ("GET PUT", "/v1/snapshot", "", "stale"),
     *[("PUT", f"/v1/roost/{path}", "", "member") for path in words(
         "members/remove members/promote members/demote members/refill leader/transfer level/raise")],
-    ("PUT", "/v1/roost/agents/alive", "", "node"),
+    ("PUT", "/v1/roost/agents/alive", "", "node node-id"),
     ("GET PUT", "/v1/roost/log-level", "", "level duration"),
     ("GET", "/v1/roost/znodes", "", "path after depth limit"),
     *[("GET", path, "ping" if path.endswith("/") else "", "verbose exclude")

@@ -89,6 +89,20 @@ import Testing
         #expect(state.dueWrites() == [.removedService("old"), .removedCheck("stray")])
     }
 
+    @Test mutating func `nothing on another machine's node counts as written or kept`() throws {
+        state.compare(with: CatalogRows(), own: .own)
+        registerWeb()
+        state.settleAll()
+        let old = Self.web.replacing("web", with: "old")
+        var rows = try rows([Self.web, old], [Self.check("critical")])
+        rows.node?.id = "00000000-0000-4000-8000-00000000000b"
+        state.compare(with: rows, own: .own)
+        #expect(state.dueWrites() == [.node, .removedService("old"), .service("web")])
+        rows.services["old"] = nil
+        state.compare(with: rows, own: .own)
+        #expect(state.removedServices.isEmpty)
+    }
+
     @Test mutating func `what others have registered stays`() throws {
         state.compare(with: CatalogRows(), own: .own)
         state.settleAll()
@@ -188,5 +202,6 @@ import Testing
         #expect(state.received(500, at: 12, ttl: 10) == .none)
         #expect(state.received(200, at: 16, ttl: 10) == .compare)
         #expect(state.received(404, at: 19, ttl: 10) == .register)
+        #expect(state.received(409, at: 22, ttl: 10) == .compare)
     }
 }

@@ -137,7 +137,9 @@ import Testing
             case .none: return "nothing"
             case .expectsContinue: continue
             case .request(let request):
-                let message = ForwardedRequest(node: "m 1", token: token).message(of: request)
+                var forwarded = ForwardedRequest(node: "m 1", token: token)
+                if forwarded.createsOwnSession(request) { forwarded.claim = "node-id=7" }
+                let message = forwarded.message(of: request)
                 return text(message.head) + text(message.body)
             }
         }
@@ -200,6 +202,15 @@ import Testing
     func `a session without a node belongs to this one`(_ body: String, _ sent: String) throws {
         let bytes = try forwarded("PUT /v1/session/create", "", body)
         #expect(bytes.hasSuffix("Content-Length: \(sent.utf8.count)\r\n\r\n\(sent)"))
+    }
+
+    @Test(arguments: [
+        ("", "", "?node-id=7"), ("?dc=a", "{\"node\":\"M 1\"}", "?node-id=7&dc=a"),
+        ("", "{\"Node\":\"b\"}", ""),
+    ])
+    func `only this node's sessions name its ID`(query: String, body: String, sent: String) throws {
+        let bytes = try forwarded("PUT /v1/session/create\(query)", "", body)
+        #expect(bytes.hasPrefix("PUT /v1/session/create\(sent) HTTP/1.1\r\n"))
     }
 }
 

@@ -10,7 +10,7 @@ import StateMachine
 /// critical when heartbeats stop, and later deregisters the node (`LeaseLoader`).
 enum AgentMembership {
     /// /v1/roost/agents/alive: an agent's heartbeat. No log entry, unless the agent was taken for
-    /// dead. An unknown agent registers its node anew.
+    /// dead. An unknown agent registers its node anew. One with another ID renews nothing.
     static func renew(
         _ request: Request,
         on loop: ConsulLoop
@@ -18,6 +18,11 @@ enum AgentMembership {
         let node = request.parameters.first("node")
         if node.isEmpty { return .respond(.text(400, "missing ?node=")) }
         if let wait = request.wait(for: .leader, on: loop) { return wait }
+        let claim = NodeClaim(of: request, to: ByteString(node))
+        let standing = try claim?.standing(on: loop)
+        if let standing, let reason = claim?.refusal(standing) {
+            return .respond(.text(409, reason))
+        }
         let found = try loop.replica.read { view throws(StateError) in
             try agent(ByteString(node), in: view)
         }
@@ -25,6 +30,8 @@ enum AgentMembership {
             return .respond(.text(404, "Unknown agent \(Strconv.quoted(node))"))
         }
         loop.replica.touch(check: CheckKey(node: check.node, check: check.id))
+        // Until the agent has registered its ID again, any other could take the name.
+        if standing == .anonymous { return .respond(.text(404, "Node \(node) has no ID")) }
         if check.status == .passing { return .respond(.empty(200)) }
         let command = UpdateCheck(
             node: check.node,
@@ -49,7 +56,7 @@ enum AgentMembership {
 
     /// /v1/agent/force-leave: takes an agent out of the catalog with all that it has, and with
     /// `?prune` off the list of members too. One that is alive registers its node anew. A server is
-    /// removed from the cluster, if it is dead.
+    /// removed from the cluster, if it is dead. An agent that leaves removes only its own node.
     static func forceLeave(
         _ request: Request,
         on loop: ConsulLoop
@@ -57,8 +64,14 @@ enum AgentMembership {
         let name = request.suffixName
         if name.bytes.isEmpty { return .respond(.text(400, "Missing node name")) }
         if let wait = request.wait(for: .leader, on: loop) { return wait }
+        let claim = NodeClaim(of: request, to: name)
+        let standing = try claim?.standing(on: loop)
+        if let standing, let reason = claim?.refusal(standing) {
+            return .respond(.text(409, reason))
+        }
         let places = [loop.place] + loop.otherPlaces
         if let server = places.first(where: { $0.node.equalsIgnoringCase(name) }) {
+            if claim != nil { return .respond(.text(409, "\(server.node) is a server")) }
             let isAlive = try loop.replica.read { view throws(StateError) in
                 try ServiceMove.isAlive(server, in: view)
             }
@@ -70,10 +83,11 @@ enum AgentMembership {
         let operations = try loop.replica.read { view throws(StateError) in
             try departure(of: name, isPruned: isPruned, at: time, places: places, in: view)
         }
-        guard let operations else {
+        guard var operations else {
             return .respond(.text(500, "agent: No node found with name '\(name)'"))
         }
         if operations.isEmpty { return .respond(.empty(200)) }
+        if let claim, standing == .own { operations.insert(claim.condition, at: 0) }
         let command = Transaction(operations)
         return .propose([command.encode(request.definitionHeader(loop))], .agentWrite)
     }

@@ -31,7 +31,7 @@ enum CatalogHandler {
         _ body: RegisterBody,
         for request: Request,
         on loop: ConsulLoop
-    ) -> HandlerAction {
+    ) throws(StateError) -> HandlerAction {
         var node = body.node
         node.datacenter = ByteString(loop.settings.datacenter)
         let command = Register(
@@ -44,6 +44,12 @@ enum CatalogHandler {
                 return check
             }
         )
+        if let claim = NodeClaim(of: request, to: node.name) {
+            guard claim.id == node.id else {
+                return .respond(.text(400, "?node-id= differs from the body's ID"))
+            }
+            return try claim.register(command, for: request, on: loop)
+        }
         return .propose([command.encode(request.definitionHeader(loop))], .catalogWrite)
     }
 
@@ -85,12 +91,15 @@ enum CatalogHandler {
         _ body: DeregisterBody,
         for request: Request,
         on loop: ConsulLoop
-    ) -> HandlerAction {
+    ) throws(StateError) -> HandlerAction {
         let command = Deregister(
             node: body.node,
             serviceID: body.serviceID,
             checkID: body.checkID
         )
+        if let claim = NodeClaim(of: request, to: body.node) {
+            return try claim.deregister(command, for: request, on: loop)
+        }
         return .propose([command.encode(request.commandHeader)], .catalogWrite)
     }
 

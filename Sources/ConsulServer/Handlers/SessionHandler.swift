@@ -30,8 +30,14 @@ enum SessionHandler {
         _ body: SessionBody,
         for request: Request,
         on loop: ConsulLoop
-    ) -> HandlerAction {
+    ) throws(StateError) -> HandlerAction {
         if body.node?.bytes.isEmpty == true { return .respond(.text(500, "Must provide Node")) }
+        if let node = body.node, let claim = NodeClaim(of: request, to: node) {
+            // The command has no condition on the node's ID, so the newest state must decide.
+            if let wait = request.wait(for: .leader, on: loop) { return wait }
+            let standing = try claim.standing(on: loop)
+            if let reason = claim.refusal(standing) { return .respond(.text(409, reason)) }
+        }
         do throws(DecodeError) {
             let session = SessionDefinition(
                 id: loop.newIdentifier(),

@@ -43,13 +43,25 @@ extension LocalState {
         isNodeInSync =
             rows.node.map { Self.isSame($0, own) } ?? false
             && liveness?.status == .passing
-        for id in services.all.keys { compare(service: id, with: rows.services[id]) }
-        for id in checks.all.keys { compare(check: id, with: rows.checks[id]) }
-        if !isIncomplete { removeLeftovers(in: rows) }
+        // Another machine's entries go with its node when this one takes over.
+        let isForeign = rows.node.map { !$0.id.bytes.isEmpty && $0.id != own.id } ?? false
+        let kept = isForeign ? CatalogRows() : rows
+        for id in services.all.keys { compare(service: id, with: kept.services[id]) }
+        for id in checks.all.keys { compare(check: id, with: kept.checks[id]) }
+        if !isIncomplete { removeLeftovers(in: rows, isForeign: isForeign) }
     }
 
-    private mutating func removeLeftovers(in rows: CatalogRows) {
-        let earlier = owned ?? Self.inherited(rows)
+    private mutating func removeLeftovers(in rows: CatalogRows, isForeign: Bool) {
+        var earlier = owned ?? Self.inherited(rows)
+        if isForeign {
+            // A refused agent writes nothing, so its removals would pile up.
+            removedServices = removedServices.filter { rows.services[$0.key] != nil }
+            removedChecks = removedChecks.filter { rows.checks[$0.key] != nil }
+            // Servers of 0.6.0 keep the other machine's entries at a takeover.
+            let inherited = Self.inherited(rows)
+            earlier.services.formUnion(inherited.services)
+            earlier.checks.formUnion(inherited.checks)
+        }
         var left = OwnedEntries(
             services: Set(services.all.filter(\.value.isConfigured).keys),
             checks: Set(checks.all.filter(\.value.isConfigured).keys)

@@ -119,6 +119,8 @@ final class CatalogSync {
             counts.comparisons += 1
             wasRefused = false
             agent.state.compare(with: rows, own: agent.node)
+            // Only a registration ends a refusal.
+            if agent.tenure.refusal != nil { agent.state.isNodeInSync = false }
             agent.apply([])
             writeNext()
         }
@@ -157,7 +159,7 @@ final class CatalogSync {
 
     private func send(_ write: CatalogWrite) {
         guard !isStopped else { return }
-        var request = agent.request("PUT", write.path)
+        var request = agent.request("PUT", "\(write.path)?\(agent.claim)")
         request.body = write.body
         request.token = agent.token(of: write)
         agent.ask(request) { [weak self] result in
@@ -170,14 +172,18 @@ final class CatalogSync {
     }
 
     private func written(_ write: CatalogWrite, response: OwnResponse) {
+        if write.subject == .node {
+            log(agent.tenure.registered(response))
+            if NodeTenure.conflict(in: response) != nil { return awaitVacancy() }
+        }
         if response.status == 200 {
             counts.writes += 1
             agent.logger.info("catalog updated", metadata: ["what": "\(write.text)"])
             agent.state.settle(write)
             return writeNext()
         }
-        // Without the node nothing else can be written.
-        if write.subject == .node {
+        // Nothing else can be written while the node is missing or another's.
+        if write.subject == .node || response.status == 404 || response.status == 409 {
             return failed("\(write.text): HTTP \(response.status): \(response.text)")
         }
         // Trying again soon does not help against a missing right.
@@ -192,6 +198,25 @@ final class CatalogSync {
             ]
         )
         writeNext()
+    }
+
+    /// Asks again at the pace of heartbeats, to take over soon after the other machine is silent.
+    private func awaitVacancy() {
+        (isBusy, isComparing, hasCompared) = (false, false, false)
+        counts.failures += 1
+        compareLater(agent.configuration.limits.livenessMilliseconds / 3)
+    }
+
+    private func log(_ change: NodeTenure.Change) {
+        switch change {
+        case .none: break
+        case .refused(let reason):
+            agent.logger.error(
+                "another machine has this node; nothing is registered from here",
+                metadata: ["reason": "\(reason)"]
+            )
+        case .admitted: agent.logger.notice("took over the node")
+        }
     }
 
     private func finished() {

@@ -29,8 +29,9 @@ final class Heartbeat {
     }
 
     private func send() {
+        guard agent.tenure.refusal == nil else { return start() }
         let node = URLEscape.escapedQuery(agent.state.node.bytes)
-        var request = agent.request("PUT", "/v1/roost/agents/alive?node=\(node)")
+        var request = agent.request("PUT", "/v1/roost/agents/alive?node=\(node)&\(agent.claim)")
         // So that a second server can be told within the same interval.
         request.timeoutMilliseconds = interval / 2
         exchange = agent.ask(request) { [weak self] result in self?.handle(result) }
@@ -64,7 +65,7 @@ struct HeartbeatState {
         case warn
         /// The node is not in the catalog.
         case register
-        /// The node was silent for so long that the servers called it critical.
+        /// The node was silent for so long that the servers called it critical, or is another's.
         case compare
     }
 
@@ -84,6 +85,7 @@ struct HeartbeatState {
             // time.
             defer { isUnknown = true }
             return isUnknown ? .none : .register
+        case 409: return .compare
         default:
             defer { hasFailed = true }
             return hasFailed ? .none : .warn

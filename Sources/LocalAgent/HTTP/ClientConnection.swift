@@ -281,10 +281,14 @@ final class ClientConnection: ChannelInboundHandler {
     // MARK: Requests for servers
 
     private func pass(_ request: ClientRequest) {
-        let forwarded = ForwardedRequest(
+        var forwarded = ForwardedRequest(
             node: agent.state.node,
             token: agent.configuration.tokens.fallback
         )
+        if forwarded.createsOwnSession(request) {
+            if let reason = agent.tenure.refusal { return respond(.text(409, reason)) }
+            forwarded.claim = agent.claim
+        }
         let message = forwarded.message(of: request)
         let sent = ServerRequest(
             head: message.head,

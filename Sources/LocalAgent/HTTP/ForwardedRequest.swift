@@ -7,12 +7,15 @@ import NIOCore
 ///
 /// - A client without a token gets the agent's default.
 /// - A session without a node belongs to this one, and `?near=_agent` means it.
+/// - A session of this node names the node's ID.
 /// - `Expect` is dropped, since the agent has answered it.
 /// - A client's `X-Roost-Cluster` is dropped: the agent names the cluster.
 struct ForwardedRequest {
     let node: ByteString
     /// The token for clients that send none; "": none.
     let token: ByteString
+    /// `AgentLoop.claim`, for a request that `createsOwnSession`.
+    var claim: String?
 
     func message(of request: ClientRequest) -> (head: ByteBuffer, body: ByteBuffer) {
         let addsToken =
@@ -20,12 +23,13 @@ struct ForwardedRequest {
         let namesAgent = request.head.target.rawSpan.contains(Self.agentWord.rawSpan)
         let session = sessionBody(request)
         let dropsFields = !request.head.expect.isEmpty || request.head.clusterTag != nil
-        guard addsToken || namesAgent || session != nil || dropsFields else {
+        guard addsToken || namesAgent || session != nil || dropsFields || claim != nil else {
             return (request.headBytes, request.body)
         }
         let head = HeadFields(Array(request.headBytes.readableBytesView))
         var writer = ByteWriter(reserving: head.bytes.count + 128)
-        writer.append(namesAgent ? requestLine(head) : Array(head.bytes[head.firstLine]))
+        let line = namesAgent ? requestLine(head) : Array(head.bytes[head.firstLine])
+        writer.append(claim.map { Self.adding($0, to: line) } ?? line)
         if addsToken { TokenField.append(token, to: &writer) }
         let dropped = session == nil ? Self.agentFields : Self.agentFields + Self.framingFields
         for field in head.fields where !dropped.contains(where: { head.has(field, named: $0) }) {
@@ -42,6 +46,8 @@ struct ForwardedRequest {
     private static let agentWord = Array("near=_agent".utf8)
     private static let tokenWord = Array("token=".utf8)
     private static let sessionPath = Array("/v1/session/create".utf8)
+    /// Deeper than any session; the server has its own limit.
+    private static let depthMax = 64
 
     private static func namesToken(_ head: RequestHead) -> Bool {
         guard head.target.rawSpan.contains(tokenWord.rawSpan) else { return false }
@@ -65,12 +71,37 @@ struct ForwardedRequest {
         return Array(words.joined(separator: " ").utf8)
     }
 
+    /// The first line with one more parameter, which precedes the client's.
+    private static func adding(_ parameter: String, to line: [UInt8]) -> [UInt8] {
+        guard let end = line.lastIndex(of: UInt8(ascii: " ")) else { return line }
+        var line = line
+        if let mark = line.firstIndex(of: UInt8(ascii: "?")) {
+            line.insert(contentsOf: "\(parameter)&".utf8, at: mark + 1)
+        } else {
+            line.insert(contentsOf: "?\(parameter)".utf8, at: end)
+        }
+        return line
+    }
+
+    private static func createsSession(_ request: ClientRequest) -> Bool {
+        request.head.method == "PUT" && request.isWhole
+            && request.head.target.rawSpan.hasPrefix(sessionPath.rawSpan)
+    }
+
+    /// Whether the request creates a session that names this node, or none.
+    func createsOwnSession(_ request: ClientRequest) -> Bool {
+        guard Self.createsSession(request) else { return false }
+        let content = sessionBody(request) ?? Array(request.content.readableBytesView)
+        guard let json = try? JSONParser.parse(content.rawSpan, depthMax: Self.depthMax),
+            let body = try? SessionBody(json: json)
+        else { return false }
+        return body.node?.equalsIgnoringCase(node) ?? false
+    }
+
     /// The body with this node, if the request creates a session without one; nil: it stays as it
     /// is, also if it is invalid, which the server says better.
     private func sessionBody(_ request: ClientRequest) -> [UInt8]? {
-        guard request.head.method == "PUT", request.isWhole,
-            request.head.target.rawSpan.hasPrefix(Self.sessionPath.rawSpan)
-        else { return nil }
+        guard Self.createsSession(request) else { return nil }
         let content = Array(request.content.readableBytesView)
         var json = JSONWriter()
         json.beginObject()
@@ -79,8 +110,9 @@ struct ForwardedRequest {
             json.endObject()
             return json.bytes
         }
-        // Deeper than any session; the server has its own limit.
-        guard let value = try? JSONParser.parse(content.rawSpan, depthMax: 64) else { return nil }
+        guard let value = try? JSONParser.parse(content.rawSpan, depthMax: Self.depthMax) else {
+            return nil
+        }
         switch value {
         case .null:
             json.endObject()

@@ -1,0 +1,36 @@
+/// Whether the servers let this agent be its node.
+///
+/// While they do not, it sends no heartbeats, makes no sessions and does not leave: servers of
+/// 0.6.0 would take all that for the other machine's.
+struct NodeTenure {
+    enum Change: Equatable {
+        case none
+        case refused(reason: String)
+        case admitted
+    }
+
+    /// Why the node's last registration was refused, and what to do about it.
+    private(set) var refusal: String?
+
+    /// Takes the response to a registration of the node itself.
+    mutating func registered(_ response: OwnResponse) -> Change {
+        if response.status == 200 { return refusal.take() == nil ? .none : .admitted }
+        guard let reason = Self.conflict(in: response), reason != refusal else { return .none }
+        refusal = reason
+        return .refused(reason: reason)
+    }
+
+    /// Nil unless the response says that another machine has the name or the ID.
+    static func conflict(in response: OwnResponse) -> String? {
+        // The state machine's own refusal is a 500, as in Consul.
+        guard [409, 500].contains(response.status), response.text.contains(" is reserved by node ")
+        else { return nil }
+        let advice =
+            response.text.hasPrefix("Node ID ")
+            ? "give this agent another --node-id, or remove the file node-id from its data "
+                + "directory if that was copied"
+            : "give this agent another --name"
+        return "\(response.text); this agent takes over when that node is silent; if both are to "
+            + "run, \(advice)"
+    }
+}
