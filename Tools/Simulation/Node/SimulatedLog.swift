@@ -169,14 +169,14 @@ final class SimulatedLog: DurableLog {
 
     func compact(upTo index: LogIndex) throws(StoreError) {
         try log.compact(upTo: index)
-        if mutant == .compactsTooFar { try compactUncovered(index.advanced(by: 40)) }
+        if mutant == .compactsTooFar { try compactAll() }
     }
 
     /// Has a snapshot that does not exist on record for a moment.
-    private func compactUncovered(_ index: LogIndex) throws(StoreError) {
+    private func compactAll() throws(StoreError) {
         let recorded = log.manifests
         guard var forged = recorded.last else { return }
-        forged.index = min(index, contents.last)
+        forged.index = contents.last
         try log.recordAlone(forged)
         try log.compact(upTo: forged.index)
         try log.collectGarbage()
