@@ -62,6 +62,7 @@ import Testing
             ("1000000000000000\r\n", .invalidLength), ("3\n", .malformed), ("x\n", .malformed),
             ("1\r\nab", .malformed), ("1\r\na\n", .malformed), ("1\r\n\r\n", .malformed),
             ("1\r\na\r\r", .malformed), ("0\r\n\n", .malformed), ("0\r\nA: b\n", .malformed),
+            ("1\r\r\n", .malformed), ("1;a\rb\r\n", .malformed),
         ] as [(String, ChunkError)]
     )
     func `malformed chunks are refused`(body: String, error: ChunkError) {

@@ -49,6 +49,8 @@ def test_only_a_datacenter_that_was_given_must_be_that_of_the_servers(launch, ke
     wrong = keep(Agent(tmp_path / "wrong", [server], name="wrong", arguments=["--datacenter=dc1"]))
     unnamed = keep(Agent(tmp_path / "unnamed", [server], name="unnamed"))
     right = keep(Agent(tmp_path / "right", [server], name="right", arguments=["--datacenter=east"]))
+    consuls = keep(Agent(tmp_path / "consuls", [server], name="consuls", arguments=["-bind=127.0.0.1"]))
+    consuls.spawn()
     wrong.spawn()
     unnamed.spawn()
     put(f"{right.start().http}/v1/agent/service/register", b'{"Name": "web"}')
@@ -59,3 +61,5 @@ def test_only_a_datacenter_that_was_given_must_be_that_of_the_servers(launch, ke
     eventually(lambda: "set --datacenter to" in unnamed.log())
     eventually(lambda: http_get(f"{wrong.http}/v1/kv/a?raw") == NO_SERVERS)
     eventually(lambda: "not using server: it is in datacenter" in wrong.log())
+    # Consul's flags and files mean dc1 if they name no datacenter.
+    eventually(lambda: http_get(f"{consuls.http}/v1/kv/a?raw") == NO_SERVERS)

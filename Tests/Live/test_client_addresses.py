@@ -3,6 +3,7 @@
 import contextlib
 import re
 import socket
+import subprocess
 
 import pytest
 
@@ -76,6 +77,18 @@ def test_a_reply_leaves_from_the_address_that_was_asked(tmp_path, bind, hosts):
         with server_and_agent(tmp_path, f"--dns-bind={bind}") as nodes:
             for node in nodes:
                 assert [replier(host, node.dns) for host in hosts] == hosts
+
+
+def test_an_ipv6_loopback_is_served_on_a_host_with_only_ipv4(tmp_path):
+    """As in most containers. The lookup of ::1 fails there."""
+    with own_network():
+        try:
+            socket.create_server(("::1", 0), family=socket.AF_INET6).close()
+        except OSError:
+            pytest.skip("needs IPv6")
+        subprocess.run(["ip", "address", "add", "192.0.2.1/32", "dev", "lo"], check=True)
+        with server_and_agent(tmp_path, "--dns-bind=127.0.0.1,::1") as nodes:
+            assert [replier("::1", node.dns) for node in nodes] == ["::1", "::1"]
 
 
 def test_an_agents_dns_connections_have_one_limit_for_all_addresses(tmp_path):

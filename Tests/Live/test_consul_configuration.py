@@ -4,6 +4,7 @@ import json
 import os
 import signal
 import subprocess
+import sys
 import urllib.error
 import urllib.request
 
@@ -259,3 +260,31 @@ def test_a_client_may_be_in_its_own_list_of_servers(tmp_path):
     for words, code in ((["config", "check"], 0), (["agent"], 4)):
         done = run(*words, "-config-file", str(file))
         assert done.returncode == code and "other than this agent itself" in done.stderr, done
+
+
+def test_the_manual_page_has_each_row_of_the_reference():
+    reference = run("config", "reference").stdout
+    page = subprocess.run([sys.executable, REPOSITORY / "Tools/packaging/manual", "settings", "0", "0"],
+                          input=reference, capture_output=True, text=True, check=True).stdout
+    assert page.count(", ROOST_") == reference.count("\n| `--") and " | " not in page
+
+
+def test_a_ca_file_needs_its_root(tmp_path):
+    """With an intermediate CA alone the check passed, and no handshake between nodes did."""
+    def issue(name, issuer, *extensions):
+        signer = ["-CA", f"{issuer}.pem", "-CAkey", f"{issuer}.key"] if issuer else []
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+                        "-subj", f"/CN={name}", "-keyout", f"{name}.key", "-out", f"{name}.pem", *signer,
+                        *(word for text in extensions for word in ("-addext", text))],
+                       cwd=tmp_path, capture_output=True, check=True)
+    issue("root", None)
+    issue("middle", "root")
+    issue("node", "middle", "basicConstraints=critical,CA:FALSE", "subjectAltName=DNS:server.dc1.consul",
+          "extendedKeyUsage=serverAuth,clientAuth")
+    (tmp_path / "both.pem").write_text((tmp_path / "middle.pem").read_text() + (tmp_path / "root.pem").read_text())
+    words = ["config", "check", "--peer-tls=require", f"--tls-cert={tmp_path}/node.pem",
+             f"--tls-key={tmp_path}/node.key"]
+    done = run(*words, f"--tls-ca={tmp_path}/middle.pem")
+    assert done.returncode == 4 and "add their root" in done.stderr, done
+    done = run(*words, f"--tls-ca={tmp_path}/both.pem")
+    assert done.returncode == 0, done
