@@ -80,6 +80,8 @@ final class Deployment {
         }
         for (place, server) in servers.enumerated() {
             var settings = MembershipSettings(name: server.settings.name, address: server.address)
+            // Each has a machine of its own, which peers may try only once a second.
+            settings.reach = .otherMachines
             settings.level = isLevelHeld ? .oldest : .newest
             switch kind {
             case .listed where place < 3:
