@@ -265,15 +265,9 @@ final class ClientConnection: ChannelInboundHandler {
     }
 
     private func join(_ address: HostPort) {
-        agent.pool.open(address) { [weak self] result in
+        agent.pool.join(address) { [weak self] isReached in
             guard let self else { return }
-            switch result {
-            case .success(let connection):
-                agent.pool.release(connection)
-                agent.pool.list.add(address)
-                respond(.empty(200))
-            case .failure: respond(.text(500, "no response from \(address.text)"))
-            }
+            respond(isReached ? .empty(200) : .text(500, "no response from \(address.text)"))
             process()
         }
     }

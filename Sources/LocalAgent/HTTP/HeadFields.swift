@@ -3,8 +3,8 @@ import ConsulProtocol
 import NIOCore
 
 /// The lines of a message's head, as ranges of its bytes: what is passed on stays as it is.
-struct HeadFields {
-    struct Field {
+struct HeadFields: Equatable {
+    struct Field: Equatable {
         /// With its end, and with the lines that continue it.
         var line: Range<Int>
         var name: Range<Int>

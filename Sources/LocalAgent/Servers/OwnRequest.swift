@@ -14,6 +14,8 @@ struct OwnRequest {
     var timeoutMilliseconds: Int64?
     /// The only server to ask; nil: any.
     var server: HostPort?
+    /// Whether it must not wait behind other requests.
+    var isUrgent = false
 
     func head() -> ByteBuffer {
         var writer = ByteWriter(reserving: 192)
@@ -31,6 +33,7 @@ struct OwnResponse: Equatable {
     /// X-Consul-Index; 0: none.
     var index: UInt64 = 0
     var body: [UInt8] = []
+    var fields: HeadFields?
 
     /// Nil: no JSON.
     func json(_ limits: ConsulLimits) -> JSONValue? {
@@ -75,6 +78,7 @@ extension ServerPool {
             switch event {
             case .head(let fields, let framing, _):
                 response.status = framing.status
+                response.fields = fields
                 response.index = fields.value("x-consul-index").flatMap { UInt64($0) } ?? 0
             case .body(let piece):
                 guard piece.isContent else { return }

@@ -33,6 +33,9 @@ struct ServerList {
 
     var addresses: [HostPort] { servers.map(\.address) }
 
+    /// False while the last attempt at every server has failed.
+    var isReachable: Bool { servers.contains { $0.failedAt == nil } }
+
     /// The server that is asked first.
     var current: HostPort? { servers.isEmpty ? nil : servers[preferred].address }
 

@@ -62,6 +62,18 @@ final class ServerPool {
 
     // MARK: Choice
 
+    var isReachable: Bool { list.isReachable }
+
+    /// Adds a server if it can be reached.
+    func join(_ address: HostPort, _ done: @escaping (Bool) -> Void) {
+        open(address) { [self] result in
+            guard case .success(let connection) = result else { return done(false) }
+            release(connection)
+            list.add(address)
+            done(true)
+        }
+    }
+
     /// The best server that was not tried and has a connection left; nil: there is none.
     func server(after tried: [HostPort], isOwn: Bool) -> HostPort? {
         let now = clock().monotonic
