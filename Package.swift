@@ -124,7 +124,7 @@ let testFixtures: [String: [String]] = ["RaftTests": ["Transcripts"]]
 /// compiles them.
 let fuzz = [
     "ZooKeeperFrame", "HTTPRequest", "DNSMessage", "LogRecord", "PeerFrame", "Snapshot",
-    "ConsulConfigurationText", "CheckResponse", "HTTPBody",
+    "ConsulConfigurationText", "CheckResponse", "HTTPBody", "PolicyText",
 ]
 .compactMap { name -> Target? in
     let path = "Fuzz/\(name)"
@@ -195,6 +195,9 @@ let package = Package(
         module("ServerMetrics"),
         module("Disk", ["CFileSystem"]),
         module("LMDB", ["CLMDB", "Bytes"]),
+        module("HCL"),
+        module("ConsulACL", ["Bytes"]),
+        module("PolicyLanguage", ["ConsulACL", "HCL", "Bytes"]),
         module("Commands", ["Bytes", crypto]),
         module("Raft"),
         module("RaftStore", ["Raft", "LMDB", "Disk", "Bytes", "ServerMetrics", crypto]),
@@ -208,12 +211,12 @@ let package = Package(
             ]
         ),
         module("ZooKeeperProtocol", ["Commands", "Bytes", "ServerMetrics"]),
-        module("ConsulProtocol", ["Commands", "Bytes", "ServerMetrics"]),
+        module("ConsulProtocol", ["Commands", "Bytes", "ServerMetrics", "ConsulACL"]),
         module("DNSProtocol", ["Bytes"]),
         module("Settings"),
         module(
             "ConsulConfiguration",
-            ["Settings", "ConsulProtocol", "DNSProtocol", "Commands", "Disk", "Bytes"]
+            ["Settings", "ConsulProtocol", "DNSProtocol", "Commands", "Disk", "Bytes", "HCL"]
         ),
         module(
             "Backup",
@@ -237,7 +240,7 @@ let package = Package(
             "ConsulServer",
             [
                 "ConsulProtocol", "Replica", "StateMachine", "Watches", "Commands", "Bytes",
-                "ServerMetrics", crypto, deque, logging, nioCore,
+                "ServerMetrics", "ConsulACL", crypto, deque, logging, nioCore,
             ]
         ),
         module(
@@ -300,8 +303,9 @@ let package = Package(
                 "ConsulConfiguration", "PeerTransport", "TransportSecurity", "Settings",
                 "PeerProtocol", "Disk", "Console", "UnixSockets", "Membership", "AcceptControl",
                 "Replica", "RaftStore", "StateMachine", "Watches", "Backup", "HealthChecks", "Raft",
-                "LMDB", "Commands", "Bytes", "ServerMetrics", "ClientPorts", "Daemon", coreMetrics,
-                logging, nioConcurrency, nioCore, nioPosix, serviceLifecycle, crypto, tracing,
+                "LMDB", "Commands", "Bytes", "ServerMetrics", "ClientPorts", "Daemon", "HCL",
+                coreMetrics, logging, nioConcurrency, nioCore, nioPosix, serviceLifecycle, crypto,
+                tracing,
             ],
             exclude: ["Docs.docc"]
         ),
@@ -313,7 +317,7 @@ let package = Package(
             [
                 "HealthChecks", "ConsulProtocol", "Commands", "Bytes", "Disk", "Console",
                 "DNSServer", "ServerMetrics", "UnixSockets", "AcceptControl", "TransportSecurity",
-                "ClientPorts", "Daemon", logging, nioCore, nioPosix, nioSSL, nioTLS,
+                "ClientPorts", "Daemon", "ConsulACL", logging, nioCore, nioPosix, nioSSL, nioTLS,
             ]
         ),
         module("Console", ["CSpawn", "Disk"]),
@@ -410,6 +414,7 @@ let package = Package(
                 "Commands", "Bytes", "Watches", logging, nioCore, nioEmbedded,
             ]
         ),
+        tests("ConsulACLTests", ["ConsulACL", "PolicyLanguage", "Bytes", "SeededRandom"]),
         tests("CommandsTests", ["Commands", "Bytes"]),
         tests("StateMachineTests", ["StateMachine", "Commands", "LMDB", "Bytes", "SeededRandom"]),
         tests("WatchesTests", ["Watches", "Commands", "Bytes"]),
@@ -483,7 +488,7 @@ let package = Package(
             [
                 "ZooKeeperProtocol", "ConsulProtocol", "ConsulConfiguration", "DNSProtocol",
                 "HealthChecks", "PeerProtocol", "RaftStore", "Backup", "Commands", "Bytes",
-                "Membership", "Settings",
+                "Membership", "Settings", "ConsulACL", "HCL", "PolicyLanguage",
             ],
             path: "Fuzz/Entry"
         ),
@@ -537,7 +542,7 @@ let package = Package(
             "ConsulConfigurationTests",
             [
                 "ConsulConfiguration", "ConsulProtocol", "DNSProtocol", "Commands", "Bytes",
-                "Settings", "SeededRandom",
+                "Settings", "SeededRandom", "HCL",
             ]
         ),
         tests("TidyTests", []),

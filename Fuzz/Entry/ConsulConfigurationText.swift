@@ -1,4 +1,5 @@
 import ConsulConfiguration
+import HCL
 import Settings
 
 /// Consul's configuration files in both languages, to the settings and services they give.

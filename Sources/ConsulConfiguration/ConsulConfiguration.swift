@@ -6,8 +6,7 @@
 /// an error. It reads the files that it is told of and nothing else; the host's addresses are a
 /// parameter.
 ///
-/// Map: `Text` has the parsers: `FileText` decodes bytes, `HCLParser` and `JSONFileParser` make a
-/// `SourceValue` of text. `Keys` has the keys that Consul knows (`KnownKeys`), reads them from a
+/// Map: `Keys` has the keys that Consul knows (`KnownKeys`), reads them from a parsed
 /// value (`KeyReader`) and merges files (`MergedKeys`). `ConsulFlags` are the command line,
 /// `ConsulFiles` finds and reads the files. `SettingTranslation` says what the keys are here, also
 /// those of addresses (`AddressTranslation`) and TLS (`SecurityTranslation`); `Templates` evaluates
@@ -32,8 +31,6 @@ enum SourceLimits {
     static let fileBytesMax = 16 << 20
     /// Files of a directory.
     static let filesMax = 10_000
-    /// Nesting of blocks and lists.
-    static let depthMax = 64
     /// Unknown keys that one error names.
     static let unknownKeysShownMax = 20
 }

@@ -1,6 +1,7 @@
 import Bytes
 import Commands
 package import ConsulProtocol
+import HCL
 
 /// The services and checks that configuration files define, as an agent registers them.
 package struct ConsulDefinitions: Equatable, Sendable {

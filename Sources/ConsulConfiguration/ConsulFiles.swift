@@ -1,4 +1,5 @@
 import Disk
+import HCL
 package import Settings
 
 /// The files and flags of a configuration, merged in Consul's order.

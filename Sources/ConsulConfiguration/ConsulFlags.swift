@@ -1,3 +1,4 @@
+import HCL
 import Settings
 
 /// The flags of `consul agent`, as service units and people give them: with one or two dashes, and

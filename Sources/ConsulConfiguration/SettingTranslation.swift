@@ -1,5 +1,6 @@
 import Bytes
 import ConsulProtocol
+import HCL
 import Settings
 
 /// Translates keys of Consul to settings of Roost. `AddressTranslation` has those of addresses,

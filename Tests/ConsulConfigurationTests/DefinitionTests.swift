@@ -1,6 +1,7 @@
 import Bytes
 import Commands
 import ConsulProtocol
+import HCL
 import Testing
 
 @testable import ConsulConfiguration

@@ -1,5 +1,6 @@
 import Bytes
 import ConsulProtocol
+import HCL
 import Testing
 
 @testable import ConsulConfiguration

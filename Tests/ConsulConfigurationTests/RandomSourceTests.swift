@@ -1,4 +1,5 @@
 import ConsulProtocol
+import HCL
 import SeededRandom
 import Testing
 

@@ -1,5 +1,6 @@
 import Bytes
 import DNSProtocol
+import HCL
 import Settings
 import Testing
 

@@ -17,6 +17,12 @@ import Testing
         for input in inputs { HTTPRequestEntry.run(input) }
     }
 
+    @Test func `policies that were saved are survived`() throws {
+        let inputs = try FuzzInputs.load("PolicyText")
+        #expect(!inputs.isEmpty)
+        for input in inputs { PolicyTextEntry.run(input) }
+    }
+
     @Test func `HTTP bodies that were saved are survived`() throws {
         let inputs = try FuzzInputs.load("HTTPBody")
         #expect(!inputs.isEmpty)

@@ -99,6 +99,7 @@ import Testing
     @Test func `pure modules import no NIO, Foundation or Dispatch`() {
         let pure = [
             "Bytes", "Commands", "Raft", "StateMachine", "Watches", "Replica", "ZooKeeperProtocol",
+            "ConsulACL", "HCL", "PolicyLanguage", "AgentAPI", "AgentState",
             "ConsulProtocol", "LMDB", "Disk", "RaftStore", "ServerMetrics", "Backup", "Membership",
             "ConsulConfiguration", "DNSProtocol", "SafeText", "Settings",
         ]

@@ -1,3 +1,4 @@
+import HCL
 import Settings
 
 /// A key's value in one source.

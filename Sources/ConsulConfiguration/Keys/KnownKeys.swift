@@ -1,3 +1,4 @@
+import HCL
 import Settings
 
 /// The keys of Consul's configuration: those of version 1.22 and of older ones since 1.8, with what

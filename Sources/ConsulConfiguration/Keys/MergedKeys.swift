@@ -1,3 +1,5 @@
+import HCL
+
 /// The keys of all sources. The last one wins; lists grow, and maps are laid over one another.
 struct MergedKeys {
     private var assignments: [String: Assignment] = [:]

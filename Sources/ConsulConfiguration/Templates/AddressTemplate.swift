@@ -1,3 +1,5 @@
+package import HCL
+
 /// Evaluates the templates in Consul's addresses: `{{ GetInterfaceIP "eth0" }}`.
 ///
 /// The language is Go's text/template with the functions of hashicorp/go-sockaddr.

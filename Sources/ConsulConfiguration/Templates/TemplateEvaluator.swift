@@ -1,3 +1,5 @@
+import HCL
+
 /// Runs a parsed template.
 struct TemplateEvaluator {
     private typealias Operand = TemplatePipeline.Operand
@@ -245,7 +247,7 @@ struct TemplateEvaluator {
 
     /// A definition may call itself.
     private mutating func descend(at position: TextPosition) throws(TemplateError) {
-        guard depth <= SourceLimits.depthMax else {
+        guard depth <= HCLLimits.depthMax else {
             throw TemplateError("nested too deeply", at: position)
         }
         try spend(steps: 1, at: position)

@@ -1,4 +1,5 @@
 import ConsulProtocol
+import HCL
 
 /// Go's `printf` for text, integers and booleans: `%[flags][width][.precision][[argument]]verb`.
 ///

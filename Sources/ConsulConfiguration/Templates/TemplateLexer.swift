@@ -1,4 +1,5 @@
 import ConsulProtocol
+import HCL
 
 struct TemplateToken {
     enum Kind: Equatable {

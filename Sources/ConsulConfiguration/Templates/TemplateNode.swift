@@ -1,3 +1,5 @@
+import HCL
+
 /// A parsed template.
 struct Template {
     var body: [TemplateNode]

@@ -1,3 +1,4 @@
+import HCL
 import Settings
 
 /// Parses the tokens of a template.
@@ -217,7 +218,7 @@ struct TemplateParser {
     }
 
     private mutating func descend() throws(TemplateError) {
-        guard depth < SourceLimits.depthMax else { throw failure("nested too deeply") }
+        guard depth < HCLLimits.depthMax else { throw failure("nested too deeply") }
         depth += 1
     }
 

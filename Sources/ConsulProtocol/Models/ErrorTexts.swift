@@ -1,5 +1,6 @@
 public import Bytes
 public import Commands
+public import ConsulACL
 
 /// Errors of the state in Consul's words.
 public enum ErrorTexts {

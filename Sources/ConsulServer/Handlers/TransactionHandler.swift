@@ -1,5 +1,6 @@
 import Bytes
 import Commands
+import ConsulACL
 import ConsulProtocol
 import Replica
 import StateMachine

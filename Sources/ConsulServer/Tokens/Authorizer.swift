@@ -1,5 +1,6 @@
 import Bytes
 import Commands
+import ConsulACL
 import ConsulProtocol
 import Replica
 import StateMachine
@@ -12,10 +13,11 @@ struct Authorizer: Equatable {
     var isManagement: Bool
     var allowsByDefault: Bool
 
-    /// As in Consul, the default policy never grants rights to ACLs.
-    func allows(_ right: AccessRight) -> Bool {
-        isManagement || (allowsByDefault && right.resource != .acl)
-    }
+    private static let defaultRights = Rights([], allowsByDefault: true)
+
+    var rights: Rights { isManagement ? .all : allowsByDefault ? Self.defaultRights : .none }
+
+    func allows(_ right: AccessRight) -> Bool { rights.allows(right) }
 
     /// Whether the client is told that rows were hidden from it. An anonymous one is not, since it
     /// would learn that there are any (Server.maskResultsFilteredByACLs).

@@ -1,3 +1,4 @@
+import ConsulACL
 import ConsulProtocol
 import StateMachine
 

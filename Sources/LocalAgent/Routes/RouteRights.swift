@@ -1,5 +1,6 @@
 import Bytes
 import Commands
+import ConsulACL
 import ConsulProtocol
 
 /// What a client whose token has no rights is told. The servers' words name the token, and the

@@ -25,12 +25,12 @@ package struct TextError: Error, Equatable, CustomStringConvertible, Sendable {
 }
 
 /// The characters of a text, one after the other. Line ends of Windows count as one character.
-struct TextReader {
+package struct TextReader {
     private let characters: [Unicode.Scalar]
     private var offset = 0
-    private(set) var position = TextPosition()
+    package private(set) var position = TextPosition()
 
-    init(_ text: String) {
+    package init(_ text: String) {
         var characters: [Unicode.Scalar] = []
         characters.reserveCapacity(text.utf8.count)
         for character in text.unicodeScalars {
@@ -41,15 +41,15 @@ struct TextReader {
     }
 
     /// The next character; nil at the end.
-    var next: Unicode.Scalar? { peek(0) }
+    package var next: Unicode.Scalar? { peek(0) }
 
-    func peek(_ distance: Int) -> Unicode.Scalar? {
+    package func peek(_ distance: Int) -> Unicode.Scalar? {
         let index = offset + distance
         return index < characters.count ? characters[index] : nil
     }
 
     @discardableResult
-    mutating func take() -> Unicode.Scalar? {
+    package mutating func take() -> Unicode.Scalar? {
         guard let character = next else { return nil }
         offset += 1
         if character == "\n" {
@@ -61,7 +61,7 @@ struct TextReader {
     }
 
     /// Takes all characters up to the first one that the condition rejects.
-    mutating func read(while condition: (Unicode.Scalar) -> Bool) -> String {
+    package mutating func read(while condition: (Unicode.Scalar) -> Bool) -> String {
         var text = ""
         while let character = next, condition(character) {
             text.unicodeScalars.append(character)
@@ -70,12 +70,12 @@ struct TextReader {
         return text
     }
 
-    mutating func skipSpace() {
+    package mutating func skipSpace() {
         while let character = next, [" ", "\t", "\n", "\r"].contains(character) { take() }
     }
 
     /// Reads exactly `count` digits; nil if there are fewer.
-    mutating func number(digits count: Int, radix: UInt32) -> UInt32? {
+    package mutating func number(digits count: Int, radix: UInt32) -> UInt32? {
         var value: UInt32 = 0
         for _ in 0..<count {
             guard let character = next, character.isASCII,

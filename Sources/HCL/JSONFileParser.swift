@@ -1,9 +1,12 @@
 /// Parses the one object of a JSON file. Errors explain common mistakes in hand-written JSON.
 package struct JSONFileParser {
     private var reader: TextReader
+    private let isHCL: Bool
 
-    package static func parse(_ text: String) throws(TextError) -> SourceValue {
-        var parser = JSONFileParser(reader: TextReader(text))
+    /// - Parameter asHCL: repeated keys are all kept, and a comma may end a block or list.
+    package static func parse(_ text: String, asHCL: Bool = false) throws(TextError) -> SourceValue
+    {
+        var parser = JSONFileParser(reader: TextReader(text), isHCL: asHCL)
         guard let first = try parser.skipSpace() else {
             throw parser.failure("the file is empty; write {} to use the defaults")
         }
@@ -20,7 +23,7 @@ package struct JSONFileParser {
     private mutating func block(depth: Int) throws(TextError) -> SourceValue {
         let start = reader.position
         reader.take()
-        var members = MemberList()
+        var members = MemberList(keepsRepeats: isHCL)
         if try skipSpace() != "}" {
             repeat { members.replace(with: try member(depth)) } while try isFollowed(before: "}")
         }
@@ -53,6 +56,7 @@ package struct JSONFileParser {
         let comma = reader.position
         reader.take()
         if try skipSpace() == bracket {
+            if isHCL { return false }
             throw failure("remove the comma before \(bracket)", at: comma)
         }
         return true
@@ -75,7 +79,7 @@ package struct JSONFileParser {
         _ depth: Int
     ) throws(TextError) -> SourceValue {
         let start = reader.position
-        guard depth < SourceLimits.depthMax else { throw failure("nested too deeply") }
+        guard depth < HCLLimits.depthMax else { throw failure("nested too deeply") }
         guard let first = reader.next, ![",", "}", "]"].contains(first) else {
             throw failure("the value of \(name) is missing")
         }

@@ -10,14 +10,18 @@
 /// Commas after values are optional. Repeated blocks and lists become one list.
 package struct HCLParser {
     private var reader: TextReader
+    private let keepsRepeats: Bool
 
-    package static func parse(_ text: String) throws(TextError) -> SourceValue {
+    /// - Parameter keepsRepeats: a repeated key is a member of its own, so that none is lost.
+    package static func parse(_ text: String, keepsRepeats: Bool = false) throws(TextError)
+        -> SourceValue
+    {
         // As in Consul, a text that begins with a brace is JSON.
         if text.unicodeScalars.first(where: { !$0.properties.isWhitespace }) == "{" {
-            return try JSONFileParser.parse(text)
+            return try JSONFileParser.parse(text, asHCL: keepsRepeats)
         }
-        var parser = HCLParser(reader: TextReader(text))
-        var members = MemberList()
+        var parser = HCLParser(reader: TextReader(text), keepsRepeats: keepsRepeats)
+        var members = MemberList(keepsRepeats: keepsRepeats)
         while let character = try parser.skipSpace() {
             if character == "}" { throw parser.failure("this } closes no block") }
             members.add(try parser.member(depth: 1))
@@ -88,9 +92,9 @@ package struct HCLParser {
 
     private mutating func block(depth: Int) throws(TextError) -> SourceValue {
         let start = reader.position
-        guard depth < SourceLimits.depthMax else { throw failure("nested too deeply") }
+        guard depth < HCLLimits.depthMax else { throw failure("nested too deeply") }
         reader.take()
-        var members = MemberList()
+        var members = MemberList(keepsRepeats: keepsRepeats)
         while let character = try skipSpace() {
             if character == "}" {
                 reader.take()
@@ -129,7 +133,7 @@ package struct HCLParser {
         of name: String,
         depth: Int
     ) throws(TextError) -> SourceValue {
-        guard depth < SourceLimits.depthMax else { throw failure("nested too deeply") }
+        guard depth < HCLLimits.depthMax else { throw failure("nested too deeply") }
         guard let first = try skipSpace(), ![",", "}", "]"].contains(first) else {
             throw failure("the value of \(name) is missing")
         }

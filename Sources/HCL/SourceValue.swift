@@ -1,6 +1,3 @@
-import Bytes
-package import ConsulProtocol
-
 /// A value of a configuration file, and where it begins.
 package struct SourceValue: Equatable, Sendable {
     package enum Content: Equatable, Sendable {
@@ -34,32 +31,20 @@ package struct SourceValue: Equatable, Sendable {
         self.position = position
     }
 
-    package var json: JSONValue {
-        switch content {
-        case .null: return .null
-        case .flag(let flag): return .bool(flag)
-        case .number(let number): return .number(number)
-        case .text(let text): return .string(ByteString(text))
-        case .list(let elements): return .array(elements.map(\.json))
-        case .block(let members):
-            return .object(members.map { JSONMember(name: $0.name, value: $0.value.json) })
-        }
-    }
-
     /// The only element of a list of one, since HCL writes some blocks as lists; else the value.
-    var single: SourceValue {
+    package var single: SourceValue {
         guard case .list(let elements) = content, elements.count == 1 else { return self }
         return elements[0]
     }
 
     /// The elements of a list; one value is a list of one.
-    var elements: [SourceValue] {
+    package var elements: [SourceValue] {
         guard case .list(let elements) = content else { return [self] }
         return elements
     }
 
     /// Makes it a list with these elements at the end, without copying the earlier ones.
-    mutating func append(contentsOf added: [SourceValue]) {
+    package mutating func append(contentsOf added: [SourceValue]) {
         var list = elements
         content = .null
         list += added
@@ -67,7 +52,7 @@ package struct SourceValue: Equatable, Sendable {
     }
 
     /// Whether it asks for nothing: off, zero or negative, or empty.
-    var isUnset: Bool {
+    package var isUnset: Bool {
         switch content {
         case .null: true
         case .flag(let flag): !flag
@@ -80,18 +65,23 @@ package struct SourceValue: Equatable, Sendable {
 }
 
 /// The members of a block while it is read.
-struct MemberList {
-    private(set) var all: [SourceValue.Member] = []
+package struct MemberList {
+    package private(set) var all: [SourceValue.Member] = []
     private var indexes: [String: Int] = [:]
+    private let keepsRepeats: Bool
+
+    package init(keepsRepeats: Bool = false) {
+        self.keepsRepeats = keepsRepeats
+    }
 
     /// A repeated name replaces the earlier value, as in Go's JSON.
-    mutating func replace(with member: SourceValue.Member) {
+    package mutating func replace(with member: SourceValue.Member) {
         guard let index = indexes[member.name] else { return append(member) }
         all[index] = member
     }
 
     /// Repeated blocks and lists become one list, as in HCL; other values replace the earlier one.
-    mutating func add(_ member: SourceValue.Member) {
+    package mutating func add(_ member: SourceValue.Member) {
         guard let index = indexes[member.name] else { return append(member) }
         guard all[index].value.isCollection, member.value.isCollection else {
             all[index] = member
@@ -101,7 +91,7 @@ struct MemberList {
     }
 
     private mutating func append(_ member: SourceValue.Member) {
-        indexes[member.name] = all.count
+        if !keepsRepeats { indexes[member.name] = all.count }
         all.append(member)
     }
 }
@@ -116,10 +106,10 @@ extension SourceValue {
 }
 
 /// Numbers as files write them.
-enum SourceNumber {
+package enum SourceNumber {
     /// The number as JSON writes it, as an integer if it is whole (`85e2`, `8500.0`). Nil if the
     /// text is no decimal number.
-    static func decimal(_ text: String) -> String? {
+    package static func decimal(_ text: String) -> String? {
         let isPlain = text.utf8.allSatisfy { byte in
             (UInt8(ascii: "0")...UInt8(ascii: "9")).contains(byte) || "+-.eE".utf8.contains(byte)
         }
@@ -130,7 +120,7 @@ enum SourceNumber {
     }
 
     /// HCL also has hexadecimal (`0x1f`) and octal (`017`) numbers.
-    static func hcl(_ text: String) -> String? {
+    package static func hcl(_ text: String) -> String? {
         let isNegative = text.hasPrefix("-")
         let digits = isNegative ? text.dropFirst() : text[...]
         let radix: Int

@@ -1,0 +1,42 @@
+public import Bytes
+
+/// A right that rules of Consul's ACL policies grant.
+public struct AccessRight: Hashable, Sendable {
+    public enum Resource: String, CaseIterable, Sendable {
+        case acl, agent, event, intention, key, keyring, mesh, node, `operator`, peering, query
+        case service, session
+
+        /// Whether its rules are for names, or for the resource as a whole.
+        public var hasNames: Bool {
+            switch self {
+            case .agent, .event, .intention, .key, .node, .query, .service, .session: true
+            case .acl, .keyring, .mesh, .operator, .peering: false
+            }
+        }
+    }
+
+    public enum Access: String, CaseIterable, Sendable {
+        case read, list, write
+    }
+
+    public var resource: Resource
+    public var access: Access
+    /// The key, node or service; nil: all of them, or the resource has no names.
+    public var name: ByteString?
+    /// Whether the right is also for every name that begins with `name`.
+    public var isPrefix = false
+
+    public init(_ resource: Resource, _ access: Access, on name: ByteString? = nil) {
+        self.resource = resource
+        self.access = access
+        self.name = name
+    }
+
+    public init(_ resource: Resource, _ access: Access, below prefix: ByteString) {
+        self.init(resource, access, on: prefix)
+        isPrefix = true
+    }
+
+    /// As errors name it: "service:write".
+    public var permission: String { "\(resource.rawValue):\(access.rawValue)" }
+}

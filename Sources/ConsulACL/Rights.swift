@@ -1,0 +1,136 @@
+import Bytes
+
+/// What a token allows: the rules of all its policies, and the default policy for the rest.
+///
+/// A rule for exactly the name counts first, then that for the longest prefix. Of several rules for
+/// one name, deny counts before write, list and read. Two values are equal if their merged rules
+/// and default policies are.
+public final class Rights: Hashable, Sendable {
+    /// How many names of a resource an access is allowed to.
+    public enum Coverage: Sendable {
+        case all, some, none
+    }
+
+    public struct Decision: Equatable, Sendable {
+        public let isAllowed: Bool
+        /// Nil: no rule applies, and the default policy decides.
+        public let rule: AccessRule?
+    }
+
+    public static let all = Rights(AccessRule.management, allowsByDefault: true)
+    public static let none = Rights([], allowsByDefault: false)
+
+    /// Merged and sorted.
+    public let rules: [AccessRule]
+    public let allowsByDefault: Bool
+    /// By the resource's number.
+    private let tables: [RuleTable]
+    /// By the numbers of the resource and the access.
+    private let coverages: [[Coverage]]
+    private let digest: Int
+
+    public init(_ given: some Sequence<AccessRule>, allowsByDefault: Bool) {
+        let resources = AccessRight.Resource.byNumber
+        var lists = resources.map { _ in [AccessRule]() }
+        for rule in given { lists[rule.resource.number].append(rule) }
+        var tables = lists.map(RuleTable.init)
+        rules = resources.flatMap { tables[$0.number].rules(of: $0) }
+        let intentions = AccessRight.Resource.intention.number
+        tables[intentions] = RuleTable(lists[intentions] + Self.impliedIntentions(of: rules))
+        coverages = resources.map { [tables] resource in
+            let table = tables[Self.deciding(resource, in: tables).number]
+            let byDefault = allowsByDefault && resource != .acl
+            return AccessRight.Access.byNumber.map { access in
+                Self.coverage(of: access, in: table, allowsByDefault: byDefault)
+            }
+        }
+        self.tables = tables
+        self.allowsByDefault = allowsByDefault
+        digest = rules.hashValue
+    }
+
+    public func allows(_ right: AccessRight) -> Bool {
+        let coverage = coverage(right.access, right.resource)
+        guard coverage == .some else { return coverage == .all }
+        guard right.name != nil else { return false }
+        return match(for: right)?.level.allows(right.access) ?? allowsByDefault
+    }
+
+    /// For the rows of a list: allocates nothing.
+    public func allows(
+        _ access: AccessRight.Access,
+        _ resource: AccessRight.Resource,
+        named name: RawSpan
+    ) -> Bool {
+        let coverage = coverage(access, resource)
+        guard coverage == .some else { return coverage == .all }
+        return tables[resource.number].match(for: name)?.level.allows(access) ?? allowsByDefault
+    }
+
+    public func coverage(_ access: AccessRight.Access, _ resource: AccessRight.Resource) -> Coverage
+    {
+        coverages[resource.number][access.number]
+    }
+
+    public func allowsAny(_ access: AccessRight.Access, _ resource: AccessRight.Resource) -> Bool {
+        coverage(access, resource) != .none
+    }
+
+    public func decision(on right: AccessRight) -> Decision {
+        let resource = Self.deciding(right.resource, in: tables)
+        let rule = match(for: right).map { tables[resource.number].rule(of: resource, for: $0) }
+        return Decision(isAllowed: allows(right), rule: rule)
+    }
+
+    public static func == (left: Rights, right: Rights) -> Bool {
+        left === right
+            || left.digest == right.digest && left.allowsByDefault == right.allowsByDefault
+                && left.rules == right.rules
+    }
+
+    public func hash(into hasher: inout Hasher) { hasher.combine(digest) }
+
+    private func match(for right: AccessRight) -> RuleTable.Match? {
+        let table = tables[Self.deciding(right.resource, in: tables).number]
+        let name = right.name?.bytes ?? []
+        if right.name == nil || right.isPrefix {
+            return table.match(below: name.rawSpan, for: right.access)
+        }
+        return table.match(for: name.rawSpan)
+    }
+
+    /// Without rules of their own, mesh and peering follow the operator's.
+    private static func deciding(
+        _ resource: AccessRight.Resource,
+        in tables: [RuleTable]
+    ) -> AccessRight.Resource {
+        guard resource == .mesh || resource == .peering else { return resource }
+        return tables[resource.number].catchAll == nil ? .operator : resource
+    }
+
+    private static func coverage(
+        of access: AccessRight.Access,
+        in table: RuleTable,
+        allowsByDefault: Bool
+    ) -> Coverage {
+        let root: [UInt8] = []
+        let forAll = table.match(below: root.rawSpan, for: access)
+        if forAll?.level.allows(access) ?? allowsByDefault { return .all }
+        let defaultApplies = allowsByDefault && table.catchAll == nil
+        return defaultApplies || table.hasRule(allowing: access) ? .some : .none
+    }
+
+    /// A service's rule that says nothing of intentions lets them be read, unless it denies.
+    private static func impliedIntentions(of rules: [AccessRule]) -> [AccessRule] {
+        func intention(for rule: AccessRule, level: AccessRule.Level) -> AccessRule {
+            AccessRule(.intention, name: rule.name, isPrefix: rule.isPrefix, level: level)
+        }
+        let stated = Set(
+            rules.filter { $0.resource == .intention }.map { intention(for: $0, level: .read) }
+        )
+        return rules.filter { rule in
+            rule.resource == .service && !stated.contains(intention(for: rule, level: .read))
+        }
+        .map { intention(for: $0, level: $0.level == .deny ? .deny : .read) }
+    }
+}

@@ -1,0 +1,10 @@
+/// Reads the rules of Consul's ACL policies, in HCL or JSON.
+///
+/// A policy is parsed once, when it is proposed; commands and the state hold its rules. So members
+/// of different versions never disagree about a text.
+///
+/// Map: `PolicyParser` makes the rules of a text, or a `PolicyError`.
+package struct PolicyError: Error, Equatable, CustomStringConvertible, Sendable {
+    /// Begins as Consul's does, and names the line.
+    package let description: String
+}

@@ -1,0 +1,61 @@
+import Bytes
+import ConsulACL
+import PolicyLanguage
+import Testing
+
+/// What is accepted, and how errors begin, is Consul 1.8.7's.
+@Suite struct PolicyParserTests {
+    private static let write = #"key "a" { policy = "write" }"#
+    private static let deny = #"key "a" { policy = "deny" }"#
+
+    @Test(
+        arguments: [
+            ("", []), ("  ", []), ("{}", []), ("key {}", []), ("key = []", []), (#"acl = """#, []),
+            (#"{"acl": null}"#, []), (#"namespace "n" { key "a" { policy = "write" } }"#, []),
+            (#"KEY "a" { POLICY = "WRITE" }"#, [write]),
+            (#"key = { "a" = { policy = "write" } }"#, [write]),
+            (#"key "a" { policy = "deny" policy = "write" sentinel { code = "x" } }"#, [write]),
+            ("\u{feff}key \"a\" {\r\n  policy = \"write\"\r\n}\r\n", [write]),
+            ("\(deny) \(write)", [deny, write]),
+            (#"{"key": [{"a": [{"policy": "write"}]}]}"#, [write]),
+            (#"{"key": {"a": {"policy": "write",},},}"#, [write]),
+            (#"{"key": {"a": {"policy": "deny"}, "a": {"policy": "write"}}}"#, [deny, write]),
+            (
+                #"{"key": {"a": {"policy": "deny"}}, "key": {"a": {"policy": "write"}}}"#,
+                [deny, write]
+            ),
+            (#"acl = "write" acl = "read" mesh = "deny""#, [#"acl = "read""#, #"mesh = "deny""#]),
+            (
+                #"service_prefix "" { policy = "read" intentions = "write" }"#,
+                [
+                    #"service_prefix "" { policy = "read" }"#,
+                    #"service_prefix "" { intentions = "write" }"#,
+                ]
+            ),
+        ] as [(String, [String])]
+    )
+    func `policies are read in all their forms`(text: String, rules: [String]) throws {
+        #expect(try PolicyParser.parse(ByteString(text)).map(\.text) == rules)
+    }
+
+    @Test(arguments: [
+        (#"key "a" {}"#, #"Invalid key policy: "" for "a" in line 1"#),
+        (#"{"key": {"a": "write"}}"#, #"Invalid key policy: "" for "a" in line 1"#),
+        (#"key "a" "b" { policy = "write" }"#, "Invalid key policy"),
+        (
+            "\n\nnode_prefix \"\" { policy = \"list\" }",
+            #"Invalid node_prefix policy: "list" for "" in line 3"#
+        ),
+        (#"service "a" { policy = "read" intentions = "x" }"#, "Invalid service intentions policy"),
+        (#"acl = "list""#, #"Invalid acl policy: "list""#),
+        (#"key = "write""#, "Failed to parse ACL rules: At 1:7: "),
+        ("\(deny)\nkey = \"x\"\n\(write)", "Failed to parse ACL rules: At 2:7: "),
+        (#"key "a" { policy = true }"#, "Failed to parse ACL rules: At 1:20: "),
+        (#"operator "" { policy = "write" }"#, "Failed to parse ACL rules: At 1:"),
+        (#"key "a" { policy = "write""#, "Failed to parse ACL rules: At 1:"),
+    ])
+    func `errors name the line`(text: String, beginning: String) {
+        let error = #expect(throws: PolicyError.self) { try PolicyParser.parse(ByteString(text)) }
+        #expect(error?.description.hasPrefix(beginning) == true)
+    }
+}
