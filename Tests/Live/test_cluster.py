@@ -154,6 +154,17 @@ def test_a_paused_leader_is_succeeded_and_comes_back_as_a_follower(cluster, is_l
     print(f"leader paused: median {statistics.median(taken):.0f} ms, worst {max(taken):.0f} ms")
 
 
+def test_a_longer_election_timeout_keeps_the_leader_of_slow_disks(cluster, library):
+    three = cluster(preload=library, arguments=["--election-milliseconds=5000"])
+    leader = three.leader()
+    put_anywhere([leader], "slow", b"before")
+    changes = leader.log().count("leadership changed")
+    for node in three.nodes:
+        node.trigger.write_text("1100")
+    put_anywhere([leader], "slow", b"after")
+    assert leader.log().count("leadership changed") == changes
+
+
 def test_a_leader_whose_disk_stalls_is_succeeded(cluster, library):
     """hashicorp/raft keeps such a leader: its heartbeats do not depend on its disk."""
     three = cluster(preload=library)

@@ -20,14 +20,15 @@ MEGABYTES_10 = 10_000_000
 
 @pytest.fixture
 def three(tmp_path):
-    """Takes values of 10 MB, as Pulsar writes them."""
-    cluster = Cluster(tmp_path / "three", arguments=["--jute-max-buffer=10485760"])
+    """Takes values of 10 MB, as Pulsar writes them. A busy disk needs seconds for one."""
+    cluster = Cluster(tmp_path / "three", arguments=["--jute-max-buffer=10485760", "--election-milliseconds=5000"])
     yield cluster.start()
     cluster.discard()
 
 
-def test_a_node_without_a_quorum_tells_monitors_so(three):
+def test_a_node_without_a_quorum_tells_monitors_so(cluster):
     """The answers are those of a 3.9.3 that lost its quorum."""
+    three = cluster()
     last = three.followers()[0]
     assert b"Mode: follower\n" in word(last.zookeeper, b"srvr")
     for node in three.nodes:

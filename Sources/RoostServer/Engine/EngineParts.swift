@@ -9,6 +9,7 @@ import PeerTransport
 import Raft
 import RaftStore
 import Replica
+import Settings
 import StateMachine
 
 /// What the threads and services of an `Engine` share; makes each of them.
@@ -30,6 +31,7 @@ struct EngineParts {
     private let applyWakeup = AutoResetEvent()
     private let fatalExit: FatalExit
     private let limits: ReplicaLimits
+    private let raftLimits: RaftLimits
 
     /// - Parameter isNew: whether this process created the log.
     init(
@@ -50,6 +52,8 @@ struct EngineParts {
         var limits = ReplicaLimits()
         limits.raisesLevel = !configuration.isLevelHeld
         self.limits = limits
+        let election = configuration.settings.number(.electionMilliseconds)
+        raftLimits = Self.raftLimits(electionMilliseconds: election)
         self.storage = storage
         self.logger = logger
         let fatalExit = FatalExit(logger: logger)
@@ -242,6 +246,15 @@ struct EngineParts {
         return position
     }
 
+    /// The timeout only grows, so the leader's lease stays below that of every node.
+    private static func raftLimits(electionMilliseconds milliseconds: Int) -> RaftLimits {
+        var limits = RaftLimits()
+        limits.electionTicks = milliseconds / Int(ServerLimits.tickMilliseconds)
+        limits.storageStallTicks = limits.electionTicks
+        limits.transferTicks = limits.electionTicks
+        return limits
+    }
+
     private func consensus() throws(StartupError) -> Consensus {
         let applied = LogIndex(storage.machine.summary.appliedIndex)
         do throws(ReplicaError) {
@@ -252,7 +265,7 @@ struct EngineParts {
                 restored: restored,
                 log: storage.log,
                 limits: limits,
-                raftLimits: RaftLimits(),
+                raftLimits: raftLimits,
                 random: SystemRandomNumberGenerator(),
                 divergence: sharedStatus.current.divergence
             )

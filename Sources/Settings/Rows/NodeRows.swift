@@ -1,7 +1,7 @@
 extension Setting {
     static let nodeRows: [Setting] = [
         name, nodeId, nodeMeta, taggedAddresses, bind, peerPort, cluster, join, retryJoin,
-        bootstrapExpect, advertise, datacenter, holdLevel, firstIndex,
+        bootstrapExpect, advertise, datacenter, electionMilliseconds, holdLevel, firstIndex,
     ]
 
     package static let name = Setting(
@@ -93,6 +93,14 @@ extension Setting {
         for: .servers,
         consul: .key("bootstrap_expect", as: .combined),
         help: "How many servers form a new cluster; 0: none, 1: this one alone."
+    )
+
+    package static let electionMilliseconds = Setting(
+        "electionMilliseconds",
+        topic: .node,
+        kind: .number(500, in: 500...5_000),
+        for: .servers,
+        help: "How long a leader may be silent, or a write of the log take, before an election."
     )
 
     package static let advertise = Setting(
