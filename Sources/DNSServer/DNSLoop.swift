@@ -1,65 +1,102 @@
 import Bytes
-import Commands
 import DNSProtocol
 import DequeModule
 package import Logging
 package import NIOCore
 package import Replica
 package import ServerMetrics
-import StateMachine
 
-/// Consul's DNS interface. A query is answered at once from this node's state, also without a
-/// leader, unless Consul's `allow_stale` is off: then it waits in `LeaderConfirmation`. Names of
+/// Consul's DNS interface, of servers and agents. A server answers at once from its state, also
+/// without a leader, unless Consul's `allow_stale` is off: then a query waits in
+/// `LeaderConfirmation`. An agent answers from its cache, or after reads from its servers. Names of
 /// other zones are left to recursors, if there are any.
 ///
 /// It must never write, or block the event loop.
 ///
 /// Map: `DNSLoop` is shared by the handlers of one event loop, and used on that loop only;
-/// `Zone` and `Subject` say what a name means, `Resolver` makes the records, `Instance` reads the
-/// catalog, `CatalogCache` caches it; `Recursors` asks other servers, each by a `RecursorExchange`
-/// over a `RecursorSocket`, and `Forwarder` does so for an agent; `RecursorLookup` finds their
+/// `Zone` and `Subject` say what a name means, `Resolver` makes the records of a `Catalog`'s
+/// `Instance`s, in the order of a `Shuffle`. A server's catalog is `StateCatalog`; an agent's is
+/// `CatalogMirror`, which `CatalogFetcher` fills from `CatalogServers`. `Recursors` asks other
+/// servers, each by a `RecursorExchange` over a `RecursorSocket`; `RecursorLookup` finds their
 /// addresses; `DatagramHandler` and `StreamConnection` are the channel handlers; `DNSSettings` is
 /// the configuration.
 package final class DNSLoop {
-    private let replica: ReplicaHandle
+    private let catalog: Catalog
+    private let clock: Clock
     let settings: DNSSettings
     let eventLoop: any EventLoop
     private let logger: Logger
-    private let random: () -> UInt64
+    private var seeds: ShuffleGenerator
     package private(set) var counts = DNSCounts()
-    private let cache: CatalogCache
     /// Nil if there are none.
     private let recursors: Recursors?
-    /// Nil if stale responses are allowed.
+    /// Nil on an agent, and if stale responses are allowed.
     private let confirmation: LeaderConfirmation?
     /// Connections with queries that wait for their turn.
     private var waiting: Deque<StreamConnection> = []
     private var turn: Scheduled<Void>?
     private var streams: [ObjectIdentifier: StreamConnection] = [:]
 
+    package struct Clock {
+        /// Monotonic.
+        let microseconds: () -> Int64
+        let wallMilliseconds: () -> Int64
+
+        package init(microseconds: @escaping () -> Int64, wallMilliseconds: @escaping () -> Int64) {
+            self.microseconds = microseconds
+            self.wallMilliseconds = wallMilliseconds
+        }
+    }
+
+    /// What is answered from.
+    package enum Source {
+        case replica(ReplicaHandle)
+        case servers(CatalogServers, Clock)
+    }
+
     /// - Parameters:
     ///   - random: for the order of instances, and for IDs of queries to recursors.
     ///   - connect: opens sockets to recursors.
     package init(
-        port: ReplicaHandle,
+        source: Source,
         eventLoop: any EventLoop,
         settings: DNSSettings,
         logger: Logger,
         random: @escaping () -> UInt64,
         connect: @escaping Recursors.Connect
     ) {
-        self.replica = port
         self.eventLoop = eventLoop
         self.settings = settings
         self.logger = logger
-        self.random = random
-        cache = CatalogCache(settings, now: port.clock.microseconds)
-        confirmation =
-            settings.allowsStale
-            ? nil : LeaderConfirmation(replica: port, eventLoop: eventLoop, limits: settings.limits)
+        seeds = ShuffleGenerator(seed: random())
+        switch source {
+        case .replica(let replica):
+            catalog = .state(StateCatalog(replica, settings, logger: logger))
+            clock = Clock(
+                microseconds: replica.clock.microseconds,
+                wallMilliseconds: replica.clock.wall
+            )
+            confirmation =
+                settings.allowsStale
+                ? nil
+                : LeaderConfirmation(
+                    replica: replica,
+                    eventLoop: eventLoop,
+                    limits: settings.limits
+                )
+        case .servers(let servers, let clock):
+            catalog = .mirror(CatalogMirror(servers, settings, on: eventLoop))
+            self.clock = clock
+            confirmation = nil
+        }
         recursors =
             settings.recursors.addresses.isEmpty
             ? nil : Recursors(settings, eventLoop, logger, random: random, connect: connect)
+    }
+
+    /// The agent has written to the catalog: queries from now on see that write.
+    package func catalogChanged() {
+        if case .mirror(let mirror) = catalog { mirror.catalogChanged() }
     }
 
     package enum Transport: Sendable {
@@ -80,6 +117,16 @@ package final class DNSLoop {
     enum Wait {
         case recursors(PendingResponse)
         case leader(LeaderConfirmation, Query, Transport)
+        case servers(CatalogMirror, [CatalogQuestion], Lookup)
+    }
+
+    /// A query of the catalog. An agent resolves it again after each round of reads.
+    struct Lookup {
+        let query: Query
+        let transport: Transport
+        let seed: UInt64
+        var fetched: [CatalogQuestion: CatalogAnswer] = [:]
+        var roundCount = 0
     }
 
     func answer(_ message: RawSpan, by transport: Transport) -> Answer {
@@ -114,28 +161,52 @@ package final class DNSLoop {
         {
             return .pending(.recursors(pending))
         }
-        let began = replica.clock.microseconds()
-        let answersMax =
-            switch transport {
-            case .datagram: settings.datagram.answersMax(for: query)
-            case .stream: Response.streamAnswersMax(for: query)
-            }
-        let found = lookUp(query, zone, answersMax)
-        var response = found.response
-        response.offersRecursion = recursors != nil
-        response.isCompressed = settings.isCompressed
-        if let pending = pending(query, by: transport, found.recursion, response) {
-            counts.add(microseconds(since: began), zone)
-            return .pending(.recursors(pending))
-        }
-        let message = response.message(to: query, by: transport, settings)
-        counts.add(microseconds(since: began), zone)
-        counts.add(response.code)
-        return .ready(message)
+        return answer(Lookup(query: query, transport: transport, seed: seeds.next()), in: zone)
     }
 
-    private func microseconds(since began: Int64) -> UInt64 {
-        UInt64(max(0, replica.clock.microseconds() - began))
+    private func answer(_ lookup: Lookup, in zone: Zone) -> Answer {
+        let (query, transport) = (lookup.query, lookup.transport)
+        let began = now
+        var resolver = resolver(for: lookup, in: zone)
+        var response = isServing ? resolver.answer(query, zone) : .failure
+        // One round for the name, and one for each step of its aliases.
+        if !resolver.missing.isEmpty, lookup.roundCount <= settings.limits.aliasDepthMax,
+            case .mirror(let mirror) = catalog
+        {
+            return .pending(.servers(mirror, resolver.missing, lookup))
+        }
+        defer { counts.add(UInt64(max(0, now - began)), zone) }
+        response.offersRecursion = recursors != nil
+        response.isCompressed = settings.isCompressed
+        if let pending = pending(query, by: transport, resolver.recursion, response) {
+            return .pending(.recursors(pending))
+        }
+        counts.add(response.code)
+        return .ready(response.message(to: query, by: transport, settings))
+    }
+
+    private var isServing: Bool {
+        if case .state(let state) = catalog { state.isServing } else { true }
+    }
+
+    private func resolver(for lookup: Lookup, in zone: Zone) -> Resolver {
+        let answersMax =
+            switch lookup.transport {
+            case .datagram: settings.datagram.answersMax(for: lookup.query)
+            case .stream: Response.streamAnswersMax(for: lookup.query)
+            }
+        var domain = settings.domain
+        if case .own(_, let own) = zone { domain = own }
+        return Resolver(
+            settings: settings,
+            serial: UInt32(truncatingIfNeeded: clock.wallMilliseconds() / 1_000),
+            seed: lookup.seed,
+            answersMax: answersMax,
+            catalog: catalog,
+            fetched: lookup.fetched,
+            domain: domain,
+            isRecursive: recursors != nil
+        )
     }
 
     /// nil: the response is complete, or there are no recursors.
@@ -167,68 +238,24 @@ package final class DNSLoop {
         case .leader(let confirmation, let query, let transport):
             confirmation.wait { [self] isConfirmed in
                 guard isConfirmed else { return send(failure(of: query, by: transport)) }
-                switch answer(query, by: transport) {
-                case .nothing: return
-                case .ready(let message): send(message)
-                case .pending(let next): complete(next, send: send)
-                }
+                deliver(answer(query, by: transport), send: send)
+            }
+        case .servers(let mirror, let questions, let lookup):
+            mirror.fetch(questions) { [self] answers in
+                var next = lookup
+                next.fetched.merge(answers) { _, new in new }
+                next.roundCount += 1
+                deliver(answer(next, in: Zone(of: next.query.name, settings)), send: send)
             }
         }
     }
 
-    /// False while the state is corrupt, or older than Consul's `max_stale`.
-    private var isServing: Bool {
-        let status = replica.status
-        guard status.notServingReason == nil else { return false }
-        return status.lastContactMilliseconds <= settings.staleMillisecondsMax ?? .max
-    }
-
-    private func lookUp(
-        _ query: Query,
-        _ zone: Zone,
-        _ answersMax: Int
-    ) -> (response: Response, recursion: Resolver.Recursion) {
-        guard isServing else { return (.failure, .nothing) }
-        do {
-            try replica.begin()
-            defer { replica.end() }
-            return try replica.read { view throws(StateError) in
-                cache.refresh(generation: replica.stateGeneration)
-                var domain = settings.domain
-                if case .own(_, let own) = zone { domain = own }
-                var resolver = Resolver(
-                    settings: settings,
-                    serial: UInt32(truncatingIfNeeded: replica.clock.wall() / 1_000),
-                    random: random,
-                    sight: try catalogAccess(view),
-                    answersMax: answersMax,
-                    findings: cache,
-                    domain: domain,
-                    isRecursive: recursors != nil
-                )
-                let response = try resolver.answer(query, zone, view)
-                return (response, resolver.recursion)
-            }
-        } catch {
-            logger.error("DNS lookup failed", metadata: ["error": "\(error)"])
-            return (.failure, .nothing)
+    private func deliver(_ answer: Answer, send: @escaping ([UInt8]) -> Void) {
+        switch answer {
+        case .nothing: return
+        case .ready(let message): send(message)
+        case .pending(let next): complete(next, send: send)
         }
-    }
-
-    /// What DNS clients may see. They have the anonymous token, as HTTP clients that send none.
-    private func catalogAccess(_ view: borrowing StateView) throws(StateError)
-        -> Resolver.CatalogAccess
-    {
-        let access = settings.access
-        guard access.isEnabled else { return .everything }
-        let isAnonymous = access.fallback.bytes.isEmpty
-        let token =
-            isAnonymous
-            ? try view.token(accessor: TokenDefinition.anonymous)
-            : try view.token(secret: access.fallback)
-        guard isAnonymous || token != nil else { return .failure }
-        let seesAll = access.allowsByDefault || token?.isManagement == true
-        return seesAll ? .everything : .nothing
     }
 
     /// Counts a query that was dropped, since the client has not read earlier responses.
@@ -248,7 +275,7 @@ package final class DNSLoop {
 
     // MARK: Connections
 
-    var now: Int64 { replica.clock.microseconds() }
+    var now: Int64 { clock.microseconds() }
 
     var hasWaiting: Bool { !waiting.isEmpty }
 
@@ -288,6 +315,7 @@ package final class DNSLoop {
     /// dropped.
     package func retire() {
         for stream in Array(streams.values) { stream.close(.all) }
+        if case .mirror(let mirror) = catalog { mirror.removeAll() }
     }
 }
 
@@ -322,6 +350,11 @@ package struct DNSCounts: Sendable {
     package var answers: [(code: String, count: UInt64)] {
         ResponseCode.allCases.map { (Self.name($0), byCode[Int($0.rawValue)]) }
     }
+
+    package var queryCount: UInt64 { byCode.reduce(dropped, &+) }
+
+    /// Queries that got SERVFAIL, or no response.
+    package var failureCount: UInt64 { dropped &+ byCode[Int(ResponseCode.serverFailure.rawValue)] }
 
     private static func name(_ code: ResponseCode) -> String {
         switch code {

@@ -29,6 +29,10 @@ package struct DNSSettings: Sendable {
     package var allowsStale = true
     /// `max_stale`: how long ago the leader was last heard from; nil: any time.
     package var staleMillisecondsMax: Int64?
+    /// `use_cache`: an agent answers from its cache also while no server answers.
+    package var usesCache = false
+    /// `cache_max_age`: for how long it does so; nil: as long as the cache has the name.
+    package var cachedMillisecondsMax: Int64?
     package var access = Access()
     package var recursors = RecursorSettings()
     package var limits = DNSLimits()
@@ -37,8 +41,11 @@ package struct DNSSettings: Sendable {
     package struct Access: Sendable {
         package var isEnabled = false
         package var allowsByDefault = true
-        /// The secret ID used for them; "": they are anonymous.
-        package var fallback: ByteString = ""
+        /// Secret IDs: the one for DNS, else the default one. With neither they are anonymous.
+        package var dnsToken: ByteString = ""
+        package var defaultToken: ByteString = ""
+
+        var secret: ByteString { dnsToken.bytes.isEmpty ? defaultToken : dnsToken }
 
         package init() {}
     }
@@ -156,6 +163,31 @@ package struct DNSLimits: Sendable {
     /// Services in the cache, and their size in bytes: about 100,000 instances.
     package var findingsMax = 4_096
     package var findingsBytesMax = 128 << 20
+    /// Names in an agent's cache, each with a blocking query, and their size in bytes. Of the
+    /// names, one in `absentNamesDivisor` may be one that does not exist.
+    package var mirroredNamesMax = 1_024
+    package var mirroredBytesMax = 32 << 20
+    package var absentNamesDivisor = 8
+    /// How long a blocking query waits. It is repeated if its name was asked for meanwhile.
+    package var watchMilliseconds: Int64 = 30_000
+    /// How long `use_cache` keeps a name without a blocking query: three days, as Consul does.
+    package var unwatchedMilliseconds: Int64 = 259_200_000
+    /// After a failed read, `use_cache` answers without waiting for this long, and reads again
+    /// after this pause.
+    package var outageMilliseconds: Int64 = 10_000
+    package var refetchMilliseconds: Int64 = 1_000
+    /// An agent's reads that are on their way, and the queries that wait for reads; others fail.
+    package var fetchesMax = 64
+    package var unfetchedQueriesMax = 4_096
+    /// Reads of one query at a time: the targets of its aliases.
+    package var fetchesPerRoundMax = 32
+    /// Timeout of a read, which stays below the 5 s of resolvers.
+    package var fetchMilliseconds: Int64 = 4_500
+    /// Stands for `fetchesMax` and `mirroredNamesMax` where each read takes a connection: a server
+    /// accepts 200 from one address, and the agent's clients may have 180.
+    package var unmultiplexedReadsMax = 8
+    /// For this long after its own write an agent reads from the leader, and waits for it.
+    package var settlingMilliseconds: Int64 = 1_000
     /// Addresses with names in the cache.
     package var addressesMax = 1_000_000
     /// A cached result of more rows than this is used regardless of changes, for this many times as

@@ -1,5 +1,6 @@
 import DNSProtocol
 package import NIOCore
+package import NIOPosix
 
 /// Answers queries over UDP. All clients share one socket.
 package final class DatagramHandler: ChannelInboundHandler {
@@ -70,7 +71,23 @@ package final class DatagramHandler: ChannelInboundHandler {
 
 extension AddressedEnvelope<ByteBuffer> {
     /// A datagram to this one's sender. The metadata say which of our addresses was asked.
-    package func reply(with data: ByteBuffer) -> Self {
+    fileprivate func reply(with data: ByteBuffer) -> Self {
         AddressedEnvelope(remoteAddress: remoteAddress, data: data, metadata: metadata)
+    }
+}
+
+extension DatagramBootstrap {
+    /// Has the kernel deliver bursts of datagrams in one call.
+    package func readingBursts(_ limits: DNSLimits) -> DatagramBootstrap {
+        let count = limits.datagramsPerRead
+        let buffers = FixedSizeRecvByteBufferAllocator(capacity: count * limits.datagramBytesMax)
+        let unsent = ChannelOptions.Types.WriteBufferWaterMark(
+            low: limits.unsentBytesMax / 2,
+            high: limits.unsentBytesMax
+        )
+        return channelOption(.socketOption(.so_rcvbuf), value: limits.datagramsKeptBytes)
+            .channelOption(.writeBufferWaterMark, value: unsent)
+            .channelOption(.datagramVectorReadMessageCount, value: count)
+            .channelOption(.recvAllocator, value: buffers)
     }
 }

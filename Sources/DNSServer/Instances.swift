@@ -1,7 +1,32 @@
 import Bytes
 import Commands
 import DNSProtocol
-import StateMachine
+
+/// The usable instances of a service: those without critical checks, of their own or of their node.
+/// With `isPassingOnly` also without warning ones.
+final class InstanceList {
+    private(set) var all: [Instance] = []
+    /// Made by the first query that has a tag.
+    private lazy var byTag: [ByteString: [Instance]] = all.reduce(into: [:]) { byTag, instance in
+        for tag in Set(instance.tags) { byTag[tag, default: []].append(instance) }
+    }
+
+    init(_ entries: [ServiceEntry], _ settings: DNSSettings) {
+        var last: Instance.Host?
+        for entry in entries {
+            let isWarning = entry.health == .warning
+            if entry.health == .critical || isWarning && settings.isPassingOnly { continue }
+            if last?.node.name != entry.node.name { last = Instance.Host(entry.node) }
+            guard let host = last else { continue }
+            let service = entry.service
+            let weight = isWarning ? service.weightWarning : service.weightPassing
+            all.append(Instance(service, on: host, weight: weight, settings))
+        }
+    }
+
+    /// - Parameter tag: in lower case; "": any.
+    func tagged(_ tag: ByteString) -> [Instance] { tag.bytes.isEmpty ? all : byTag[tag] ?? [] }
+}
 
 /// A healthy instance of a service, with what its records need.
 final class Instance {
@@ -10,7 +35,7 @@ final class Instance {
     /// The weight for its health.
     let weight: UInt16
     /// In lower case.
-    private let tags: [ByteString]
+    fileprivate let tags: [ByteString]
     /// The name of its own address, for SRV records.
     let addressName: DomainName?
     /// TXT records of its node's metadata, shared by all instances on the node.
@@ -56,7 +81,7 @@ final class Instance {
         }
     }
 
-    private init(
+    fileprivate init(
         _ service: ServiceDefinition,
         on host: Host,
         weight: Int32,
@@ -97,78 +122,20 @@ final class Instance {
         return place
     }
 
-    /// - Parameter tag: in lower case; "": any.
-    func has(_ tag: ByteString) -> Bool { tag.bytes.isEmpty || tags.contains(tag) }
-
     /// Its approximate size, including the names of its targets.
     var byteCount: Int {
         (metadata + tags + [identity.address]).reduce(1_024) { $0 + $1.bytes.count + 64 }
     }
 
-    /// A node, read once for all instances on it.
-    private struct Host {
+    /// A node, prepared once for all instances on it.
+    fileprivate struct Host {
         let node: NodeDefinition
         let metadata: [ByteString]
 
-        init?(_ name: ByteString, _ view: borrowing StateView) throws(StateError) {
-            guard let node = try view.node(name)?.definition else { return nil }
+        init(_ node: NodeDefinition) {
             self.node = node
             metadata = (node.metadata ?? []).map(MetadataText.text)
         }
-    }
-
-    /// The instances without critical checks, of their own or of their node. With `isPassingOnly`
-    /// also without warning ones.
-    static func all(
-        of service: ByteString,
-        _ settings: DNSSettings,
-        _ view: borrowing StateView
-    ) throws(StateError) -> All {
-        let records = try view.services(named: service)
-        var all = All(rowCount: records.count)
-        let checksByNode = try view.checks(concerning: records)
-        var host: Host?
-        // The records are sorted by node.
-        for record in records {
-            if host?.node.name != record.node { host = try Host(record.node, view) }
-            guard let host, let checks = checksByNode[record.node] else { continue }
-            let definition = record.definition
-            let health = health(of: definition, checks, &all.isSteady)
-            if health == .critical || health == .warning && settings.isPassingOnly { continue }
-            let weight =
-                health == .warning ? definition.weightWarning : definition.weightPassing
-            all.instances.append(Instance(definition, on: host, weight: weight, settings))
-        }
-        return all
-    }
-
-    struct All {
-        var instances: [Instance] = []
-        /// Including unhealthy instances.
-        let rowCount: Int
-        /// Whether every change to them raises the service's index. A check that still has a former
-        /// name of the service raises that name's index instead.
-        var isSteady = true
-    }
-
-    private static func health(
-        of service: ServiceDefinition,
-        _ checks: NodeChecks,
-        _ isSteady: inout Bool
-    ) -> CheckStatus {
-        var health = CheckStatus.passing
-        for check in (checks.ofNode + checks.of(service: service.id)).lazy.map(\.definition) {
-            let owner = check.serviceID
-            if !owner.bytes.isEmpty, !check.serviceName.equalsIgnoringCase(service.name) {
-                isSteady = false
-            }
-            if check.status == .critical {
-                health = .critical
-            } else if check.status == .warning, health == .passing {
-                health = .warning
-            }
-        }
-        return health
     }
 }
 

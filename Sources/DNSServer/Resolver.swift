@@ -1,7 +1,6 @@
 import Bytes
 import Commands
 import DNSProtocol
-import StateMachine
 
 /// Resolves a query from the catalog as Consul does; Tests/Live/golden_dns.py has recorded
 /// responses.
@@ -9,16 +8,20 @@ struct Resolver {
     let settings: DNSSettings
     /// The zone's serial number: the time in seconds.
     let serial: UInt32
-    let random: () -> UInt64
-    let sight: CatalogAccess
+    /// Decides the order of instances.
+    var seed: UInt64
     /// Further records are not needed, except one that shows that there are more.
     var answersMax: Int
-    let findings: CatalogCache
+    let catalog: Catalog
+    /// What an agent has read from its servers for this query.
+    let fetched: [CatalogQuestion: CatalogAnswer]
     /// The domain of the query, which the names in the response have.
     let domain: ServedDomain
     /// Whether recursors can be asked.
     let isRecursive: Bool
     var recursion = Recursion.nothing
+    /// What an agent must still read from its servers. The response takes it as failed.
+    var missing: [CatalogQuestion] = []
 
     /// What recursors must be asked to complete the response.
     enum Recursion {
@@ -29,41 +32,41 @@ struct Resolver {
         case targets([DomainName])
     }
 
-    /// What DNS clients may see of the catalog.
-    enum CatalogAccess {
-        case everything
-        case nothing
-        /// The configured token is unknown to the cluster.
-        case failure
-    }
-
-    mutating func answer(
-        _ query: Query,
-        _ zone: Zone,
-        _ view: borrowing StateView
-    ) throws(StateError) -> Response {
+    mutating func answer(_ query: Query, _ zone: Zone) -> Response {
         switch zone {
         case .foreign:
             var response = Response(.refused)
             response.isAuthoritative = false
             response.speaksEDNS = false
             return response
-        case .reverse: return try reverse(query, view)
+        case .reverse: return reverse(query)
         case .own(let labels, _):
             var response = Response()
             switch query.type {
             case .soa:
                 response.answers = [startOfAuthority]
-                (response.authority, response.additional) = try nameServers(view)
+                (response.authority, response.additional) = nameServers()
                 return response
             case .ns:
-                (response.answers, response.additional) = try nameServers(view)
+                (response.answers, response.additional) = nameServers()
                 return response
             case .axfr: return Response(.notImplemented)
             default:
                 let depth = settings.limits.aliasDepthMax
-                return try lookUp(labels, query.name, query.type, depth: depth, view)
+                return lookUp(labels, query.name, query.type, depth: depth)
             }
+        }
+    }
+
+    private mutating func read(_ question: CatalogQuestion) -> CatalogAnswer {
+        switch catalog {
+        case .state(let state): return state.answer(to: question)
+        case .mirror(let mirror):
+            if let answer = fetched[question] ?? mirror.answer(to: question) { return answer }
+            if missing.count < settings.limits.fetchesPerRoundMax, !missing.contains(question) {
+                missing.append(question)
+            }
+            return .failure
         }
     }
 
@@ -77,17 +80,15 @@ struct Resolver {
         _ labels: [ByteString],
         _ name: DomainName,
         _ type: RecordType,
-        depth: Int,
-        _ view: borrowing StateView
-    ) throws(StateError) -> Response {
+        depth: Int
+    ) -> Response {
         guard let subject = Subject(labels, type, datacenter: settings.datacenter) else {
             return nothing(.nameError)
         }
-        if sight == .failure, subject.isOfCatalog { return .failure }
         switch subject {
-        case .node(let node): return try self.node(node, name, type, depth, view)
+        case .node(let node): return self.node(node, name, type, depth)
         case .service(let service, let tag):
-            return try self.service(service, tag, name, type, depth, view)
+            return self.service(service, tag, name, type, depth)
         case .address(let address):
             let seconds = settings.nodeSecondsToLive
             let record = Record(name.lowercased, secondsToLive: seconds, .address(address))
@@ -107,13 +108,11 @@ struct Resolver {
         _ node: ByteString,
         _ name: DomainName,
         _ type: RecordType,
-        _ depth: Int,
-        _ view: borrowing StateView
-    ) throws(StateError) -> Response {
+        _ depth: Int
+    ) -> Response {
         guard [.any, .a, .aaaa, .txt].contains(type) else { return Response() }
-        guard sight == .everything, let found = try view.node(node)?.definition else {
-            return nothing(.nameError)
-        }
+        let answer = read(.node(node))
+        guard case .node(let found) = answer else { return absent(answer) }
         var response = Response()
         let seconds = settings.nodeSecondsToLive
         let text = AddressChoice.of(found.address, found.taggedAddresses, for: type)
@@ -122,7 +121,7 @@ struct Resolver {
                 let record = Record(name, secondsToLive: seconds, .address(address))
                 if type == .any || record.data.type == type { response.answers = [record] }
             } else if let target = DomainName(found.address) {
-                response.answers = try alias(name, to: target, seconds, depth, view)
+                response.answers = alias(name, to: target, seconds, depth)
             }
         }
         let metadata = Self.records(
@@ -151,10 +150,11 @@ struct Resolver {
         _ tag: ByteString,
         _ name: DomainName,
         _ type: RecordType,
-        _ depth: Int,
-        _ view: borrowing StateView
-    ) throws(StateError) -> Response {
-        let instances = try instances(of: service, tag: tag, view)
+        _ depth: Int
+    ) -> Response {
+        let answer = read(.service(service))
+        guard case .instances(let list) = answer else { return absent(answer) }
+        let instances = list.tagged(tag)
         guard !instances.isEmpty else { return nothing(.nameError) }
         let asked = ServiceLookup(
             name: name,
@@ -164,28 +164,10 @@ struct Resolver {
         )
         var response =
             type == .srv
-            ? try targets(instances, asked, view) : try addresses(instances, asked, view)
+            ? targets(instances, asked) : addresses(instances, asked)
         response.isDivisible = true
         if response.answers.isEmpty { response.authority = [startOfAuthority] }
         return response
-    }
-
-    private mutating func instances(
-        of service: ByteString,
-        tag: ByteString = "",
-        _ view: borrowing StateView
-    ) throws(StateError) -> [Instance] {
-        guard sight == .everything else { return [] }
-        let all = try findings.instances(of: service, view)
-        return tag.bytes.isEmpty ? all : all.filter { $0.has(tag) }
-    }
-
-    /// Moves a random one of the remaining instances to `place`, so that clients get different
-    /// orders (Fisher-Yates shuffle).
-    private func draw(_ instances: inout [Instance], _ place: Int) -> Instance {
-        let left = UInt64(instances.count - place)
-        instances.swapAt(place, place + Int(random().multipliedFullWidth(by: left).high))
-        return instances[place]
     }
 
     /// Parameters common to all instances of a service.
@@ -199,19 +181,14 @@ struct Resolver {
 
     /// Address records without duplicates. A CNAME is returned only if there is no address, and
     /// only one.
-    private mutating func addresses(
-        _ found: [Instance],
-        _ asked: ServiceLookup,
-        _ view: borrowing StateView
-    ) throws(StateError) -> Response {
+    private mutating func addresses(_ found: [Instance], _ asked: ServiceLookup) -> Response {
         var response = Response()
-        var instances = found
         var alias: DomainName?
         var told: Set<Address> = []
         var count = 0
         let seconds = asked.secondsToLive
-        for place in instances.indices {
-            switch draw(&instances, place).place(asked.type, asked.name) {
+        for instance in Shuffle(found, seed: seed) {
+            switch instance.place(asked.type, asked.name) {
             case .node(let address), .address(let address):
                 let data = RecordData.address(address)
                 guard asked.type == data.type || asked.type == .any || asked.type == .txt else {
@@ -227,26 +204,20 @@ struct Resolver {
             if count == settings.addressAnswersMax, count > 0 { break }
         }
         if response.answers.isEmpty, let alias {
-            response.answers = try self.alias(asked.name, to: alias, seconds, asked.depth, view)
+            response.answers = self.alias(asked.name, to: alias, seconds, asked.depth)
                 .with(secondsToLive: seconds)
         }
         return response
     }
 
     /// SRV records without duplicates, and the addresses of their targets.
-    private mutating func targets(
-        _ found: [Instance],
-        _ asked: ServiceLookup,
-        _ view: borrowing StateView
-    ) throws(StateError) -> Response {
+    private mutating func targets(_ found: [Instance], _ asked: ServiceLookup) -> Response {
         var response = Response()
-        var instances = found
         var told: Set<Instance.Identity> = []
         /// Resolved aliases, which several instances may share.
         var ends: [DomainName: [Record]] = [:]
         let seconds = asked.secondsToLive
-        for place in instances.indices {
-            let instance = draw(&instances, place)
+        for instance in Shuffle(found, seed: seed) {
             guard let place = instance.place(.srv, asked.name),
                 told.insert(instance.identity).inserted,
                 let target = target(place, instance)
@@ -265,7 +236,7 @@ struct Resolver {
                 )
             case .elsewhere:
                 if ends[target] == nil {
-                    ends[target] = try follow(target, asked.depth, view)
+                    ends[target] = follow(target, asked.depth)
                         .with(secondsToLive: seconds)
                 }
                 response.additional += ends[target] ?? []
@@ -299,27 +270,24 @@ struct Resolver {
         _ name: DomainName,
         to target: DomainName,
         _ seconds: UInt32,
-        _ depth: Int,
-        _ view: borrowing StateView
-    ) throws(StateError) -> [Record] {
+        _ depth: Int
+    ) -> [Record] {
         let record = Record(name, secondsToLive: seconds, .cname(target))
-        return [record] + (try follow(target, depth, view))
+        return [record] + (follow(target, depth))
     }
 
-    private mutating func follow(
-        _ target: DomainName,
-        _ depth: Int,
-        _ view: borrowing StateView
-    ) throws(StateError) -> [Record] {
+    private mutating func follow(_ target: DomainName, _ depth: Int) -> [Record] {
         guard case .own(let labels, _) = Zone(of: target, settings) else {
             leaveToRecursors(target)
             return []
         }
         guard depth > 0 else { return [] }
-        let before = answersMax
+        let before = (answersMax, seed)
         answersMax = settings.datagram.plainAnswersMax
-        defer { answersMax = before }
-        let response = try lookUp(labels, target, .any, depth: depth - 1, view)
+        // The target's instances get an order of their own.
+        seed = ~seed &* 3
+        defer { (answersMax, seed) = before }
+        let response = lookUp(labels, target, .any, depth: depth - 1)
         let most = response.isDivisible ? settings.datagram.plainAnswersMax : response.answers.count
         let told = response.answers.prefix(most).filter {
             switch $0.data {
@@ -358,15 +326,16 @@ struct Resolver {
         return response
     }
 
+    private func absent(_ answer: CatalogAnswer) -> Response {
+        if case .failure = answer { .failure } else { nothing(.nameError) }
+    }
+
     /// Some of the name servers, and their addresses.
-    private mutating func nameServers(
-        _ view: borrowing StateView
-    ) throws(StateError) -> (servers: [Record], addresses: [Record]) {
+    private mutating func nameServers() -> (servers: [Record], addresses: [Record]) {
         var found: (servers: [Record], addresses: [Record]) = ([], [])
         let seconds = settings.nodeSecondsToLive
-        var instances = try instances(of: "consul", view)
-        for place in instances.indices {
-            let instance = draw(&instances, place)
+        guard case .instances(let servers) = read(.service("consul")) else { return found }
+        for instance in Shuffle(servers.all, seed: seed) {
             guard Self.isHostName(instance.nodeName),
                 let name = shown(instance.node)?.lowercased
             else { continue }
@@ -394,16 +363,12 @@ struct Resolver {
     // MARK: Reverse look-ups
 
     /// The first node with this address, else the first service, else what recursors know.
-    private mutating func reverse(
-        _ query: Query,
-        _ view: borrowing StateView
-    ) throws(StateError) -> Response {
-        if sight == .failure { return .failure }
-        guard sight == .everything, let address = Address(reverse: query.name.labels),
-            let name = try findings.name(of: address, view)
-        else {
+    private mutating func reverse(_ query: Query) -> Response {
+        var answer = CatalogAnswer.nothing
+        if let address = Address(reverse: query.name.labels) { answer = read(.owner(address)) }
+        guard case .name(let name) = answer else {
             if isRecursive { recursion = .query }
-            return nothing(.nameError)
+            return absent(answer)
         }
         var response = Response()
         response.answers = [Record(query.name, secondsToLive: 0, .ptr(name))]

@@ -24,7 +24,7 @@ package final class StreamConnection: ChannelInboundHandler {
     /// The client has closed its side.
     private var isEnded = false
     private var isWaiting = false
-    /// The last query waits for recursors or the leader. The next ones wait for it, since responses
+    /// The last query waits for recursors or servers. The next ones wait for it, since responses
     /// have their queries' order.
     private var isPending = false
     private var isClosing = false

@@ -9,10 +9,6 @@ enum Subject {
     /// A service's virtual address, which it has in a service mesh only.
     case virtualAddress
 
-    var isOfCatalog: Bool {
-        if case .address = self { false } else { true }
-    }
-
     /// nil: no valid name. The last label that names a kind divides the name. It may be followed by
     /// a place. Names that begin with "_" need no "service" in SRV queries (RFC 2782).
     init?(_ labels: [ByteString], _ type: RecordType, datacenter: ByteString) {

@@ -32,7 +32,7 @@ final class TestNode {
         let sockets = RecursorSockets(replica.eventLoop)
         self.sockets = sockets
         loop = DNSLoop(
-            port: replica.port,
+            source: .replica(replica.port),
             eventLoop: replica.eventLoop,
             settings: settings,
             logger: Logger(label: "test"),
@@ -222,7 +222,7 @@ struct StreamTests {
         let node = try TestNode {
             $0.access.isEnabled = true
             $0.access.allowsByDefault = allows
-            $0.access.fallback = ByteString(fallback)
+            $0.access.defaultToken = ByteString(fallback)
         }
         let channel = try node.connect()
         try channel.writeInbound(ByteBuffer(bytes: TestNode.framed("web.node.consul")))

@@ -9,6 +9,16 @@ package struct DNSConfiguration: Sendable {
     /// Nil if the port is off.
     package var port: Int?
     package var settings: DNSSettings
+    /// The given settings that agents of 0.6.0 took from their servers, and later ones do not.
+    let localFlags: [String]
+
+    private static let local: [Setting] = [
+        .dnsDomain, .dnsAltDomain, .dnsOnlyPassing, .dnsNodeTtlSeconds, .dnsServiceTtlSeconds,
+        .dnsServiceTtls, .dnsUdpAnswerLimit, .dnsEnableTruncate, .dnsAddressLimit, .dnsRecursors,
+        .dnsNodeMetaTxt, .dnsDisableCompression, .dnsAllowStale, .dnsMaxStaleSeconds,
+        .dnsSoaMinTtlSeconds, .dnsSoaRefreshSeconds, .dnsSoaRetrySeconds, .dnsSoaExpireSeconds,
+        .aclDnsToken,
+    ]
 
     /// RFC 2181, 8: a TTL has 31 bits.
     private static let seconds = 0...Int(Int32.max)
@@ -19,6 +29,7 @@ package struct DNSConfiguration: Sendable {
         _ access: AccessConfiguration
     ) throws(ConfigurationError) {
         port = settings.port(.dnsPort)
+        localFlags = Self.local.filter(settings.isGiven).map(\.flag)
         let domain = settings.text(.dnsDomain)
         guard let name = DomainName(ByteString(domain)),
             var dns = DNSSettings(datacenter: ByteString(datacenter), domain: name)
@@ -39,10 +50,13 @@ package struct DNSConfiguration: Sendable {
         dns.allowsStale = settings.bool(.dnsAllowStale)
         let staleSeconds = settings.number(.dnsMaxStaleSeconds)
         dns.staleMillisecondsMax = staleSeconds == 0 ? nil : Int64(staleSeconds) * 1_000
+        dns.usesCache = settings.bool(.dnsUseCache)
+        let cachedSeconds = settings.number(.dnsCacheMaxAgeSeconds)
+        dns.cachedMillisecondsMax = cachedSeconds == 0 ? nil : Int64(cachedSeconds) * 1_000
         dns.access.isEnabled = access.isEnabled
         dns.access.allowsByDefault = access.allowsByDefault
-        let token = settings.text(.aclDnsToken)
-        dns.access.fallback = ByteString(token.isEmpty ? access.defaultToken : token)
+        dns.access.dnsToken = ByteString(settings.text(.aclDnsToken))
+        dns.access.defaultToken = ByteString(access.defaultToken)
         try Self.readTimes(settings, &dns)
         dns.recursors = try Self.recursors(settings)
         self.settings = dns

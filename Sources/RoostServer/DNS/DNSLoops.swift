@@ -16,12 +16,18 @@ final class DNSLoops: Sendable {
         on clients: ClientLoops,
         logger: Logger
     ) async throws(StartupError) -> Listener? {
+        if !configuration.dns.localFlags.isEmpty {
+            logger.notice(
+                "these DNS settings hold for this server's port; set them on agents too",
+                metadata: ["settings": "\(configuration.dns.localFlags.joined(separator: ","))"]
+            )
+        }
         guard let port = configuration.dns.port else { return nil }
         let limits = configuration.dns.settings.limits
         let datagrams = DatagramSocket.Settings(
             loop: clients.contexts[0].loop,
             logger: logger,
-            options: { Self.readingBursts($0, limits: limits) },
+            options: { $0.readingBursts(limits) },
             initialize: { channel in
                 let handler = DatagramHandler { self.loop(of: channel) }
                 try channel.pipeline.syncOperations.addHandler(handler)
@@ -43,23 +49,6 @@ final class DNSLoops: Sendable {
         }
     }
 
-    /// Has the kernel deliver bursts of datagrams in one call.
-    private static func readingBursts(
-        _ bootstrap: DatagramBootstrap,
-        limits: DNSLimits
-    ) -> DatagramBootstrap {
-        let count = limits.datagramsPerRead
-        let buffers = FixedSizeRecvByteBufferAllocator(capacity: count * limits.datagramBytesMax)
-        let unsent = ChannelOptions.Types.WriteBufferWaterMark(
-            low: limits.unsentBytesMax / 2,
-            high: limits.unsentBytesMax
-        )
-        return bootstrap.channelOption(.socketOption(.so_rcvbuf), value: limits.datagramsKeptBytes)
-            .channelOption(.writeBufferWaterMark, value: unsent)
-            .channelOption(.datagramVectorReadMessageCount, value: count)
-            .channelOption(.recvAllocator, value: buffers)
-    }
-
     func open(
         _ replica: ReplicaHandle,
         on eventLoop: any EventLoop,
@@ -68,7 +57,7 @@ final class DNSLoops: Sendable {
     ) {
         let recursor = RecursorSocket(loop: eventLoop, settings: settings)
         let loop = DNSLoop(
-            port: replica,
+            source: .replica(replica),
             eventLoop: eventLoop,
             settings: settings,
             logger: logger,

@@ -9,7 +9,7 @@ import VirtualReplica
 
 /// Responses to address queries, and changes of the catalog that affect them.
 @Suite("What was found is told as long as it is so")
-struct CatalogCacheTests {
+struct StateCatalogTests {
     /// Makes every read count as large, so that it is cached for longer.
     private static func slow(_ settings: inout DNSSettings) {
         settings.limits.readRowsMax = 0

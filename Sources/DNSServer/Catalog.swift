@@ -1,0 +1,83 @@
+package import Bytes
+package import Commands
+package import DNSProtocol
+
+/// Where the resolver reads.
+enum Catalog {
+    /// On a server.
+    case state(StateCatalog)
+    /// On an agent.
+    case mirror(CatalogMirror)
+}
+
+/// What the resolver asks of the catalog. Names are in lower case.
+package enum CatalogQuestion: Hashable, Sendable {
+    case node(ByteString)
+    case service(ByteString)
+    /// The first node with this address, else the first service.
+    case owner(Address)
+}
+
+/// The rows of a question that the token of DNS may read.
+package enum CatalogContent: Sendable {
+    case nothing
+    case node(NodeDefinition)
+    /// Also the unhealthy instances, sorted by node.
+    case service([ServiceEntry])
+    /// Of an address: a node, or a service.
+    case owningNode(ByteString)
+    case owningService(ByteString)
+}
+
+/// An instance of a service with its node.
+package struct ServiceEntry: Sendable {
+    let node: NodeDefinition
+    let service: ServiceDefinition
+    /// The worst status of its checks.
+    private(set) var health = CheckStatus.passing
+
+    /// - Parameter statuses: of its own checks and of its node's.
+    package init(node: NodeDefinition, service: ServiceDefinition, statuses: [CheckStatus]) {
+        self.node = node
+        self.service = service
+        if statuses.contains(.warning) { health = .warning }
+        if statuses.contains(.critical) { health = .critical }
+    }
+}
+
+/// `CatalogContent`, prepared for making records.
+enum CatalogAnswer {
+    case nothing
+    case node(NodeDefinition)
+    case instances(InstanceList)
+    case name(DomainName)
+    /// The token is unknown, or the catalog cannot be read.
+    case failure
+
+    init(_ content: CatalogContent, _ settings: DNSSettings) {
+        switch content {
+        case .nothing: self = .nothing
+        case .node(let node): self = .node(node)
+        case .service(let entries):
+            self = entries.isEmpty ? .nothing : .instances(InstanceList(entries, settings))
+        case .owningNode(let name):
+            self = settings.name(under: .node, name).map(Self.name) ?? .nothing
+        case .owningService(let name):
+            self = settings.name(under: .service, name).map(Self.name) ?? .nothing
+        }
+    }
+
+    var isNothing: Bool {
+        if case .nothing = self { true } else { false }
+    }
+
+    /// Its approximate size in a cache.
+    var byteCount: Int {
+        switch self {
+        case .instances(let list): list.all.reduce(256) { $0 + $1.byteCount }
+        case .node(let node):
+            (node.metadata ?? []).reduce(1_024) { $0 + $1.key.bytes.count + $1.value.bytes.count }
+        case .nothing, .name, .failure: 256
+        }
+    }
+}

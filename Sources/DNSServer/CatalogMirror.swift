@@ -1,0 +1,243 @@
+import Bytes
+import NIOCore
+
+/// An agent's cache of the catalog. A blocking query keeps each entry current for as long as
+/// clients ask for it. An entry without one is used only with Consul's `use_cache`, and only
+/// while no server answers.
+///
+/// An entry in use is never evicted, and names that do not exist have a small part of the room: a
+/// flood of them costs reads, and takes nothing from the names that programs need.
+final class CatalogMirror {
+    private final class Entry {
+        var answer = CatalogAnswer.nothing
+        var byteCount = 0
+        var index: UInt64 = 0
+        /// When its server had last heard the leader. Times are monotonic milliseconds.
+        var currentAt: Int64 = 0
+        /// The agent's writes that it is known to reflect.
+        var writeCount: UInt64 = 0
+        /// Whether a client has asked for it since its blocking query was sent.
+        var isUsed = false
+        var watch: PendingRead?
+        /// Without a watch: when that ended, when servers last failed, and the entry's removal.
+        var unwatchedAt: Int64 = 0
+        var failedAt: Int64?
+        var expiry: Scheduled<Void>?
+    }
+
+    private let servers: CatalogServers
+    private let settings: DNSSettings
+    private let eventLoop: any EventLoop
+    private lazy var fetcher = CatalogFetcher(servers, settings, on: eventLoop) { [weak self] in
+        self?.accept($0, reply: $1, origin: $2) ?? .failure
+    }
+    private var entries: [CatalogQuestion: Entry] = [:]
+    private var byteCount = 0
+    /// Entries of names that do not exist.
+    private var absentCount = 0
+    /// That of the entries.
+    private var token: ByteString = ""
+
+    init(_ servers: CatalogServers, _ settings: DNSSettings, on eventLoop: any EventLoop) {
+        self.servers = servers
+        self.settings = settings
+        self.eventLoop = eventLoop
+    }
+
+    func catalogChanged() { fetcher.catalogChanged() }
+
+    func removeAll() {
+        for question in Array(entries.keys) { remove(question) }
+    }
+
+    // MARK: Queries
+
+    /// Nil: it has to be fetched.
+    func answer(to question: CatalogQuestion) -> CatalogAnswer? {
+        followToken()
+        guard let entry = entries[question], mayServe(entry) else { return nil }
+        entry.isUsed = true
+        if entry.watch != nil {
+            let mayLackWrite = entry.writeCount != fetcher.writeCount && fetcher.isSettling
+            return mayLackWrite ? nil : entry.answer
+        }
+        // During an outage clients do not wait for each further attempt to fail.
+        guard let failedAt = entry.failedAt else { return nil }
+        let elapsed = eventLoop.milliseconds - failedAt
+        guard elapsed < settings.limits.outageMilliseconds else { return nil }
+        if elapsed >= settings.limits.refetchMilliseconds {
+            fetcher.fetch(question, isKnown: true, nil)
+        }
+        return entry.answer
+    }
+
+    /// - Parameter done: gets an answer to each question.
+    func fetch(
+        _ questions: [CatalogQuestion],
+        done: @escaping ([CatalogQuestion: CatalogAnswer]) -> Void
+    ) {
+        var answers: [CatalogQuestion: CatalogAnswer] = [:]
+        for question in questions {
+            fetcher.fetch(question, isKnown: entries[question] != nil) { answer in
+                answers[question] = answer
+                if answers.count == questions.count { done(answers) }
+            }
+        }
+    }
+
+    private func followToken() {
+        let current = servers.token()
+        guard current != token else { return }
+        token = current
+        removeAll()
+    }
+
+    /// Whether it is within Consul's `max_stale` and `cache_max_age`.
+    private func mayServe(_ entry: Entry) -> Bool {
+        if let most = settings.staleMillisecondsMax, eventLoop.milliseconds - entry.currentAt > most
+        {
+            return false
+        }
+        guard entry.watch == nil, let most = settings.cachedMillisecondsMax else { return true }
+        return eventLoop.milliseconds - entry.unwatchedAt <= most
+    }
+
+    // MARK: Replies
+
+    private func accept(
+        _ question: CatalogQuestion,
+        reply: CatalogReply,
+        origin: CatalogFetcher.Origin?
+    ) -> CatalogAnswer {
+        followToken()
+        switch reply {
+        case .denied:
+            if origin?.token == token { removeAll() }
+            return .failure
+        case .unavailable:
+            guard let entry = entries[question], mayServe(entry) else { return .failure }
+            if entry.watch == nil { entry.failedAt = eventLoop.milliseconds }
+            return entry.answer
+        case .content(let content, let index, let age):
+            let answer = CatalogAnswer(content, settings)
+            guard let origin, origin.token == token, index > 0, settings.allowsStale,
+                let entry = entries[question] ?? admit(question, answer)
+            else { return answer }
+            entry.writeCount = max(entry.writeCount, origin.writeCount)
+            // The blocking query may have brought a later state meanwhile.
+            if entry.watch != nil, index < entry.index { return entry.answer }
+            guard update(question, entry, answer, index: index, age: age) else { return answer }
+            if entry.watch == nil { watch(question, entry) }
+            return answer
+        }
+    }
+
+    /// - Returns: false if the entry has no room any more, and was removed.
+    private func update(
+        _ question: CatalogQuestion,
+        _ entry: Entry,
+        _ answer: CatalogAnswer,
+        index: UInt64,
+        age: Int64
+    ) -> Bool {
+        count(entry, times: -1)
+        entry.answer = answer
+        entry.byteCount = answer.byteCount
+        entry.index = index
+        entry.currentAt = eventLoop.milliseconds - age
+        count(entry, times: 1)
+        guard byteCount > settings.limits.mirroredBytesMax else { return true }
+        remove(question)
+        return false
+    }
+
+    // MARK: Blocking queries
+
+    private func watch(_ question: CatalogQuestion, _ entry: Entry) {
+        entry.isUsed = false
+        entry.failedAt = nil
+        entry.expiry.take()?.cancel()
+        // Only a reply tells that its server still hears the leader.
+        let wait = min(
+            settings.limits.watchMilliseconds,
+            (settings.staleMillisecondsMax ?? .max) / 2
+        )
+        let read = CatalogRead(
+            question: question,
+            allowsStale: true,
+            index: entry.index,
+            waitMilliseconds: wait
+        )
+        entry.watch = PendingRead(read, to: servers, on: eventLoop) { [weak self] reply in
+            self?.watched(read, entry, reply: reply)
+        }
+    }
+
+    private func watched(_ read: CatalogRead, _ entry: Entry, reply: CatalogReply) {
+        let question = read.question
+        entry.watch = nil
+        switch reply {
+        case .denied: removeAll()
+        case .unavailable:
+            entry.failedAt = eventLoop.milliseconds
+            retire(question, entry)
+        case .content(let content, let index, let age):
+            // An index that goes back is that of a restored cluster, or of a server far behind.
+            guard index >= read.index else { return remove(question) }
+            guard entry.isUsed || settings.usesCache else { return remove(question) }
+            if index >= entry.index {
+                let answer = CatalogAnswer(content, settings)
+                guard update(question, entry, answer, index: index, age: age) else { return }
+            }
+            let isKept = entry.isUsed && entries.count <= capacity
+            if isKept { watch(question, entry) } else { retire(question, entry) }
+        }
+    }
+
+    /// Keeps an entry without a blocking query, if it may serve during an outage.
+    private func retire(_ question: CatalogQuestion, _ entry: Entry) {
+        guard settings.usesCache, !entry.answer.isNothing else { return remove(question) }
+        entry.unwatchedAt = eventLoop.milliseconds
+        let time = TimeAmount.milliseconds(settings.limits.unwatchedMilliseconds)
+        entry.expiry = eventLoop.assumeIsolated().scheduleTask(in: time) { [weak self] in
+            self?.remove(question)
+        }
+    }
+
+    // MARK: Room
+
+    private var capacity: Int {
+        let limits = settings.limits
+        return servers.isMultiplexed() ? limits.mirroredNamesMax : limits.unmultiplexedReadsMax
+    }
+
+    /// Nil: there is no room, and each query for it is a read.
+    private func admit(_ question: CatalogQuestion, _ answer: CatalogAnswer) -> Entry? {
+        let limits = settings.limits
+        let (capacity, bytes) = (capacity, answer.byteCount)
+        guard bytes <= limits.mirroredBytesMax else { return nil }
+        if answer.isNothing, absentCount >= capacity / limits.absentNamesDivisor { return nil }
+        while entries.count >= capacity || byteCount + bytes > limits.mirroredBytesMax {
+            guard !answer.isNothing,
+                let spare = entries.first(where: { $1.watch == nil || $1.answer.isNothing })?.key
+            else { return nil }
+            remove(spare)
+        }
+        let entry = Entry()
+        entries[question] = entry
+        count(entry, times: 1)
+        return entry
+    }
+
+    private func remove(_ question: CatalogQuestion) {
+        guard let entry = entries.removeValue(forKey: question) else { return }
+        entry.watch.take()?.cancel()
+        entry.expiry.take()?.cancel()
+        count(entry, times: -1)
+    }
+
+    private func count(_ entry: Entry, times: Int) {
+        byteCount += times * entry.byteCount
+        if entry.answer.isNothing { absentCount += times }
+    }
+}

@@ -1,0 +1,74 @@
+package import Bytes
+import NIOCore
+
+/// How an agent reads the catalog of its servers. Everything is called on one event loop.
+package struct CatalogServers {
+    /// Sends a read, and returns what cancels it. The reply may come before it returns.
+    package typealias Send = (CatalogRead, @escaping (CatalogReply) -> Void) -> () -> Void
+
+    /// The secret that reads are made with.
+    let token: () -> ByteString
+    /// False if each read takes a connection of its own, as with servers of 0.6.0.
+    let isMultiplexed: () -> Bool
+    fileprivate let send: Send
+
+    package init(
+        token: @escaping () -> ByteString,
+        isMultiplexed: @escaping () -> Bool,
+        send: @escaping Send
+    ) {
+        self.token = token
+        self.isMultiplexed = isMultiplexed
+        self.send = send
+    }
+}
+
+package struct CatalogRead: Equatable, Sendable {
+    package let question: CatalogQuestion
+    /// False: the reply has all that the leader has committed.
+    package let allowsStale: Bool
+    /// If not 0, the reply waits for a later index, for `waitMilliseconds` at most.
+    package var index: UInt64 = 0
+    package var waitMilliseconds: Int64 = 0
+}
+
+package enum CatalogReply: Sendable {
+    /// - Parameters:
+    ///   - index: 0 if a blocking query cannot follow it.
+    ///   - staleMilliseconds: how long the server had not heard its leader.
+    case content(CatalogContent, index: UInt64, staleMilliseconds: Int64)
+    /// The token is unknown.
+    case denied
+    /// No server has answered.
+    case unavailable
+}
+
+/// A read on its way. Its reply is delivered in a task of its own, and not after `cancel`.
+final class PendingRead {
+    private var receive: ((CatalogReply) -> Void)?
+    private var abort: (() -> Void)?
+
+    init(
+        _ read: CatalogRead,
+        to servers: CatalogServers,
+        on eventLoop: any EventLoop,
+        receive: @escaping (CatalogReply) -> Void
+    ) {
+        self.receive = receive
+        abort = servers.send(read) { reply in
+            eventLoop.assumeIsolated().execute {
+                self.abort = nil
+                self.receive.take()?(reply)
+            }
+        }
+    }
+
+    func cancel() {
+        receive = nil
+        abort.take()?()
+    }
+}
+
+extension EventLoop {
+    var milliseconds: Int64 { Int64(now.uptimeNanoseconds / 1_000_000) }
+}

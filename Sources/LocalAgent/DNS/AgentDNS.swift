@@ -1,0 +1,66 @@
+import DNSServer
+import Disk
+import Logging
+import NIOCore
+
+/// The agent's DNS port: the front end that servers have, over reads from the servers.
+final class AgentDNS {
+    private unowned let agent: AgentLoop
+    private let loop: DNSLoop
+    private var refusalLoggedAt: Int64?
+
+    init(_ agent: AgentLoop, settings: DNSSettings) {
+        self.agent = agent
+        let reader = CatalogReader(agent)
+        let servers = CatalogServers(
+            token: { reader.token },
+            isMultiplexed: { [pool = agent.pool] in pool.isMultiplexed },
+            send: reader.send
+        )
+        let clock = DNSLoop.Clock(
+            microseconds: bootMicroseconds,
+            wallMilliseconds: wallMilliseconds
+        )
+        loop = DNSLoop(
+            source: .servers(servers, clock),
+            eventLoop: agent.eventLoop,
+            settings: settings,
+            logger: agent.logger,
+            random: agent.random,
+            connect: RecursorSocket(loop: agent.eventLoop, settings: settings).connect
+        )
+        guard !agent.configuration.dnsServers.isEmpty else { return }
+        agent.logger.warning(
+            "ignored --dns-servers: the agent answers DNS queries with its own settings and token"
+        )
+    }
+
+    var counts: DNSCounts { loop.counts }
+
+    /// The agent, or a client through it, has written to the catalog.
+    func catalogChanged() { loop.catalogChanged() }
+
+    func stop() { loop.retire() }
+
+    /// Reads queries from a UDP socket.
+    func serve(datagrams channel: any Channel) throws {
+        try channel.pipeline.syncOperations.addHandler(DatagramHandler { [loop] in loop })
+    }
+
+    /// Serves a client over TCP, or closes its connection if there are too many.
+    func serve(connection channel: any Channel) throws {
+        guard loop.connectionCount < agent.configuration.limits.dnsConnectionsMax else {
+            logRefusal()
+            throw AgentError.system("too many DNS connections")
+        }
+        try channel.pipeline.syncOperations.addHandler(StreamConnection(loop: loop))
+    }
+
+    private func logRefusal() {
+        let (now, limits) = (agent.now().monotonic, agent.configuration.limits)
+        if let refusalLoggedAt, now - refusalLoggedAt < limits.dnsLogMilliseconds { return }
+        refusalLoggedAt = now
+        let limit = limits.dnsConnectionsMax
+        agent.logger.warning("too many DNS connections", metadata: ["limit": "\(limit)"])
+    }
+}

@@ -1,0 +1,102 @@
+import Bytes
+import ConsulProtocol
+import DNSServer
+import Logging
+import NIOCore
+
+/// Asks the servers' HTTP API what the resolver needs, with the agent's token for DNS.
+final class CatalogReader {
+    private unowned let agent: AgentLoop
+    private var failureLoggedAt: Int64?
+
+    /// A read, which may take several requests.
+    private final class Reading {
+        let read: CatalogRead
+        var exchange: ServerExchange?
+        var done: ((CatalogReply) -> Void)?
+
+        init(_ read: CatalogRead, done: @escaping (CatalogReply) -> Void) {
+            self.read = read
+            self.done = done
+        }
+
+        func finish(_ reply: CatalogReply) {
+            exchange = nil
+            done.take()?(reply)
+        }
+
+        func cancel() {
+            done = nil
+            exchange.take()?.cancel()
+        }
+    }
+
+    init(_ agent: AgentLoop) {
+        self.agent = agent
+    }
+
+    var token: ByteString {
+        let given = agent.configuration.dns?.access.dnsToken ?? ""
+        return given.bytes.isEmpty ? agent.configuration.tokens.fallback : given
+    }
+
+    /// - Returns: what cancels the read.
+    func send(_ read: CatalogRead, done: @escaping (CatalogReply) -> Void) -> () -> Void {
+        let reading = Reading(read, done: done)
+        if let route = CatalogRoute(read.question) {
+            ask(route, for: reading)
+        } else {
+            reading.finish(.content(.nothing, index: 0, staleMilliseconds: 0))
+        }
+        return reading.cancel
+    }
+
+    private func ask(_ route: CatalogRoute, for reading: Reading) {
+        let limits = agent.configuration.limits
+        var request = OwnRequest(target: route.target(for: reading.read))
+        request.token = token
+        // A server adds up to a sixteenth to the wait.
+        request.timeoutMilliseconds =
+            reading.read.waitMilliseconds * 17 / 16 + limits.requestMilliseconds
+        var isAnswered = false
+        let exchange = agent.pool.ask(request, bytesMax: limits.dnsResponseBytesMax) { result in
+            isAnswered = true
+            self.received(result, from: route, for: reading)
+        }
+        if !isAnswered { reading.exchange = exchange }
+    }
+
+    private func received(
+        _ result: Result<OwnResponse, AgentError>,
+        from route: CatalogRoute,
+        for reading: Reading
+    ) {
+        guard case .success(let response) = result else { return fail(reading, result) }
+        if response.status == 404, let older = route.older { return ask(older, for: reading) }
+        guard response.status == 200,
+            let content = response.json(agent.configuration.limits.http).flatMap(route.content)
+        else { return fail(reading, result) }
+        if case .nothing = content, let next = route.next { return ask(next, for: reading) }
+        let contact = response.fields?.value("x-consul-lastcontact").flatMap { UInt32($0) }
+        reading.finish(
+            .content(
+                content,
+                index: route.isWatched ? response.index : 0,
+                staleMilliseconds: reading.read.allowsStale ? Int64(contact ?? 0) : 0
+            )
+        )
+    }
+
+    private func fail(_ reading: Reading, _ result: Result<OwnResponse, AgentError>) {
+        let now = agent.now().monotonic
+        let pause = agent.configuration.limits.dnsLogMilliseconds
+        if failureLoggedAt.map({ now - $0 >= pause }) ?? true {
+            failureLoggedAt = now
+            agent.logger.warning("DNS lookup failed", metadata: ["error": "\(result.failureText)"])
+        }
+        if case .success(let response) = result, response.status == 403 {
+            return reading.finish(.denied)
+        }
+        reading.finish(.unavailable)
+    }
+}

@@ -1,0 +1,123 @@
+import Bytes
+import Commands
+import ConsulProtocol
+import DNSProtocol
+import DNSServer
+import NIOCore
+
+/// The request that answers a question of the resolver, and how its response is read.
+enum CatalogRoute: Equatable {
+    case node(ByteString)
+    case service(ByteString)
+    case owner(Address)
+    /// For servers of 0.6.0, which have no route for an address's owner.
+    case nodesAt(Address)
+    case servicesAt(Address)
+
+    /// Nil: a path cannot have the name, and servers would refuse or redirect it.
+    init?(_ question: CatalogQuestion) {
+        switch question {
+        case .node(""), .service(""): return nil
+        case .node(let name): self = .node(name)
+        case .service(let name): self = .service(name)
+        case .owner(let address): self = .owner(address)
+        }
+        let target = Array(path.utf8)
+        guard case .path = RequestTarget.parse(target.rawSpan) else { return nil }
+    }
+
+    /// What to ask a server that does not know this route.
+    var older: CatalogRoute? {
+        if case .owner(let address) = self { .nodesAt(address) } else { nil }
+    }
+
+    /// What to ask if this one finds nothing.
+    var next: CatalogRoute? {
+        if case .nodesAt(let address) = self { .servicesAt(address) } else { nil }
+    }
+
+    /// The owner of an address is not: every registration would wake its blocking query.
+    var isWatched: Bool {
+        switch self {
+        case .node, .service: true
+        case .owner, .nodesAt, .servicesAt: false
+        }
+    }
+
+    // MARK: Requests
+
+    func target(for read: CatalogRead) -> String {
+        var parameters = read.allowsStale ? ["stale"] : []
+        if read.index > 0 {
+            parameters.append("index=\(read.index)&wait=\(read.waitMilliseconds)ms")
+        }
+        if let filter { parameters.append("filter=\(URLEscape.escapedQuery(Array(filter.utf8)))") }
+        return parameters.isEmpty ? path : "\(path)?\(parameters.joined(separator: "&"))"
+    }
+
+    private var path: String {
+        switch self {
+        case .node(let name): "/v1/catalog/node/\(URLEscape.escapedPath(name.bytes))"
+        case .service(let name): "/v1/health/service/\(URLEscape.escapedPath(name.bytes))"
+        case .owner(let address): "/v1/internal/address/\(address.hexadecimal)"
+        case .nodesAt: "/v1/catalog/nodes"
+        case .servicesAt: "/v1/catalog/services"
+        }
+    }
+
+    private var filter: String? {
+        switch self {
+        // Leaves out the node's services.
+        case .node: "ID == \"\""
+        case .service, .owner: nil
+        case .nodesAt(let address): Self.filter(field: "Address", is: address)
+        case .servicesAt(let address): Self.filter(field: "ServiceAddress", is: address)
+        }
+    }
+
+    /// A filter compares text, so it finds the usual spellings of an address only.
+    private static func filter(field: String, is address: Address) -> String {
+        var packed = ByteBuffer()
+        var prefixes = [""]
+        switch address {
+        case .v4(let bits):
+            packed.writeInteger(bits)
+            prefixes.append("::ffff:")
+        case .v6(let high, let low): packed.writeMultipleIntegers(high, low)
+        }
+        let text = (try? SocketAddress(packedIPAddress: packed, port: 0))?.ipAddress ?? "-"
+        return prefixes.map { "\(field) == \"\($0)\(text)\"" }.joined(separator: " or ")
+    }
+
+    // MARK: Responses
+
+    /// Nil: it is not a response of this route.
+    func content(of json: JSONValue) -> CatalogContent? {
+        switch (self, json) {
+        case (.node, .null), (.owner, .null): return .nothing
+        case (.node, .object):
+            return json["Node"].flatMap(NodeDefinition.init(record:)).map(CatalogContent.node)
+        case (.service, .array(let elements)):
+            let entries = elements.compactMap(Self.entry)
+            return entries.count == elements.count ? .service(entries) : nil
+        case (.owner, .object):
+            if let name = json["Service"]?.text, !name.bytes.isEmpty { return .owningService(name) }
+            return json["Node"]?.text.map(CatalogContent.owningNode)
+        case (.nodesAt, .array(let nodes)):
+            return nodes.first?["Node"]?.text.map(CatalogContent.owningNode) ?? .nothing
+        case (.servicesAt, .object(let services)):
+            return services.first.map { .owningService(ByteString($0.name)) } ?? .nothing
+        default: return nil
+        }
+    }
+
+    private static func entry(_ json: JSONValue) -> ServiceEntry? {
+        guard let node = json["Node"].flatMap(NodeDefinition.init(record:)),
+            let service = json["Service"].flatMap(ServiceDefinition.init(record:))
+        else { return nil }
+        let statuses = (json["Checks"]?.elements ?? []).map {
+            CheckStatus($0["Status"]?.text ?? "critical")
+        }
+        return ServiceEntry(node: node, service: service, statuses: statuses)
+    }
+}
