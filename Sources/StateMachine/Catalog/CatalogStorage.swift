@@ -34,9 +34,9 @@ extension ApplyTransaction {
     /// Updates the index of each of the node's services: their responses include the node and its
     /// checks.
     mutating func touchServices(ofNode node: ByteString) throws(StateError) {
-        for service in try view.services(node: node) {
-            try touchService(service.definition.name)
-            changes.append(.service(name: service.definition.name, node: node))
+        for name in try view.serviceNames(node: node) {
+            try touchService(name)
+            changes.append(.service(name: name, node: node))
         }
     }
 }

@@ -48,6 +48,10 @@ extension ApplyTransaction {
             }
         }
         try put(record, CatalogKey(CatalogKey.check, check.node, check.id), in: tables.catalog)
+        // Most updates change the output alone.
+        if old?.definition.status != check.status || old?.definition.serviceID != check.serviceID {
+            try reindex(from: old, to: record)
+        }
         if !check.serviceName.bytes.isEmpty {
             let reference = CatalogKey(
                 CatalogKey.checkService,
@@ -97,6 +101,7 @@ extension ApplyTransaction {
         guard let check = try view.check(node: node, id: id) else { return }
         let key = CatalogKey(CatalogKey.check, node, id)
         try delete(key.span, in: tables.catalog)
+        try reindex(from: check, to: nil)
         try removeReference(check.definition)
         try touch(check.definition, isRemoved: true)
         for session in try view.consulSessions(node: node, check: id) { try endSession(session) }

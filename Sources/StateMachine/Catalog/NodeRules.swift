@@ -27,7 +27,10 @@ extension ApplyTransaction {
             let stale = CatalogKey(CatalogKey.nodeID, known)
             try delete(stale.span, in: tables.catalog)
         }
+        // After a rename this is not `existing`.
+        let replaced = try view.node(node.name)
         try put(record, CatalogKey(CatalogKey.node, node.name), in: tables.catalog)
+        try reindex(from: replaced, to: record)
         if !node.id.bytes.isEmpty {
             let key = CatalogKey(CatalogKey.nodeID, node.id)
             try put(key.span, node.name.bytes.rawSpan, in: tables.catalog)
@@ -70,11 +73,13 @@ extension ApplyTransaction {
             node.definition.id = ""
             try put(node, CatalogKey(CatalogKey.node, name), in: tables.catalog)
         }
-        guard var check = try view.check(node: name, id: CheckDefinition.ofAgent) else { return }
+        guard let old = try view.check(node: name, id: CheckDefinition.ofAgent) else { return }
+        var check = old
         check.definition.status = .critical
         check.definition.output = "Agent not live or unreachable"
         let key = CatalogKey(CatalogKey.check, name, CheckDefinition.ofAgent)
         try put(check, key, in: tables.catalog)
+        try reindex(from: old, to: check)
     }
 
     /// Removes a node with its services, checks and sessions.
@@ -91,6 +96,7 @@ extension ApplyTransaction {
         for session in try view.consulSessions(node: name) { try endSession(session) }
         let key = CatalogKey(CatalogKey.node, name)
         try delete(key.span, in: tables.catalog)
+        try reindex(from: node, to: nil)
         if !node.definition.id.bytes.isEmpty {
             let id = CatalogKey(CatalogKey.nodeID, node.definition.id)
             try delete(id.span, in: tables.catalog)

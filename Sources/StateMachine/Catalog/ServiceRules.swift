@@ -23,6 +23,7 @@ extension ApplyTransaction {
             try removeInstance(old)
         }
         try put(record, CatalogKey(CatalogKey.service, name, service.id), in: tables.catalog)
+        try reindex(from: old, to: record)
         let instance = CatalogKey(CatalogKey.serviceName, service.name, name, service.id)
         try put(instance.span, RawSpan(), in: tables.catalog)
         summary.indexes.services = entry.index
@@ -47,6 +48,7 @@ extension ApplyTransaction {
         for check in checks { try removeCheck(node: node, id: check.definition.id) }
         let key = CatalogKey(CatalogKey.service, node, service.definition.id)
         try delete(key.span, in: tables.catalog)
+        try reindex(from: service, to: nil)
         try removeInstance(service)
         summary.indexes.services = entry.index
         try touchNode(node)
@@ -63,7 +65,7 @@ extension ApplyTransaction {
             service.definition.id
         )
         try delete(instance.span, in: tables.catalog)
-        if try hasInstances(name) {
+        if try view.hasInstances(of: name) {
             try touchService(name)
         } else {
             let index = CatalogKey(CatalogKey.serviceIndex, name)
@@ -71,15 +73,5 @@ extension ApplyTransaction {
             summary.indexes.serviceExtinction = entry.index
         }
         changes.append(.service(name: name, node: service.node))
-    }
-
-    private func hasInstances(_ name: ByteString) throws(StateError) -> Bool {
-        let prefix = CatalogKey(CatalogKey.serviceName, name)
-        var found = false
-        try view.scan(prefix.span, in: tables.catalog) { _, _ throws(StateError) in
-            found = true
-            return false
-        }
-        return found
     }
 }

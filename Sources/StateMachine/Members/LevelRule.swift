@@ -7,7 +7,13 @@ extension ApplyTransaction {
         guard command.level <= levelMax else {
             throw .newerLevel(found: command.level, newest: levelMax)
         }
-        summary.level = command.level
+        try raiseLevel(to: command.level)
         return .none
+    }
+
+    /// Adds to the state what the new level needs. A lower level changes nothing.
+    mutating func raiseLevel(to level: ClusterLevel) throws(StateError) {
+        if summary.level < .three, level >= .three { try buildCatalogIndexes() }
+        summary.level = max(summary.level, level)
     }
 }

@@ -114,7 +114,7 @@ extension ApplyTransaction {
         guard command.level <= levelMax else {
             throw .newerLevel(found: command.level, newest: levelMax)
         }
-        summary.level = max(summary.level, command.level)
+        try raiseLevel(to: command.level)
         for member in command.members where !records.contains(where: { $0.node == member.node }) {
             records.append(
                 MemberRecord(

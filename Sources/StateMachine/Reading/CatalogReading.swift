@@ -4,6 +4,15 @@ internal import LMDB
 
 /// Reads nodes, services, checks and Consul's sessions. Lists are sorted by name.
 extension StateView {
+    /// Whether the catalog has the indexes of level 3. Without them reads give the same results,
+    /// but pass over more rows. A record tells, since the summary lags within a batch.
+    public var isCatalogIndexed: Bool {
+        get throws(StateError) {
+            let marker = CatalogKey(CatalogKey.total)
+            return try get(marker.span, in: tables.catalog) != nil
+        }
+    }
+
     public func node(_ name: ByteString) throws(StateError) -> NodeRecord? {
         let key = CatalogKey(CatalogKey.node, name)
         return try row(key, in: tables.catalog)
@@ -34,35 +43,10 @@ extension StateView {
         return try rows(under: key, in: tables.catalog)
     }
 
-    /// The instances of a service, sorted by node and ID.
-    public func services(named name: ByteString) throws(StateError) -> [ServiceRecord] {
-        let prefix = CatalogKey(CatalogKey.serviceName, name)
-        return try referenced(under: prefix, tag: CatalogKey.service)
-    }
-
     /// The instances of all services, sorted by node and ID.
     public func allServices() throws(StateError) -> [ServiceRecord] {
         let key = CatalogKey(CatalogKey.service)
         return try rows(under: key, in: tables.catalog)
-    }
-
-    /// Of instances with equal names and tags only the first. Decodes no others: most are alike.
-    public func servicesWithDistinctTags() throws(StateError) -> [ServiceRecord] {
-        let prefix = CatalogKey(CatalogKey.service)
-        var services: [ServiceRecord] = []
-        var seen: Set<ByteString> = []
-        var current = ByteWriter()
-        try scan(prefix.span, in: tables.catalog) { _, row throws(StateError) in
-            current.bytes.removeAll(keepingCapacity: true)
-            do throws(BytesError) { current.append(try ServiceRecord.nameAndTags(in: row)) } catch {
-                throw .damaged(table: ServiceRecord.table, detail: "\(error)")
-            }
-            if seen.insert(ByteString(current.bytes)).inserted {
-                services.append(try Self.decoded(row))
-            }
-            return true
-        }
-        return services
     }
 
     public func check(node: ByteString, id: ByteString) throws(StateError) -> CheckRecord? {
@@ -79,7 +63,7 @@ extension StateView {
     /// The checks of a service's instances, sorted by node and ID.
     public func checks(service name: ByteString) throws(StateError) -> [CheckRecord] {
         let prefix = CatalogKey(CatalogKey.checkService, name)
-        return try referenced(under: prefix, tag: CatalogKey.check)
+        return try referenced(by: prefix, under: CatalogKey(CatalogKey.check))
     }
 
     public func allChecks() throws(StateError) -> [CheckRecord] {
@@ -87,8 +71,15 @@ extension StateView {
         return try rows(under: key, in: tables.catalog)
     }
 
-    /// Decodes no others: of a large catalog few are critical.
     public func allChecks(status: CheckStatus) throws(StateError) -> [CheckRecord] {
+        guard try isCatalogIndexed else { return try scannedChecks(status: status) }
+        let index = CatalogKey(CatalogKey.checkStatus, status.text)
+        let checks: [CheckRecord] = try referenced(by: index, under: CatalogKey(CatalogKey.check))
+        return checks.filter { $0.definition.status == status }
+    }
+
+    /// May go when `ClusterLevel.oldest` is 3.
+    private func scannedChecks(status: CheckStatus) throws(StateError) -> [CheckRecord] {
         let prefix = CatalogKey(CatalogKey.check)
         let wanted = status.text.bytes
         var checks: [CheckRecord] = []
@@ -138,26 +129,44 @@ extension StateView {
 
     // MARK: - Counts
 
-    /// Reads keys only.
     public var catalogCounts: CatalogCounts {
         get throws(StateError) {
-            CatalogCounts(
-                nodes: try count(CatalogKey.node, in: tables.catalog),
-                services: try count(CatalogKey.service, in: tables.catalog),
-                checks: try count(CatalogKey.check, in: tables.catalog),
-                sessions: try count(CatalogKey.session, in: tables.leases)
+            let sessions = try count(CatalogKey(CatalogKey.session), in: tables.leases)
+            guard try isCatalogIndexed else {
+                return CatalogCounts(
+                    nodes: try count(CatalogKey(CatalogKey.node), in: tables.catalog),
+                    services: try count(CatalogKey(CatalogKey.service), in: tables.catalog),
+                    checks: try count(CatalogKey(CatalogKey.check), in: tables.catalog),
+                    sessions: sessions
+                )
+            }
+            let nodes = CatalogKey(CatalogKey.total, CatalogKey.nodeTotal)
+            let checks = CatalogKey(CatalogKey.total, CatalogKey.checkTotal)
+            return CatalogCounts(
+                nodes: try tally(nodes.span),
+                services: try categories().reduce(0) { $0 + $1.count },
+                checks: try tally(checks.span),
+                sessions: sessions
             )
         }
     }
 
-    private func count(_ tag: UInt8, in table: Table) throws(StateError) -> UInt64 {
+    /// Reads keys only.
+    func count(
+        _ prefix: borrowing CatalogKey,
+        in table: Table,
+        upTo limit: UInt64 = .max
+    ) throws(StateError) -> UInt64 {
         var count: UInt64 = 0
-        try scan(CatalogKey(tag).span, in: table) { _, _ throws(StateError) in
+        try scan(prefix.span, in: table) { _, _ throws(StateError) in
             count += 1
-            return true
+            return count < limit
         }
         return count
     }
+
+    /// The count of a `Tally`; 0 if there is none.
+    func tally(_ key: RawSpan) throws(StateError) -> UInt64 { try number(key) ?? 0 }
 
     // MARK: - Indexes
 
@@ -169,7 +178,7 @@ extension StateView {
         withChecks: Bool
     ) throws(StateError) -> UInt64 {
         let key = CatalogKey(CatalogKey.serviceIndex, name)
-        if let index = try storedIndex(key) { return index }
+        if let index = try number(key.span) { return index }
         let indexes = try summary.indexes
         if indexes.serviceExtinction > 0 { return indexes.serviceExtinction }
         let catalog = max(1, indexes.nodes, indexes.services)
@@ -180,13 +189,14 @@ extension StateView {
     /// its checks; for a missing node, that of the last removal of any node. It never goes back.
     public func nodeIndex(_ name: ByteString) throws(StateError) -> UInt64 {
         let key = CatalogKey(CatalogKey.nodeIndex, name)
-        if let index = try storedIndex(key) { return index }
+        if let index = try number(key.span) { return index }
         let indexes = try summary.indexes
         return max(1, indexes.nodeExtinction)
     }
 
-    private func storedIndex(_ key: borrowing CatalogKey) throws(StateError) -> UInt64? {
-        guard let span = try get(key.span, in: tables.catalog) else { return nil }
+    /// The varint that a record of the catalog begins with.
+    private func number(_ key: RawSpan) throws(StateError) -> UInt64? {
+        guard let span = try get(key, in: tables.catalog) else { return nil }
         do throws(BytesError) {
             var reader = SpanReader(span)
             return try reader.varint()
@@ -205,7 +215,7 @@ extension StateView {
         return try Self.decoded(span)
     }
 
-    private func rows<Row: CatalogRow>(
+    func rows<Row: CatalogRow>(
         under prefix: borrowing CatalogKey,
         in table: Table
     ) throws(StateError) -> [Row] {
@@ -217,24 +227,43 @@ extension StateView {
         return rows
     }
 
-    /// The rows that the index records under `prefix` refer to. What follows `prefix` in such a
-    /// record's key is the row's key without its tag.
-    private func referenced<Row: CatalogRow>(
-        under prefix: borrowing CatalogKey,
-        tag: UInt8
+    /// Visits the rows that the records under `index` refer to, until `body` returns false. What
+    /// follows `index` in such a record's key follows `rows` in the row's.
+    func forEachReferenced<Row: CatalogRow>(
+        by index: borrowing CatalogKey,
+        under rows: borrowing CatalogKey,
+        _ body: (Row) -> Bool
+    ) throws(StateError) {
+        let start = index.span.byteCount
+        try scan(index.span, in: tables.catalog) { key, _ throws(StateError) in
+            body(try row(key.extracting(start..<key.byteCount), under: rows))
+        }
+    }
+
+    func referenced<Row: CatalogRow>(
+        by index: borrowing CatalogKey,
+        under rows: borrowing CatalogKey
     ) throws(StateError) -> [Row] {
-        var rows: [Row] = []
-        let prefixBytes = prefix.span.byteCount
-        try scan(prefix.span, in: tables.catalog) { key, _ throws(StateError) in
-            var target = CatalogKey(tag)
-            target.buffer.append(key.extracting(prefixBytes..<key.byteCount))
-            guard let row: Row = try row(target, in: tables.catalog) else {
-                throw .damaged(table: Row.table, detail: "referenced row is missing")
-            }
-            rows.append(row)
+        var found: [Row] = []
+        try forEachReferenced(by: index, under: rows) { (row: Row) in
+            found.append(row)
             return true
         }
-        return rows
+        return found
+    }
+
+    /// A row that an index refers to by the end of its key.
+    func row<Row: CatalogRow>(
+        _ suffix: RawSpan,
+        under rows: borrowing CatalogKey
+    ) throws(StateError) -> Row {
+        var key = KeyBuffer()
+        key.append(rows.span)
+        key.append(suffix)
+        guard let value = try get(key.span, in: tables.catalog) else {
+            throw .damaged(table: Row.table, detail: "referenced row is missing")
+        }
+        return try Self.decoded(value)
     }
 
     static func decoded<Row: CatalogRow>(_ span: RawSpan) throws(StateError) -> Row {

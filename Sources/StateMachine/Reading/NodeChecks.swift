@@ -2,8 +2,17 @@ public import Bytes
 public import Commands
 internal import LMDB
 
-/// The checks of a node by their services. No index leads from a service's ID to its checks, so
-/// work on many services of one node reads them once, as this.
+/// An instance of a service with all that decides its health.
+public struct ServiceInstance: Equatable, Sendable {
+    public var node: NodeRecord
+    public var service: ServiceRecord
+    /// The checks of the node itself, sorted by ID.
+    public var nodeChecks: [CheckRecord]
+    /// Sorted by ID.
+    public var serviceChecks: [CheckRecord]
+}
+
+/// The checks of a node by their services.
 public struct NodeChecks: Sendable {
     /// By the service's ID in lower case.
     fileprivate var groups: [ByteString: [CheckRecord]] = [:]
@@ -24,8 +33,38 @@ public struct NodeChecks: Sendable {
 }
 
 extension StateView {
-    /// The checks of a node itself and of some of its services. Others are not decoded.
+    /// The checks of a node itself and of some of its services.
     public func checks(
+        node: ByteString,
+        services ids: [ByteString]
+    ) throws(StateError) -> NodeChecks {
+        guard try isCatalogIndexed else { return try scannedChecks(node: node, services: ids) }
+        var checks = NodeChecks()
+        for id in [""] + ids {
+            checks.groups[id.lowercased] = try indexedChecks(node: node, service: id)
+        }
+        return checks
+    }
+
+    /// The checks of one service, or with the empty ID those of the node itself, sorted by ID.
+    public func checks(
+        node: ByteString,
+        service id: ByteString
+    ) throws(StateError) -> [CheckRecord] {
+        if try isCatalogIndexed { return try indexedChecks(node: node, service: id) }
+        return try scannedChecks(node: node, services: [id]).of(service: id)
+    }
+
+    private func indexedChecks(
+        node: ByteString,
+        service id: ByteString
+    ) throws(StateError) -> [CheckRecord] {
+        let index = CatalogKey(CatalogKey.instanceCheck, node, id)
+        return try referenced(by: index, under: CatalogKey(CatalogKey.check, node))
+    }
+
+    /// Decodes no other checks. May go when `ClusterLevel.oldest` is 3.
+    private func scannedChecks(
         node: ByteString,
         services ids: [ByteString]
     ) throws(StateError) -> NodeChecks {
@@ -51,8 +90,36 @@ extension StateView {
 
     /// The checks of one service, sorted by ID.
     public func checks(of service: ServiceRecord) throws(StateError) -> [CheckRecord] {
-        let id = service.definition.id
-        return try checks(node: service.node, services: [id]).of(service: id)
+        try checks(node: service.node, service: service.definition.id)
+    }
+
+    /// Joins instances with their nodes and checks. Neighbours on one node share its reading.
+    public func instances(of services: [ServiceRecord]) throws(StateError) -> [ServiceInstance] {
+        let scanned = try isCatalogIndexed ? nil : checks(concerning: services)
+        func read(node: ByteString, service id: ByteString) throws(StateError) -> [CheckRecord] {
+            if let scanned { return scanned[node]?.of(service: id) ?? [] }
+            return try indexedChecks(node: node, service: id)
+        }
+        var instances: [ServiceInstance] = []
+        instances.reserveCapacity(services.count)
+        for service in services {
+            let (name, id) = (service.node, service.definition.id)
+            let previous = instances.last.flatMap { $0.service.node == name ? $0 : nil }
+            guard let node = try previous == nil ? self.node(name) : previous?.node else {
+                continue
+            }
+            var nodeChecks = previous?.nodeChecks ?? []
+            if previous == nil { nodeChecks = try read(node: name, service: "") }
+            instances.append(
+                ServiceInstance(
+                    node: node,
+                    service: service,
+                    nodeChecks: nodeChecks,
+                    serviceChecks: try id.bytes.isEmpty ? [] : read(node: name, service: id)
+                )
+            )
+        }
+        return instances
     }
 
     /// The checks that concern these instances, by their nodes.

@@ -12,8 +12,17 @@ internal import Crypto
 /// leases   "i" session                  SessionRecord   "n" node, session     -
 ///          "c" node, check id, session  -
 /// ```
-/// Names compare without regard to ASCII case, as in Consul's indexes. A 00 in a name is written
-/// as 00 FF. A name of more than 119 bytes is written as its first 88 and its SHA-256.
+/// From level 3 on, `catalog` also has these indexes (`IndexEntry`):
+/// ```
+/// "k" node, service id, check id   -      "#"                     marks the catalog as indexed
+/// "t" status, node, check id       -      "#" "nodes" / "checks"  Tally
+/// "g" name, tag, node, service id  -      "T" NAME / NAME, TAG    Tally
+/// "a" address, node                -      "N" node, NAME          Tally
+/// "A" address, node, service id    -      "K" CATEGORY            Tally
+/// ```
+/// Names compare without regard to ASCII case, as in Consul's indexes; those in capitals keep
+/// theirs. A 00 in a name is written as 00 FF. A name of more than 119 bytes is written as its
+/// first 88 and its SHA-256, so four names fit a key. An address is in hexadecimal digits.
 struct CatalogKey: ~Copyable {
     static let node = UInt8(ascii: "n")
     static let nodeID = UInt8(ascii: "u")
@@ -24,6 +33,27 @@ struct CatalogKey: ~Copyable {
     static let serviceIndex = UInt8(ascii: "x")
     static let nodeIndex = UInt8(ascii: "y")
     static let session = UInt8(ascii: "i")
+
+    static let instanceCheck = UInt8(ascii: "k")
+    static let checkStatus = UInt8(ascii: "t")
+    static let taggedInstance = UInt8(ascii: "g")
+    static let nodeAddress = UInt8(ascii: "a")
+    static let serviceAddress = UInt8(ascii: "A")
+    static let total = UInt8(ascii: "#")
+    static let nameAndTag = UInt8(ascii: "T")
+    static let nodeServiceName = UInt8(ascii: "N")
+    static let category = UInt8(ascii: "K")
+    static let indexTags = [
+        instanceCheck, checkStatus, taggedInstance, nodeAddress, serviceAddress, total, nameAndTag,
+        nodeServiceName, category,
+    ]
+
+    static let nodeTotal: ByteString = "nodes"
+    static let checkTotal: ByteString = "checks"
+    /// Lists the instances that every query for a tag must look at.
+    static let anyTag: ByteString = ""
+    /// An instance with more tags is listed under `anyTag` alone.
+    static let listedTagsMax = 64
 
     static let plainNameBytesMax = 119
     static let sharedNameBytes = 88
@@ -39,12 +69,19 @@ struct CatalogKey: ~Copyable {
         for name in names { append(name) }
     }
 
+    init(_ tag: UInt8, exactly name: ByteString) {
+        buffer.append(tag)
+        append(exactly: name)
+    }
+
     var span: RawSpan {
         @_lifetime(borrow self)
         get { buffer.span }
     }
 
-    mutating func append(_ name: ByteString) {
+    mutating func append(_ name: ByteString) { append(exactly: name.lowercased) }
+
+    mutating func append(exactly name: ByteString) {
         let written = Self.escaped(name)
         if written.count <= Self.plainNameBytesMax {
             buffer.append(written.rawSpan)
@@ -59,10 +96,11 @@ struct CatalogKey: ~Copyable {
     }
 
     private static func escaped(_ name: ByteString) -> [UInt8] {
+        guard name.bytes.contains(0) else { return name.bytes }
         var written: [UInt8] = []
         written.reserveCapacity(name.bytes.count + 1)
         for byte in name.bytes {
-            written.append(byte.lowercased)
+            written.append(byte)
             if byte == 0 { written.append(0xff) }
         }
         return written
