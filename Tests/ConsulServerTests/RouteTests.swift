@@ -71,7 +71,9 @@ private final class Calls: Sendable {
         for route in Routes.all {
             for path in route.paths {
                 let namesSession = path.hasPrefix("/v1/session/") && path != "/v1/session/node/"
-                let suffix = !path.hasSuffix("/") || path == "/" ? "" : namesSession ? session : "x"
+                let name = path == "/v1/internal/address/" ? "127.0.0.1" : "x"
+                let suffix =
+                    !path.hasSuffix("/") || path == "/" ? "" : namesSession ? session : name
                 for (method, name) in methods where (route.methods ?? .get).contains(method) {
                     // Refused for everybody, before its body is read.
                     if name == "PUT", route.flags.contains(.refusesRestore) { continue }

@@ -8,12 +8,8 @@ struct QueryRequest {
 
     /// Asks for what the client may see.
     func action(for request: Request) -> HandlerAction {
-        guard request.hidesRows else { return .ask(query, options) }
         var query = query
-        query.isHidden = true
-        // Whether rows are hidden does not depend on a filter (Consul 1.20).
-        query.filter = ""
-        query.reportsFiltering = request.reportsFiltering
+        if let authorizer = request.authorizer { query.restrict(to: authorizer) }
         return .ask(query, options)
     }
 

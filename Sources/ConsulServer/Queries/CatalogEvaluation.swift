@@ -1,6 +1,8 @@
 import Bytes
 import Commands
+import ConsulACL
 import ConsulProtocol
+import DNSProtocol
 import StateMachine
 
 /// Reads of /v1/catalog.
@@ -10,13 +12,17 @@ enum CatalogEvaluation {
         for query: StateQuery,
         in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
+        let all = try view.nodes().filter(selection.admits)
+        let readable = all.filter(query.rows.mayRead)
         var list = FilteredList(query, Schemas.node)
-        let nodes = query.sorted(try view.nodes()) { $0.definition.name }
-        for node in nodes where selection.admits(node) {
+        for node in query.sorted(readable, by: { $0.definition.name }) {
             list.append { $0.node(node) }
         }
-        let index = try view.summary.indexes.nodes
-        return QueryResult(response: .json(list.finished()), index: index)
+        return QueryResult(
+            response: .json(list.finished()),
+            index: try view.summary.indexes.nodes,
+            hasHiddenRows: readable.count < all.count
+        )
     }
 
     /// Names of services with all tags of their instances.
@@ -25,34 +31,57 @@ enum CatalogEvaluation {
         for query: StateQuery,
         in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
-        var tagsByName: [ByteString: Set<ByteString>] = [:]
-        let looksAtNodes = !selection.nodeMetadata.isEmpty || !query.filter.isEmpty
+        let rows = query.rows
+        let indexes = try view.summary.indexes
+        var index = indexes.services
+        let names: [ServiceName]
+        var hasHiddenInstances = false
+        if selection.nodeMetadata.isEmpty && query.filter.isEmpty {
+            names = try view.serviceNames()
+        } else {
+            (names, hasHiddenInstances) = try selectedNames(selection, for: query, in: view)
+            index = max(index, indexes.nodes)
+        }
+        let readable = names.filter { rows.mayRead(service: $0.name) }
+        var json = JSONWriter()
+        json.beginObject()
+        for service in readable {
+            json.name(escaping: service.name)
+            json.texts(service.tags)
+        }
+        json.endObject()
+        return QueryResult(
+            response: .json(json.bytes),
+            index: index,
+            hasHiddenRows: hasHiddenInstances || readable.count < names.count
+        )
+    }
+
+    /// A filter can test every field of an instance and its node, so it sees readable ones only.
+    private static func selectedNames(
+        _ selection: StateQuery.Selection,
+        for query: StateQuery,
+        in view: borrowing StateView
+    ) throws(StateError) -> (names: [ServiceName], hasHiddenInstances: Bool) {
         let list = FilteredList(query, Schemas.catalogService)
-        var nodes: [ByteString: NodeRecord] = [:]
-        for service in try looksAtNodes ? view.allServices() : view.servicesWithDistinctTags() {
-            if looksAtNodes {
-                if nodes[service.node] == nil { nodes[service.node] = try view.node(service.node) }
-                guard let node = nodes[service.node], selection.admits(node) else { continue }
+        let rows = query.rows
+        var selected: [ServiceRecord] = []
+        var hasHidden = false
+        for node in try view.nodes() where selection.admits(node) {
+            for service in try view.services(node: node.definition.name) {
                 if !query.filter.isEmpty {
+                    guard rows.mayRead(service) else {
+                        hasHidden = true
+                        continue
+                    }
                     var instance = JSONWriter()
                     instance.catalogService(service, on: node)
                     guard list.admits(instance.bytes) else { continue }
                 }
+                selected.append(service)
             }
-            tagsByName[service.definition.name, default: []].formUnion(
-                service.definition.tags ?? []
-            )
         }
-        var json = JSONWriter()
-        json.beginObject()
-        for name in tagsByName.keys.sorted() {
-            json.name(escaping: name)
-            json.texts((tagsByName[name] ?? []).sorted())
-        }
-        json.endObject()
-        let indexes = try view.summary.indexes
-        let index = looksAtNodes ? max(indexes.services, indexes.nodes) : indexes.services
-        return QueryResult(response: .json(json.bytes), index: index)
+        return (ServiceName.all(of: selected), hasHidden)
     }
 
     static func instances(
@@ -61,19 +90,20 @@ enum CatalogEvaluation {
         for query: StateQuery,
         in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
+        let all = try selection.instances(of: name, in: view)
+        let readable = all.filter(query.rows.mayRead)
         var list = FilteredList(query, Schemas.catalogService)
-        var index = try view.serviceIndex(name, withChecks: false)
-        let services = try view.services(named: name)
-        for service in query.sorted(services, by: { $0.node }) {
-            guard let node = try view.node(service.node) else { continue }
-            index = max(index, node.modifyIndex)
-            guard selection.admits(service), selection.admits(node) else { continue }
+        var node: NodeRecord?
+        for service in query.sorted(readable, by: { $0.node }) {
+            if node?.definition.name != service.node { node = try view.node(service.node) }
+            guard let node else { continue }
             list.append { $0.catalogService(service, on: node) }
         }
         return QueryResult(
             response: .json(list.finished()),
-            index: index,
-            isMissing: services.isEmpty
+            index: try view.serviceIndex(name, withChecks: false),
+            isMissing: try !view.hasInstances(of: name),
+            hasHiddenRows: readable.count < all.count
         )
     }
 
@@ -82,23 +112,14 @@ enum CatalogEvaluation {
         for query: StateQuery,
         in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
-        guard let node = try view.node(name) else {
-            let index = try view.nodeIndex(name)
-            return QueryResult(response: .json(Array("null".utf8)), index: index, isMissing: true)
+        try ofNode(name, missing: "null", for: query, in: view) { services, json in
+            json.beginObject()
+            for service in services ?? [] {
+                json.name(escaping: service.definition.id)
+                json.service(service)
+            }
+            json.endObject()
         }
-        var json = JSONWriter()
-        json.beginObject()
-        json.name("Node")
-        json.node(node)
-        json.name("Services")
-        json.beginObject()
-        for service in try filtered(try view.services(node: name), for: query) {
-            json.name(escaping: service.definition.id)
-            json.service(service)
-        }
-        json.endObject()
-        json.endObject()
-        return QueryResult(response: .json(json.bytes), index: try view.nodeIndex(name))
     }
 
     static func nodeServices(
@@ -106,31 +127,71 @@ enum CatalogEvaluation {
         for query: StateQuery,
         in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
+        let missing = #"{"Node":null,"Services":null}"#
+        return try ofNode(name, missing: missing, for: query, in: view) { services, json in
+            // As in Go: null without services, but a filter makes an empty list.
+            if services == nil && query.filter.isEmpty { return json.null() }
+            json.beginArray()
+            for service in services ?? [] { json.service(service) }
+            json.endArray()
+        }
+    }
+
+    /// A node with its services.
+    /// - Parameters:
+    ///   - missing: the body if the node does not exist, or may not be read.
+    ///   - write: gets the services to show; nil if the node has none at all.
+    private static func ofNode(
+        _ name: ByteString,
+        missing: String,
+        for query: StateQuery,
+        in view: borrowing StateView,
+        write: ([ServiceRecord]?, inout JSONWriter) -> Void
+    ) throws(StateError) -> QueryResult {
+        let index = try view.nodeIndex(name)
+        let rows = query.rows
+        let found = try view.node(name)
+        guard let node = found, rows.mayRead(node) else {
+            return QueryResult(
+                response: .json(Array(missing.utf8)),
+                index: index,
+                isMissing: true,
+                hasHiddenRows: found != nil
+            )
+        }
+        let all = try view.services(node: name)
+        let readable = all.filter { rows.mayRead(service: $0.definition.name) }
         var json = JSONWriter()
         json.beginObject()
-        guard let node = try view.node(name) else {
-            json.name("Node")
-            json.null()
-            json.name("Services")
-            json.null()
-            json.endObject()
-            let index = try view.nodeIndex(name)
-            return QueryResult(response: .json(json.bytes), index: index, isMissing: true)
-        }
-        let services = try view.services(node: name)
         json.name("Node")
         json.node(node)
         json.name("Services")
-        // As in Go: null without services, but a filter makes an empty list.
-        if services.isEmpty && query.filter.isEmpty {
-            json.null()
-        } else {
-            json.beginArray()
-            for service in try filtered(services, for: query) { json.service(service) }
-            json.endArray()
-        }
+        write(all.isEmpty ? nil : filtered(readable, for: query), &json)
         json.endObject()
-        return QueryResult(response: .json(json.bytes), index: try view.nodeIndex(name))
+        return QueryResult(
+            response: .json(json.bytes),
+            index: index,
+            hasHiddenRows: readable.count < all.count
+        )
+    }
+
+    /// The node or service that has an address, for the reverse names of agents.
+    static func owner(
+        of address: Address,
+        for query: StateQuery,
+        in view: borrowing StateView
+    ) throws(StateError) -> QueryResult {
+        var json = JSONWriter()
+        if let owner = try view.owner(of: address, readableBy: query.rights ?? .all) {
+            json.beginObject()
+            json.member("Node", owner.node)
+            json.member("Service", owner.service ?? "")
+            json.endObject()
+        } else {
+            json.null()
+        }
+        let indexes = try view.summary.indexes
+        return QueryResult(response: .json(json.bytes), index: max(indexes.nodes, indexes.services))
     }
 
     /// A service as the agent describes it, with a hash of its contents to block on.
@@ -167,24 +228,23 @@ enum CatalogEvaluation {
         _ datacenter: ByteString,
         in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
-        let services = try view.allServices().map(\.definition)
-        let plain = services.filter { $0.kind.bytes.isEmpty && $0.name != AgentHandler.ownService }
+        let usage = try view.serviceUsage()
         var json = JSONWriter(reserving: 512)
         json.beginObject()
         json.name("Usage")
         json.beginObject()
         json.name(escaping: datacenter)
         json.beginObject()
-        json.member("Services", Set(services.map(\.name)).count)
-        json.member("ServiceInstances", services.count)
+        json.member("Services", usage.names)
+        json.member("ServiceInstances", usage.instances)
         json.name("ConnectServiceInstances")
         json.beginObject()
-        json.member("connect-native", services.count { !$0.connect.isEmpty })
+        json.member("connect-native", usage.native)
         for kind in ["connect-proxy", "ingress-gateway", "mesh-gateway", "terminating-gateway"] {
-            json.member(kind, services.count { $0.kind == ByteString(kind) })
+            json.member(kind, usage.byKind[ByteString(kind)] ?? 0)
         }
         json.endObject()
-        json.member("BillableServiceInstances", plain.count)
+        json.member("BillableServiceInstances", usage.billable)
         json.member("Nodes", try view.catalogCounts.nodes)
         json.endObject()
         json.endObject()
@@ -199,24 +259,41 @@ enum CatalogEvaluation {
     private static func filtered(
         _ services: [ServiceRecord],
         for query: StateQuery
-    ) throws(StateError) -> [ServiceRecord] {
+    ) -> [ServiceRecord] {
         if query.filter.isEmpty { return services }
+        let list = FilteredList(query, Schemas.service)
         return services.filter { service in
-            var list = FilteredList(query, Schemas.service)
-            list.append { $0.service(service) }
-            return list.count == 1
+            var json = JSONWriter()
+            json.service(service)
+            return list.admits(json.bytes)
         }
     }
 }
 
 extension StateQuery.Selection {
-    /// All requested tags must be present, regardless of case, as in Consul.
-    func admits(_ service: ServiceRecord) -> Bool {
-        tags.allSatisfy { wanted in
-            (service.definition.tags ?? []).contains {
-                $0.text.lowercased() == wanted.text.lowercased()
-            }
+    /// The instances of a service that have the tags, on nodes that have the metadata.
+    func instances(
+        of name: ByteString,
+        in view: borrowing StateView
+    ) throws(StateError) -> [ServiceRecord] {
+        try admitted(try view.services(named: name, tagged: tags), in: view) { $0.node }
+    }
+
+    /// The rows whose nodes have the metadata. Neighbours on one node share its reading.
+    func admitted<Row>(
+        _ rows: [Row],
+        in view: borrowing StateView,
+        node: (Row) -> ByteString
+    ) throws(StateError) -> [Row] {
+        if nodeMetadata.isEmpty { return rows }
+        var result: [Row] = []
+        var last: (name: ByteString, isAdmitted: Bool)?
+        for row in rows {
+            let name = node(row)
+            if last?.name != name { last = (name, try view.node(name).map(admits) ?? false) }
+            if last?.isAdmitted == true { result.append(row) }
         }
+        return result
     }
 
     func admits(_ node: NodeRecord) -> Bool {

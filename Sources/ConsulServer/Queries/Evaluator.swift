@@ -30,12 +30,13 @@ enum Evaluator {
     ) throws(StateError) -> QueryResult {
         switch query.subject {
         case .key(let key, let raw): try KeyEvaluation.key(key, raw: raw, in: view)
-        case .tree(let prefix): try KeyEvaluation.tree(prefix, in: view)
+        case .tree(let prefix): try KeyEvaluation.tree(prefix, for: query, in: view)
         case .keys(let prefix, let separator):
-            try KeyEvaluation.keys(prefix, separator: separator, in: view)
-        case .session(let id): try SessionEvaluation.session(id, in: view)
-        case .nodeSessions(let node): try SessionEvaluation.sessions(ofNode: node, in: view)
-        case .sessions: try SessionEvaluation.sessions(view)
+            try KeyEvaluation.keys(prefix, separator: separator, for: query, in: view)
+        case .session(let id): try SessionEvaluation.session(id, for: query, in: view)
+        case .nodeSessions(let node):
+            try SessionEvaluation.sessions(ofNode: node, for: query, in: view)
+        case .sessions: try SessionEvaluation.sessions(ofNode: nil, for: query, in: view)
         case .nodes(let selection): try CatalogEvaluation.nodes(selection, for: query, in: view)
         case .services(let selection):
             try CatalogEvaluation.services(selection, for: query, in: view)
@@ -43,6 +44,7 @@ enum Evaluator {
             try CatalogEvaluation.instances(name, selection: selection, for: query, in: view)
         case .node(let name): try CatalogEvaluation.node(name, for: query, in: view)
         case .nodeServices(let name): try CatalogEvaluation.nodeServices(name, for: query, in: view)
+        case .address(let address): try CatalogEvaluation.owner(of: address, for: query, in: view)
         case .nodeHealth(let name): try HealthEvaluation.node(name, for: query, in: view)
         case .serviceChecks(let name, let selection):
             try HealthEvaluation.checks(name, selection: selection, for: query, in: view)
@@ -72,7 +74,7 @@ enum Evaluator {
     ) {
         evaluation.index = max(1, evaluation.index)
         evaluation.isComparedByBody = query.subject.isComparedByBody
-        if query.isHidden { Hiding.hide(&evaluation, for: query) }
+        evaluation.response.head.isFiltered = evaluation.hasHiddenRows && query.reportsFiltering
         let bytes = evaluation.response.body.count
         if bytes > query.bytesMax {
             evaluation.response = .text(500, ErrorTexts.tooLarge(bytes, loop.limits))
@@ -100,8 +102,6 @@ struct FilteredList {
         json.beginArray()
     }
 
-    private(set) var count = 0
-
     /// Appends an element if the filter matches it.
     mutating func append(_ write: (inout JSONWriter) -> Void) {
         // Each instance repeats its node's checks, so a small catalog can make a list of any size.
@@ -114,7 +114,6 @@ struct FilteredList {
             guard admits(element.bytes) else { return }
             json.raw(element.bytes)
         }
-        count += 1
     }
 
     /// Whether the filter matches an element, given as JSON.

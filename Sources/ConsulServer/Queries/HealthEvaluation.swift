@@ -1,7 +1,6 @@
 import Bytes
 import Commands
 import ConsulProtocol
-import Replica
 import StateMachine
 
 /// Reads of /v1/health.
@@ -13,7 +12,7 @@ enum HealthEvaluation {
     ) throws(StateError) -> QueryResult {
         let checks = try view.checks(node: name)
         let index = try view.summary.indexes.checks
-        return QueryResult(response: list(checks, for: query), index: index)
+        return list(checks, index: index, for: query)
     }
 
     static func checks(
@@ -22,9 +21,10 @@ enum HealthEvaluation {
         for query: StateQuery,
         in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
-        let checks = try admitted(try view.checks(service: service), selection: selection, in: view)
+        let all = try view.checks(service: service)
+        let checks = try selection.admitted(all, in: view) { $0.definition.node }
         let index = try view.serviceIndex(service, withChecks: true)
-        return QueryResult(response: list(checks, for: query), index: index)
+        return list(checks, index: index, for: query)
     }
 
     static func state(
@@ -34,9 +34,9 @@ enum HealthEvaluation {
         in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
         let all = try state == "any" ? view.allChecks() : view.allChecks(status: CheckStatus(state))
-        let checks = try admitted(all, selection: selection, in: view)
+        let checks = try selection.admitted(all, in: view) { $0.definition.node }
         let index = try selection.index(view.summary.indexes.checks, in: view)
-        return QueryResult(response: list(checks, for: query), index: index)
+        return list(checks, index: index, for: query)
     }
 
     /// Instances of a service, each with its node, the node's checks and its own.
@@ -47,71 +47,55 @@ enum HealthEvaluation {
         for query: StateQuery,
         in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
+        let all = try selection.instances(of: name, in: view)
+        let readable = all.filter(query.rows.mayRead)
         var list = FilteredList(query, Schemas.serviceHealth)
-        var index = try view.serviceIndex(name, withChecks: true)
-        let services = try view.services(named: name)
-        let checksByNode = try view.checks(concerning: services.filter(selection.admits))
-        for service in query.sorted(services, by: { $0.node }) {
-            guard let node = try view.node(service.node) else { continue }
-            index = max(index, node.modifyIndex)
-            guard selection.admits(service), selection.admits(node),
-                let all = checksByNode[service.node]
-            else { continue }
-            var checks = all.ofNode
-            for check in checks { index = max(index, check.modifyIndex) }
-            let id = service.definition.id
-            if !id.bytes.isEmpty { checks += all.of(service: id) }
-            if passingOnly, checks.contains(where: { $0.definition.status != .passing }) {
+        for instance in try view.instances(of: query.sorted(readable, by: { $0.node })) {
+            if passingOnly, !isPassing(instance.nodeChecks) || !isPassing(instance.serviceChecks) {
                 continue
             }
-            list.append { write(node, service: service, checks: checks, to: &$0) }
+            list.append { write(instance, to: &$0) }
         }
         return QueryResult(
             response: .json(list.finished()),
-            index: index,
-            isMissing: services.isEmpty
+            index: try view.serviceIndex(name, withChecks: true),
+            isMissing: try !view.hasInstances(of: name),
+            hasHiddenRows: readable.count < all.count
         )
     }
 
-    private static func write(
-        _ node: NodeRecord,
-        service: ServiceRecord,
-        checks: [CheckRecord],
-        to json: inout JSONWriter
-    ) {
+    private static func isPassing(_ checks: [CheckRecord]) -> Bool {
+        checks.allSatisfy { $0.definition.status == .passing }
+    }
+
+    private static func write(_ instance: ServiceInstance, to json: inout JSONWriter) {
         json.beginObject()
         json.name("Node")
-        json.node(node)
+        json.node(instance.node)
         json.name("Service")
-        json.service(service)
+        json.service(instance.service)
         json.name("Checks")
         json.beginArray()
-        for check in checks { json.check(check) }
+        for check in instance.nodeChecks { json.check(check) }
+        for check in instance.serviceChecks { json.check(check) }
         json.endArray()
         json.endObject()
     }
 
-    private static func admitted(
+    private static func list(
         _ checks: [CheckRecord],
-        selection: StateQuery.Selection,
-        in view: borrowing StateView
-    ) throws(StateError) -> [CheckRecord] {
-        if selection.nodeMetadata.isEmpty { return checks }
-        var result: [CheckRecord] = []
-        for check in checks {
-            guard let node = try view.node(check.definition.node), selection.admits(node) else {
-                continue
-            }
-            result.append(check)
-        }
-        return result
-    }
-
-    private static func list(_ checks: [CheckRecord], for query: StateQuery) -> Response {
+        index: UInt64,
+        for query: StateQuery
+    ) -> QueryResult {
+        let readable = checks.filter(query.rows.mayRead)
         var list = FilteredList(query, Schemas.check)
-        for check in query.sorted(checks, by: { $0.definition.node }) {
+        for check in query.sorted(readable, by: { $0.definition.node }) {
             list.append { $0.check(check) }
         }
-        return .json(list.finished())
+        return QueryResult(
+            response: .json(list.finished()),
+            index: index,
+            hasHiddenRows: readable.count < checks.count
+        )
     }
 }

@@ -1,5 +1,6 @@
 import Bytes
 import Commands
+import ConsulACL
 import ConsulProtocol
 import StateMachine
 
@@ -29,66 +30,71 @@ enum KeyEvaluation {
 
     static func tree(
         _ prefix: ByteString,
+        for query: StateQuery,
         in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
-        var json = JSONWriter(reserving: 1024)
-        var count = 0
-        var highest: UInt64 = 0
-        json.beginArray()
-        try view.forEachKey(prefix: prefix.bytes.rawSpan) { entry throws(StateError) in
+        try list(prefix, mayBeEmpty: false, for: query, in: view) {
+            entry,
+            json throws(StateError) in
             try append(entry, in: view, to: &json)
-            count += 1
-            highest = max(highest, entry.modifyIndex)
-            return .next
         }
-        json.endArray()
-        let index = try view.treeIndex(
-            prefix: prefix.bytes.rawSpan,
-            highestModifyIndex: highest
-        )
-        if count == 0 { return missing(index: index) }
-        return QueryResult(response: .json(json.bytes), index: index)
     }
 
-    /// Visits all keys below the prefix, also those cut at the separator: the response has the
-    /// highest index of all.
+    /// Keys are cut at the separator after the hidden ones are left out, as in Consul: a folder
+    /// shows if any key in it may be read.
     static func keys(
         _ prefix: ByteString,
         separator: ByteString,
+        for query: StateQuery,
         in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
-        var json = JSONWriter(reserving: 1024)
-        var highest: UInt64 = 0
         var last: [UInt8] = []
-        json.beginArray()
-        try view.forEachKey(prefix: prefix.bytes.rawSpan) { entry throws(StateError) in
-            highest = max(highest, entry.modifyIndex)
-            guard
-                let end = Self.end(
-                    of: entry.key,
-                    after: prefix.bytes.count,
-                    separator: separator.bytes
-                )
-            else {
-                json.string(entry.key)
-                last = []
-                return .next
+        // The list of all keys exists even if empty.
+        return try list(prefix, mayBeEmpty: prefix.bytes.isEmpty, for: query, in: view) {
+            entry,
+            json throws(StateError) in
+            let start = prefix.bytes.count
+            guard let end = Self.end(of: entry.key, after: start, separator: separator.bytes) else {
+                return json.string(entry.key)
             }
             let shown = entry.key.extracting(0..<end)
             if !last.rawSpan.hasSameBytes(as: shown) {
                 json.string(shown)
                 last = shown.copiedBytes()
             }
+        }
+    }
+
+    /// Writes the readable keys below a prefix. The index covers the hidden ones too, as in Consul.
+    private static func list(
+        _ prefix: ByteString,
+        mayBeEmpty: Bool,
+        for query: StateQuery,
+        in view: borrowing StateView,
+        write: (borrowing KeyEntryView, inout JSONWriter) throws(StateError) -> Void
+    ) throws(StateError) -> QueryResult {
+        let rights = query.rights
+        var json = JSONWriter(reserving: 1024)
+        var highest: UInt64 = 0
+        var (hasShown, hasHidden) = (false, false)
+        json.beginArray()
+        try view.forEachKey(prefix: prefix.bytes.rawSpan) { entry throws(StateError) in
+            highest = max(highest, entry.modifyIndex)
+            if let rights, !rights.allows(.read, .key, named: entry.key) {
+                hasHidden = true
+            } else {
+                hasShown = true
+                try write(entry, &json)
+            }
             return .next
         }
         json.endArray()
-        let index = try view.treeIndex(
-            prefix: prefix.bytes.rawSpan,
-            highestModifyIndex: highest
-        )
-        // The list of all keys exists even if empty.
-        if highest == 0, !prefix.bytes.isEmpty { return missing(index: index) }
-        return QueryResult(response: .json(json.bytes), index: index)
+        let index = try view.treeIndex(prefix: prefix.bytes.rawSpan, highestModifyIndex: highest)
+        var result =
+            hasShown || mayBeEmpty
+            ? QueryResult(response: .json(json.bytes), index: index) : missing(index: index)
+        result.hasHiddenRows = hasHidden
+        return result
     }
 
     private static func missing(index: UInt64) -> QueryResult {

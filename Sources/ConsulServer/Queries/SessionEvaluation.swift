@@ -7,39 +7,42 @@ import StateMachine
 enum SessionEvaluation {
     static func session(
         _ id: ByteString,
+        for query: StateQuery,
         in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
-        guard let record = try view.consulSession(id) else {
-            return try evaluation([], in: view, isMissing: true)
+        if let record = try view.consulSession(id) {
+            return list([record], index: record.modifyIndex, for: query)
         }
-        return QueryResult(response: list([record]), index: record.modifyIndex)
+        var result = list([], index: try view.summary.indexes.sessions, for: query)
+        result.isMissing = true
+        return result
     }
 
+    /// - Parameter node: nil: all nodes.
     static func sessions(
-        ofNode node: ByteString,
+        ofNode node: ByteString?,
+        for query: StateQuery,
         in view: borrowing StateView
-    ) throws(StateError) -> QueryResult {
-        try evaluation(try view.consulSessions(node: node), in: view, isMissing: false)
-    }
-
-    static func sessions(_ view: borrowing StateView) throws(StateError) -> QueryResult {
-        try evaluation(try view.consulSessions(), in: view, isMissing: false)
-    }
-
-    private static func evaluation(
-        _ records: [SessionRecord],
-        in view: borrowing StateView,
-        isMissing: Bool
     ) throws(StateError) -> QueryResult {
         let index = try view.summary.indexes.sessions
-        return QueryResult(response: list(records), index: index, isMissing: isMissing)
+        guard let node else { return list(try view.consulSessions(), index: index, for: query) }
+        return list(try view.consulSessions(node: node), index: index, for: query)
     }
 
-    private static func list(_ records: [SessionRecord]) -> Response {
+    private static func list(
+        _ sessions: [SessionRecord],
+        index: UInt64,
+        for query: StateQuery
+    ) -> QueryResult {
+        let readable = sessions.filter(query.rows.mayRead)
         var json = JSONWriter()
         json.beginArray()
-        for record in records { json.session(record) }
+        for session in readable { json.session(session) }
         json.endArray()
-        return .json(json.bytes)
+        return QueryResult(
+            response: .json(json.bytes),
+            index: index,
+            hasHiddenRows: readable.count < sessions.count
+        )
     }
 }

@@ -1,5 +1,7 @@
 import Bytes
+import ConsulACL
 import ConsulProtocol
+import DNSProtocol
 import StateMachine
 import Watches
 
@@ -20,6 +22,8 @@ struct StateQuery: Hashable {
         case serviceInstances(ByteString, Selection)
         case node(ByteString)
         case nodeServices(ByteString)
+        /// The node or service with an IP address.
+        case address(Address)
         case nodeHealth(ByteString)
         case serviceChecks(ByteString, Selection)
         case serviceHealth(ByteString, Selection, passingOnly: Bool)
@@ -64,8 +68,8 @@ struct StateQuery: Hashable {
     /// Consistency named in the response headers; nil for KV and sessions, which name none.
     var effective: Consistency?
     var isCached = false
-    /// The client lacks the right to read: it gets the response for an empty result.
-    var isHidden = false
+    /// What decides on each row; nil: the client may read all that the subject can have.
+    var rights: Rights?
     /// The client has a token and is told that rows were hidden from it; an anonymous one is not.
     var reportsFiltering = false
     /// The node whose rows come first (`?near=`). There are no coordinates to sort the others by.
@@ -73,7 +77,10 @@ struct StateQuery: Hashable {
     /// A list stops growing beyond this size; `Evaluator` sets it, and refuses such a list.
     var bytesMax = Int.max
 
-    /// The parts of the state that the result depends on.
+    var rows: RowRights { RowRights(rights ?? .all) }
+
+    /// The parts of the state that the result depends on. A change to a node or to its own checks
+    /// counts as one to each of its services.
     var topics: [Topic] {
         switch subject {
         case .key(let key, _): [.key(key)]
@@ -84,12 +91,12 @@ struct StateQuery: Hashable {
         case .nodes: [.nodes]
         case .services(let selection):
             [.services] + (filter.isEmpty ? selection.topics : [.nodes])
-        case .serviceInstances(let name, _): [.service(name), .nodes]
+        case .serviceInstances(let name, _): [.service(name)]
+        case .address: [.nodes, .services]
         case .node(let name), .nodeServices(let name): [.node(name)]
         case .nodeHealth(let name): [.nodeChecks(name), .node(name)]
-        case .serviceChecks(let name, _): [.serviceChecks(name), .service(name)]
-        case .serviceHealth(let name, _, _):
-            [.service(name), .serviceChecks(name), .nodes, .checks]
+        case .serviceChecks(let name, _), .serviceHealth(let name, _, _):
+            [.service(name), .serviceChecks(name)]
         case .state(_, let selection): [.checks] + selection.topics
         case .agentService(let node, _): [.node(node)]
         case .usage: [.services, .nodes]
@@ -104,6 +111,8 @@ struct QueryResult {
     var index: UInt64
     /// Nothing was found. A blocking query waits while that stays so.
     var isMissing = false
+    /// The client's rights left rows out.
+    var hasHiddenRows = false
     /// A blocking query also waits while the body stays the same.
     var isComparedByBody = false
 
@@ -139,7 +148,7 @@ extension StateQuery.Subject {
     var isComparedByBody: Bool {
         switch self {
         case .nodes, .services, .serviceInstances, .node, .nodeServices, .nodeHealth,
-            .serviceChecks, .serviceHealth, .state, .agentService:
+            .serviceChecks, .serviceHealth, .state, .agentService, .address:
             true
         case .key, .tree, .keys, .session, .nodeSessions, .sessions, .usage, .tokens, .token,
             .ownToken:

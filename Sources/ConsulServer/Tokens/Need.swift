@@ -62,7 +62,7 @@ enum Requirement {
     case nothing
     /// 403 without the right.
     case right(AccessRight)
-    /// An empty list without the right to read the resource.
+    /// A valid token. The rows of the resource that it may not read are left out.
     case rows(of: AccessRight.Resource)
     /// What the request names does not exist, so there is no name to decide on. A client without
     /// the right to the whole resource gets `otherwise`: as in Consul, it is told what is missing.

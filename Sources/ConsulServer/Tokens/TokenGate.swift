@@ -26,18 +26,15 @@ enum TokenGate {
         }
         var request = request
         request.authorizer = authorizer
-        request.hidesRows = false
         // Saves the lookups that name the right.
         if authorizer.isManagement { return try handler(input, request, loop) }
         switch try need.requirement(of: input, for: request, on: loop) {
-        case .nothing: break
+        case .nothing, .rows: break
         case .right(let right):
             guard authorizer.allows(right) else {
                 let text = ErrorTexts.denied(authorizer.accessor, lacks: right)
                 return .respond(denial(of: request, text: text))
             }
-        case .rows(let resource):
-            request.hidesRows = !authorizer.allows(AccessRight(resource, .read))
         case .missing(let right, let otherwise):
             guard authorizer.allows(right) else { return otherwise }
         case .denied(let response): return .respond(response)

@@ -1,0 +1,13 @@
+import ConsulProtocol
+import DNSProtocol
+
+/// /v1/internal/address/, where agents look up reverse names.
+enum AddressHandler {
+    static func owner(_ request: Request, on loop: ConsulLoop) throws(Response) -> QueryRequest {
+        let text = try request.requiredSuffix("address")
+        guard let address = Address(text) ?? Address(hexadecimal: text) else {
+            throw Response.text(400, "Invalid IP address")
+        }
+        return try .decode(request, on: loop, subject: .address(address))
+    }
+}
