@@ -2,11 +2,14 @@
 
 import pytest
 
+from random_programs.acl_requests import ACLGenerator
+from random_programs.agent_requests import AgentGenerator
 from random_programs.consul import ConsulComparison, ConsulConversation, Side, ordered
 from random_programs.consul_requests import Step
+from random_programs.explained import EXPLANATIONS, Difference, Verdict, differences
 from random_programs.programs import Answers, Comparison, Outcome, Ranks, lines_of, run, shortest
 from random_programs.zookeeper import Twin, ZooKeeperComparison
-from servers import Roost
+from servers import REPOSITORY, Roost
 
 STEPS = 20
 PROGRAMS = 300
@@ -116,6 +119,26 @@ def test_a_service_is_registered_again_by_its_id_or_else_its_name():
     for body in ({"Name": "web", "ID": "s"}, {"Name": "web"}, "{", {"Name": "s"}):
         conversation.note_registration(Step("PUT", "/v1/agent/service/register", body))
     assert conversation.registered == {"s", "web"} and conversation.again == {"s"}
+
+
+@pytest.mark.parametrize("generator", [AgentGenerator, ACLGenerator])
+def test_a_program_of_agents_or_acls_follows_from_its_seed(generator):
+    def program(seed):
+        return list(map(str, generator(seed).steps(200)))
+    assert program(7) == program(7) != program(8)
+
+
+def test_the_manual_says_what_explains_a_difference():
+    manual = REPOSITORY / "Sources/RoostServer/Docs.docc"
+    assert [row.words for row in EXPLANATIONS if row.words not in (manual / f"{row.page}.md").read_text()] == []
+
+
+def test_an_explained_difference_hides_no_other():
+    real, roost = ({"c": {"Definition": definition, "Status": status}}
+                   for definition, status in (({"Body": "b"}, "passing"), (None, "critical")))
+    verdict = Verdict("GET /v1/agent/checks", list(differences(real, roost)))
+    assert len(verdict.explanations) == 1
+    assert verdict.unexplained == [Difference("*.Status", '"passing"', '"critical"')]
 
 
 def test_ranks_tell_equality_and_order():

@@ -5,6 +5,9 @@ program that differs. A program follows from its seed and its number of steps.
     Tools/develop/compare-random --protocol consul --programs 200 --steps 20
     Tools/develop/compare-random --protocol zookeeper --seed 7            one program, with every step if it differs
     Tools/develop/compare-random --protocol consul --seed 7 --minutes 5   programs 7, 8, 9, ...
+    Tools/develop/compare-random --protocol agent --minutes 60 --keep-going   through an agent of each
+    Tools/develop/compare-random --protocol acl --requests 100000             with random policies and tokens
+    Tools/develop/compare-random --protocol agent --consul-twice              tests the comparison itself
 
 Exit code: 0 no difference, 1 differences (or a server that ended), 69 it could not run here.
 """
@@ -19,34 +22,44 @@ from collections import Counter
 from collections.abc import Callable
 from pathlib import Path
 
+from random_programs.acl import ACLComparison
+from random_programs.agent import AgentComparison
 from random_programs.consul import ConsulComparison
 from random_programs.programs import Comparison, Outcome, Step, Unusable, lines_of, run, shortest
 from random_programs.zookeeper import ZooKeeperComparison
 
 CANNOT_RUN = 69
 PROGRESS_SECONDS = 10
-STEPS = 60
 # With more, some cause of many differences is to be mended first.
 DIFFERENCES_MAX = 20
 PROTOCOLS = {"zookeeper": ZooKeeperComparison, "consul": ConsulComparison}
+# These start Roost from Consul's configuration, so Consul can take its place.
+CONFIGURED = {"agent": AgentComparison, "acl": ACLComparison}
 
 
 def arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         prog="Tools/develop/compare-random", description=__doc__,
         formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--protocol", choices=list(PROTOCOLS), required=True)
+    parser.add_argument("--protocol", choices=[*PROTOCOLS, *CONFIGURED], required=True)
     parser.add_argument("--seed", type=int, default=0, help="the first program's; alone: this program only")
     parser.add_argument("--programs", type=int, default=0, help="how many")
-    parser.add_argument("--minutes", type=float, default=0, help="how long; without any of the three: 1")
-    parser.add_argument("--steps", type=int, default=STEPS, help=f"of each program (default {STEPS})")
+    parser.add_argument("--requests", type=int, default=0, help="how many, to each side")
+    parser.add_argument("--minutes", type=float, default=0, help="how long; without any of the four: 1")
+    parser.add_argument("--steps", type=int, help="of each program (default 60, for acl 500)")
+    parser.add_argument("--pause", type=float, default=0, help="seconds between programs, to leave the processor to others")
+    parser.add_argument("--keep-going", action="store_true",
+                        help="count all differences by kind, and shorten no program")
+    parser.add_argument("--consul-twice", action="store_true", help="agent, acl: Consul in Roost's place")
     options = parser.parse_args()
-    if options.steps < 1 or options.seed < 0 or options.programs < 0 or options.minutes < 0:
+    if options.steps is None:
+        options.steps = (PROTOCOLS | CONFIGURED)[options.protocol].usual_steps
+    if options.steps < 1 or min(options.seed, options.programs, options.requests, options.minutes, options.pause) < 0:
         parser.error("a number below its least")
-    if options.seed and not options.programs and not options.minutes:
-        options.programs = 1
-    if not options.programs and not options.minutes:
-        options.minutes = 1
+    if options.consul_twice and options.protocol not in CONFIGURED:
+        parser.error("--consul-twice needs --protocol agent or acl")
+    if not (options.programs or options.requests or options.minutes):
+        options.programs, options.minutes = (1, 0) if options.seed else (0, 1)
     return options
 
 
@@ -62,8 +75,9 @@ class Series:
         self.found: Counter[str] = Counter()
 
     def repeat(self, seed: int) -> str:
-        steps = f" --steps {self.options.steps}" if self.options.steps != STEPS else ""
-        return f"Tools/develop/compare-random --protocol {self.options.protocol} --seed {seed}{steps}"
+        flags = f" --steps {self.options.steps}" if self.options.steps != self.comparison.usual_steps else ""
+        flags += " --keep-going" * self.options.keep_going + " --consul-twice" * self.options.consul_twice
+        return f"Tools/develop/compare-random --protocol {self.options.protocol} --seed {seed}{flags}"
 
     def say(self, text: str) -> None:
         print(f"{time.monotonic() - self.began:6.0f} s  {text}", flush=True)
@@ -77,10 +91,12 @@ class Series:
         minutes, programs = self.options.minutes, self.options.programs
         return (bool(programs) and self.programs >= programs
                 or bool(minutes) and time.monotonic() > self.began + minutes * 60
-                or len(self.found) >= DIFFERENCES_MAX)
+                or 0 < self.options.requests <= self.comparison.requests
+                or len(self.found) >= DIFFERENCES_MAX and not self.options.keep_going)
 
     def go(self) -> int:
         length = f" --programs {self.options.programs}" if self.options.programs > 1 else ""
+        length += f" --requests {self.options.requests}" if self.options.requests else ""
         length += f" --minutes {self.options.minutes:g}" if self.options.minutes else ""
         print(f"the first seed is {self.first}; all of it again: {self.repeat(self.first)}{length}", flush=True)
         seed = self.first
@@ -90,33 +106,43 @@ class Series:
                 if time.monotonic() > self.told + PROGRESS_SECONDS:
                     self.progress(seed)
                 seed += 1
+                time.sleep(self.options.pause)
         except Unusable as failure:
             self.say(f"seed {seed}: {failure}\n  repeat it with: {self.repeat(seed)}")
             return 1
         self.progress(seed - 1)
+        if statuses := sorted(self.comparison.statuses.items()):
+            print("  the real server's statuses:", ", ".join(f"{count} of {status}" for status, count in statuses))
         for what, count in self.found.most_common():
-            print(f"  {count:4} programs: {what}")
+            print(f"  {count:6} times: {what}")
+        for what, count in self.comparison.explained.most_common():
+            print(f"  {count:6} times, no finding: {what}")
         return 1 if self.found else 0
 
     def one(self, seed: int) -> None:
-        outcome = run(self.comparison, self.comparison.program(seed, self.options.steps))
+        steps = self.comparison.program(seed, self.options.steps)
+        outcome = run(self.comparison, steps, lambda answers: self.options.keep_going and answers.is_harmless)
         self.programs += 1
         self.steps += len(outcome.answers)
-        if not outcome.what:
-            return
-        self.found[outcome.what] += 1
-        if self.found[outcome.what] == 1:
-            self.tell(seed, outcome)
+        for number, answers in enumerate(outcome.answers, 1):
+            if answers.what:
+                self.found[answers.what] += 1
+                if self.found[answers.what] == 1:
+                    self.tell(seed, Outcome(steps, outcome.answers[:number]))
 
     def tell(self, seed: int, outcome: Outcome) -> None:
-        self.say(f"seed {seed} differs: {outcome.what}\n  repeat it with: {self.repeat(seed)}")
+        self.say(f"seed {seed} differs at step {len(outcome.answers)}: {outcome.what}\n"
+                 f"  repeat it with: {self.repeat(seed)}")
+        last = Outcome(outcome.steps[len(outcome.answers) - 1:], outcome.answers[-1:])
+        if self.options.keep_going:
+            print(*lines_of(self.comparison, last), sep="\n", flush=True)
+            return
         if self.alone:
             print("  the whole program to the difference:", *lines_of(self.comparison, outcome), sep="\n")
         least = shortest(self.same_again(outcome.what), outcome)
         if least:
             print("  the shortest that differs so:", *lines_of(self.comparison, least), sep="\n", flush=True)
             return
-        last = Outcome(outcome.steps[len(outcome.answers) - 1:], outcome.answers[-1:])
         print("  IT DID NOT DIFFER AGAIN; its last step was:", *lines_of(self.comparison, last), sep="\n", flush=True)
 
     def same_again(self, what: str) -> Callable[[list[Step]], Outcome | None]:
@@ -129,7 +155,10 @@ class Series:
 def main() -> int:
     options = arguments()
     with tempfile.TemporaryDirectory(prefix="roost-compare-", dir="/var/tmp") as directory:
-        comparison = PROTOCOLS[options.protocol](Path(directory))
+        if options.protocol in CONFIGURED:
+            comparison = CONFIGURED[options.protocol](Path(directory), "consul" if options.consul_twice else "roost")
+        else:
+            comparison = PROTOCOLS[options.protocol](Path(directory))
         with contextlib.ExitStack() as stack:
             stack.callback(comparison.discard)
             try:

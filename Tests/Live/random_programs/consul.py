@@ -86,6 +86,7 @@ class Side:
         self.index = 1
         self.names: dict[str, str] = {NO_SESSION: NO_SESSION}
         self.floor = 0
+        self.token = ""
 
     def filled(self, text: str, prefix: str) -> str:
         def value(match: re.Match) -> str:
@@ -98,6 +99,8 @@ class Side:
 
     def send(self, method: str, path: str, body: str | None) -> None:
         self.connection.putrequest(method, path, skip_accept_encoding=True)
+        if self.token:
+            self.connection.putheader("X-Consul-Token", self.token)
         sent = None if body is None else body.encode()
         if sent is not None or method == "PUT":
             self.connection.putheader("Content-Length", str(len(sent or b"")))

@@ -3,11 +3,12 @@
 import bisect
 import itertools
 import time
+from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import Protocol
 
-from servers import Roost, Server
+from servers import Server
 
 # A program of usual length is at its shortest after a few seconds; a step that waits for a closed connection takes longer.
 SHORTEN_SECONDS = 90
@@ -31,6 +32,10 @@ class Answers:
     real: list[str]
     roost: list[str]
     what: str = ""
+    # The difference has left both states the same.
+    is_harmless: bool = False
+    # The states are no longer the same, for a reason that is no finding.
+    is_last: bool = False
 
 
 @dataclass
@@ -62,9 +67,12 @@ class Comparison:
     """A real server and Roost, and how programs for them are made and run."""
 
     real_name = ""
+    usual_steps = 60
 
-    def __init__(self, real: Server, roost: Roost) -> None:
-        self.servers = [real, roost]
+    def __init__(self, *servers: Server) -> None:
+        self.servers = list(servers)
+        self.explained: Counter[str] = Counter()
+        self.statuses: Counter[str] = Counter()
         self.runs = itertools.count(1)
         self.requests = 0
 
@@ -90,15 +98,16 @@ class Comparison:
                          for server in self.servers if not server.alive())
 
 
-def run(comparison: Comparison, steps: list[Step]) -> Outcome:
-    """To the first difference: what comes after it follows from it."""
+def run(comparison: Comparison, steps: list[Step], passes: Callable[[Answers], bool] = lambda _: False) -> Outcome:
+    """To the first difference that it is not told to pass: what comes after it follows from it."""
     outcome = Outcome(steps)
     try:
         conversation = comparison.begin(next(comparison.runs))
         try:
             for step in steps:
-                outcome.answers.append(conversation.take(step))
-                if outcome.what:
+                answers = conversation.take(step)
+                outcome.answers.append(answers)
+                if answers.is_last or answers.what and not passes(answers):
                     break
         finally:
             conversation.end()
