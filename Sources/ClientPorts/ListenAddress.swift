@@ -25,7 +25,7 @@ package struct ListenAddress: Sendable {
         var all: [ListenAddress] = []
         var seen: Set<SocketAddress> = []
         for host in hosts(in: list) {
-            guard let address = SocketAddress(host: host, port: port) else {
+            guard let address = try? SocketAddress(host: host, port: port) else {
                 throw ListenError(host: host, port: port, reason: "no such host")
             }
             guard seen.insert(address).inserted else { continue }
@@ -52,12 +52,9 @@ package struct ListenAddress: Sendable {
 extension SocketAddress {
     /// Looks up names only: getaddrinfo refuses or maps a numeric address of a family in which the
     /// host has only a loopback (`AI_ADDRCONFIG`).
-    fileprivate init?(host: String, port: Int) {
+    package init(host: String, port: Int) throws {
         // Only the lookup keeps the zone of an IPv6 address.
         let numeric = host.contains("%") ? nil : try? SocketAddress(ipAddress: host, port: port)
-        guard let address = numeric ?? (try? Self.makeAddressResolvingHost(host, port: port)) else {
-            return nil
-        }
-        self = address
+        self = try numeric ?? Self.makeAddressResolvingHost(host, port: port)
     }
 }

@@ -90,10 +90,10 @@ extension SettingTranslation {
     }
 
     /// HOST:PORT of a server's peer port. Consul names the port of gossip instead, which Roost does
-    /// not have. An agent takes the usual peer port for the server's HTTP port.
+    /// not have.
     private func peer(_ text: String) -> String {
         let gossipPort = keys.integer("ports.serf_lan") ?? 8301
-        let peerPort = role == .agent ? 8300 : keys.integer("ports.server") ?? 8300
+        let peerPort = keys.integer("ports.server") ?? 8300
         if Address(ByteString(text)) == nil, let given = HostPort(text) {
             let port = given.port == gossipPort || role == .agent ? peerPort : given.port
             return HostPort(host: given.host, port: port).text

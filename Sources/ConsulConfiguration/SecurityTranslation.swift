@@ -16,18 +16,15 @@ extension SettingTranslation {
             try translateAgentTLS()
         }
         guard let key = keys.text("encrypt"), !key.isEmpty else { return }
-        if role == .server {
-            set(.peerKey, to: key, from: "encrypt")
-        } else {
-            ignore("encrypt", because: "an agent reaches servers by HTTP")
-        }
+        set(.peerKey, to: key, from: "encrypt")
     }
 
     // MARK: Servers
 
     private mutating func translateServerTLS() throws(SourceError) {
         var secured: [Block] = []
-        if try translatePeerPort() { secured.append(.internalRPC) }
+        let servesAgents = translateAutoEncrypt()
+        if try translatePeerPort() || servesAgents { secured.append(.internalRPC) }
         if try translateHTTPSPort() { secured.append(.https) }
         // Checks use the files also if no port does.
         if secured.isEmpty, keys.flag("enable_agent_tls_for_checks") == true {
@@ -41,6 +38,19 @@ extension SettingTranslation {
         }
         try setPath(.tlsCa, from: verifying.compactMap { authority(of: $0) })
         try translateOptions(of: .https)
+    }
+
+    /// Consul gives a certificate to an agent that has none. Here the agent is let in without one.
+    /// - Returns: whether it is.
+    private mutating func translateAutoEncrypt() -> Bool {
+        let key = "auto_encrypt.allow_tls"
+        guard keys.flag(key) == true else { return false }
+        if let missing = missingCertificateFiles(of: .internalRPC) {
+            ignore(key, because: "agents cannot use TLS without \(missing)")
+            return false
+        }
+        set(.peerAgents, to: "uncertified", from: key)
+        return true
     }
 
     /// - Returns: whether nodes use certificates.
@@ -134,7 +144,7 @@ extension SettingTranslation {
         if let key = enabled("verify_incoming", in: .https) { ignore(key, because: reason) }
     }
 
-    /// An agent asks servers by HTTPS, so a key of any block rules plain text out.
+    /// An agent may ask servers by HTTPS, so a key of any block rules plain text out.
     private mutating func translateVerification() {
         let automatic = ["auto_config.enabled", "auto_encrypt.tls"].filter { keys.flag($0) == true }
         let verifying = [
@@ -143,9 +153,9 @@ extension SettingTranslation {
             "tls.internal_rpc.verify_outgoing",
         ].filter { keys.flag($0) == true }
         for key in automatic + verifying { set(.tlsVerifyOutgoing, to: "true", from: key) }
-        for key in automatic {
+        if automatic.contains("auto_config.enabled") {
             ignore(
-                key,
+                "auto_config.enabled",
                 because: "servers are asked by TLS, but they issue no certificate or token; "
                     + "set cert_file and key_file if they verify clients"
             )

@@ -1,3 +1,4 @@
+import ClientPorts
 import Console
 import Disk
 import NIOCore
@@ -108,8 +109,7 @@ struct KnownAddresses: Resolver, Sendable {
 
     func cancelQueries() {}
 
-    /// Numeric addresses are parsed, not looked up; only this way keeps the zone of an IPv6 one.
     private func sockets(_ port: Int) -> [SocketAddress] {
-        addresses.compactMap { try? SocketAddress.makeAddressResolvingHost($0, port: port) }
+        addresses.compactMap { try? SocketAddress(host: $0, port: port) }
     }
 }

@@ -8,6 +8,8 @@ package struct PeerLimits: Sendable {
     package var directBytesMax = 4 << 10
     /// Unsent bytes at which a connection is closed.
     package var unsentBytesMax = 128 << 20
+    /// Connections that wait to be accepted: all agents of a server that failed come at once.
+    package var listenBacklog: Int32 = 4_096
     package var connectMilliseconds: Int64 = 1_000
     /// Timeout of a name's lookup: glibc tries a silent name server for 10 s before the next.
     package var lookupMilliseconds: Int64 = 12_000

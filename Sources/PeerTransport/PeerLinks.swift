@@ -1,4 +1,5 @@
 import AcceptControl
+import ClientPorts
 package import Logging
 package import Membership
 import NIOConcurrencyHelpers
@@ -22,7 +23,8 @@ import Synchronization
 /// opened, `InboundPeerHandler` one that it accepted, `Dialler` opens them, `PeerRequests` has
 /// single requests, `FrameWriter` sends frames, `FrameDecoder` finds them. `SnapshotSender` and
 /// `SnapshotReceiver` transfer snapshots. `SharedRoster` has the members, and decides whom to
-/// accept; `HostResolver` looks their names up. `PeerSecurity` adds TLS.
+/// accept; `HostResolver` looks their names up. `PeerSecurity` adds TLS. `AgentHandOver` passes
+/// the connections of agents on.
 package final class PeerLinks: ReplicaPeers, Sendable {
     private let group: MultiThreadedEventLoopGroup
     private let shared: Shared
@@ -83,9 +85,10 @@ package final class PeerLinks: ReplicaPeers, Sendable {
     /// - Returns: the port, which the system chooses if `port` is 0.
     package func listen(host: String, port: Int) async throws -> Int {
         let shared = self.shared
+        let address = try SocketAddress(host: host, port: port)
         let channel = try await ServerBootstrap(group: group)
             .pausingWithoutFiles(keepsReserve: false, logger: shared.logger)
-            .serverChannelOption(.backlog, value: 256)
+            .serverChannelOption(.backlog, value: shared.limits.listenBacklog)
             .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
             .childChannelOption(.tcpOption(.tcp_nodelay), value: 1)
             .childChannelOption(.socketOption(.so_keepalive), value: 1)
@@ -100,7 +103,7 @@ package final class PeerLinks: ReplicaPeers, Sendable {
                     }
                 }
             }
-            .bind(host: host, port: port).get()
+            .bind(to: address).get()
         listener.withLockedValue { $0 = channel }
         return channel.localAddress?.port ?? port
     }

@@ -23,6 +23,8 @@ package struct PeerSecurity: Sendable {
     }
 
     package let mode: Mode
+    /// Takes the connections of agents, for which these rules do not hold.
+    package let agents = AgentHandOver()
     /// Nil only if `mode` is off.
     private let credentialStore: CredentialStore?
     private let keyring: PeerKeyring
@@ -113,6 +115,7 @@ package struct PeerSecurity: Sendable {
         _ channel: any Channel,
         _ handler: @escaping @Sendable (CertificateFacts?) -> InboundPeerHandler
     ) throws {
+        try channel.pipeline.syncOperations.addHandler(AgentDetectionHandler(agents))
         guard mode != .off || !keyring.policy.keys.isEmpty else {
             try keyring.admit(channel, .inbound, proving: nil)
             return try channel.pipeline.syncOperations.addHandler(handler(nil))

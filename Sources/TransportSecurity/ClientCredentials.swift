@@ -39,9 +39,11 @@ package struct ClientCredentials: Sendable {
     /// - Parameter verifies: false: any issuer is accepted.
     package func context(
         options: TLSOptions,
-        verifies: Bool
+        verifies: Bool,
+        applicationProtocols: [String] = []
     ) throws(CredentialError) -> NIOSSLContext {
         var configuration = try configuration(options: options)
+        configuration.applicationProtocols = applicationProtocols
         configuration.certificateVerification = verifies ? .noHostnameVerification : .none
         do { return try NIOSSLContext(configuration: configuration) } catch {
             throw .unusable(certificate ?? authority ?? "the system's CA certificates")

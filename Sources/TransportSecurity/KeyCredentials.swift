@@ -13,6 +13,8 @@ import X509
 struct KeyCredentials: Sendable {
     let server: NIOSSLContext
     let dialler: NIOSSLContext
+    /// For an agent's connections to servers.
+    let agent: NIOSSLContext
 
     /// The ALPN name by which a ClientHello asks for these credentials, not for `Credentials`.
     static let applicationProtocol = "roost-peer-key/1"
@@ -24,14 +26,15 @@ struct KeyCredentials: Sendable {
         let own = P256.Signing.PrivateKey()
         let chain = [NIOSSLCertificateSource.certificate(try KeyAuthority(first).issue(for: own))]
         let key = try NIOSSLPrivateKey(bytes: Array(own.derRepresentation), format: .der)
-        func context(_ base: TLSConfiguration) throws -> NIOSSLContext {
+        func context(_ base: TLSConfiguration, alsoOffering: [String] = []) throws -> NIOSSLContext
+        {
             var configuration = base
             configuration.certificateChain = chain
             configuration.privateKey = .privateKey(key)
             configuration.trustRoots = .certificates(roots)
             configuration.certificateVerification = .noHostnameVerification
             configuration.minimumTLSVersion = .tlsv13
-            configuration.applicationProtocols = [Self.applicationProtocol]
+            configuration.applicationProtocols = [Self.applicationProtocol] + alsoOffering
             configuration.shutdownTimeout = .milliseconds(limits.closingMilliseconds)
             return try NIOSSLContext(configuration: configuration)
         }
@@ -39,6 +42,10 @@ struct KeyCredentials: Sendable {
             .makeServerConfiguration(certificateChain: chain, privateKey: .privateKey(key))
         )
         dialler = try context(.makeClientConfiguration())
+        agent = try context(
+            .makeClientConfiguration(),
+            alsoOffering: [AgentOpening.applicationProtocol]
+        )
     }
 
     /// The ID of the key whose CA a certificate names as its issuer; nil for other certificates.

@@ -3,11 +3,13 @@ import Foundation
 
 /// The secret that the nodes of a cluster share, in the form of Consul's `encrypt`. Printing it
 /// shows only its ID.
-package struct PeerKey: Equatable, Sendable, CustomStringConvertible {
+package struct PeerKey: Equatable, Sendable, CustomStringConvertible, CustomReflectable {
     /// Names the key in logs and certificates, and tells nothing about it.
     package let id: String
     /// The seed of the Ed25519 key of this key's CA.
     let authoritySeed: SymmetricKey
+    /// What an agent shows a verified server. It admits agents only, and tells nothing of the key.
+    let agentProof: String
 
     /// What a text must be, for errors.
     package static let form =
@@ -37,6 +39,7 @@ package struct PeerKey: Equatable, Sendable, CustomStringConvertible {
     }
 
     package var description: String { id }
+    package var customMirror: Mirror { Mirror(self, children: ["id": id]) }
 
     /// HKDF-SHA256 (RFC 5869). Nodes of all versions must derive the same bytes.
     private init(secret: SymmetricKey) {
@@ -45,7 +48,11 @@ package struct PeerKey: Equatable, Sendable, CustomStringConvertible {
             info: Array("roost peer key 1 authority".utf8),
             outputByteCount: 32
         )
-        id = HMAC<SHA256>.authenticationCode(for: Array("roost peer key 1 id".utf8), using: secret)
-            .prefix(8).map { String($0 >> 4, radix: 16) + String($0 & 15, radix: 16) }.joined()
+        func code(_ purpose: String) -> String {
+            HMAC<SHA256>.authenticationCode(for: Array(purpose.utf8), using: secret)
+                .map { String($0 >> 4, radix: 16) + String($0 & 15, radix: 16) }.joined()
+        }
+        id = String(code("roost peer key 1 id").prefix(16))
+        agentProof = code("roost peer key 1 agent")
     }
 }

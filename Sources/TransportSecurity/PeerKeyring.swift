@@ -100,7 +100,20 @@ package final class PeerKeyring: Sendable {
         _ direction: PeerKeyPolicy.Direction,
         proving certificate: CertificateFacts?
     ) throws(Refusal) {
-        let keyID = certificate.map { KeyCredentials.keyID(of: $0) ?? "" }
+        try admit(channel, direction, keyID: certificate.map { KeyCredentials.keyID(of: $0) ?? "" })
+    }
+
+    /// Nil for a connection that was not admitted here.
+    func hasProvedKey(_ channel: any Channel) -> Bool? {
+        state.withLock { $0.connections[ObjectIdentifier(channel)].map { $0.keyID != nil } }
+    }
+
+    /// - Parameter keyID: of the key that the other side has proved; nil: none.
+    func admit(
+        _ channel: any Channel,
+        _ direction: PeerKeyPolicy.Direction,
+        keyID: String?
+    ) throws(Refusal) {
         let identifier = ObjectIdentifier(channel)
         let connection = Connection(channel: channel, keyID: keyID, direction: direction)
         let isAllowed = state.withLock { state in

@@ -31,11 +31,6 @@ final class TLSDetectionHandler: ChannelInboundHandler, RemovableChannelHandler 
     /// Not nil if the client asked for the handshake with a key.
     private var keyring: PeerKeyring?
 
-    /// The first byte of a TLS handshake record.
-    private static let handshakeRecord: UInt8 = 22
-    /// Type, version, and the length in two bytes (RFC 8446, 5.1).
-    private static let recordHeaderBytes = 5
-
     init(
         _ port: TLSPortPolicy,
         rejection: @escaping @Sendable (CertificateFacts) -> String?,
@@ -84,11 +79,9 @@ final class TLSDetectionHandler: ChannelInboundHandler, RemovableChannelHandler 
             buffer = begun
         }
         guard let first = buffer.getInteger(at: buffer.readerIndex, as: UInt8.self) else { return }
-        guard first == Self.handshakeRecord else { return handlePlain(context, buffer) }
+        guard first == TLSRecord.handshake else { return handlePlain(context, buffer) }
         guard let keys = port.keys else { return handleCertified(context, buffer) }
-        guard let length = buffer.getInteger(at: buffer.readerIndex + 3, as: UInt16.self),
-            buffer.readableBytes >= Self.recordHeaderBytes + Int(length)
-        else {
+        guard TLSRecord.isComplete(buffer) else {
             hello = buffer
             return
         }

@@ -105,6 +105,9 @@ struct ConnectionPhase {
 
     mutating func beginExport() { state = .export }
 
+    /// The read is repeated at the next `resume`.
+    mutating func postpone(_ read: PendingRead) { state = .passed(read, ledTerm: nil) }
+
     mutating func block() { state = .blocked }
 
     // MARK: Results
@@ -230,6 +233,13 @@ enum PendingRead {
     case query(StateQuery, ReadOptions)
     /// A request that is handled again. Indirect, so that it does not enlarge every connection.
     indirect case request(Request, Consistency)
+
+    /// A query that has waited for all that its options ask.
+    static func atOnce(_ query: StateQuery, _ options: ReadOptions) -> PendingRead {
+        var options = options
+        (options.index, options.consistency) = (0, .stale)
+        return .query(query, options)
+    }
 
     var consistency: Consistency {
         switch self {

@@ -5,143 +5,50 @@ import Replica
 import ServerMetrics
 import Watches
 
-/// A client's connection. Handles its requests in order, one at a time; later ones wait in
-/// `RequestQueue`, also while the client does not read its responses.
+/// A client that has one request in work at a time: a connection of HTTP/1, or a stream of HTTP/2.
 ///
-/// `ConnectionPhase` decides what an event means, and this handler does it. Completions of the
-/// replica come by `completed` and are handled in `flush`; a blocking query is answered by
-/// `BlockingQueries`. No buffer is kept between requests, so a waiting client costs little more
-/// than its channel.
-final class ConsulConnection: ChannelDuplexHandler, LoopClient {
-    typealias InboundIn = RequestPart
-    typealias OutboundIn = Never
-    typealias OutboundOut = ByteBuffer
-
+/// `ConnectionPhase` decides what an event means, and this class does it; its `Transport` brings
+/// requests and takes responses. Completions of the replica come by `completed` and are handled in
+/// `flush`; a blocking query is answered by `BlockingQueries`.
+final class ConsulConnection: LoopClient {
     /// Strong: at shutdown the server releases the loop before its connections are closed.
     let loop: ConsulLoop
     /// In the loop's `ConnectionTable`.
     var position = 0
     /// In the loop's `BlockingQueries`; nil: no blocking query waits.
     var queryPosition: BlockingQueries.Position?
-    private var slot: ClientSlot?
-    private var context: ChannelHandlerContext?
+    var client = HTTPClientOrigin()
+    var phase = ConnectionPhase()
+    private(set) var slot: ClientSlot?
+    private var transport = Transport.closed
     private let policy: HTTPPortPolicy
-    private var clientAddress = ClientAddress.none
-    /// Whether the client uses the Unix socket, where it has no address.
-    private var isLocal = false
-    private var phase = ConnectionPhase()
-    private var queue = RequestQueue()
-    private var writer = ResponseWriter()
     /// Of the request in work.
     private var options = ResponseOptions()
     private var timing = RequestTiming()
     private var trace = RequestTraceInfo()
-    /// Whether the bytes of this turn completed any part of a request.
-    private var hasNewParts = false
-    private var isFlushScheduled = false
     /// Whether a snapshot of the state is open.
     private var isReading = false
 
-    init(loop: ConsulLoop, policy: HTTPPortPolicy = HTTPPortPolicy()) {
+    init(loop: ConsulLoop, policy: HTTPPortPolicy) {
         self.loop = loop
         self.policy = policy
     }
 
-    // MARK: Channel
-
-    func channelActive(context: ChannelHandlerContext) {
-        activate(context)
-        context.fireChannelActive()
-    }
-
-    func handlerAdded(context: ChannelHandlerContext) {
-        if context.channel.isActive { activate(context) }
-    }
-
-    private func activate(_ context: ChannelHandlerContext) {
-        guard slot == nil else { return }
-        let address = context.channel.remoteAddress
-        clientAddress = ClientAddress(text: address?.ipAddress, port: address?.port)
-        isLocal = address?.protocol == .unix
-        let now = loop.replica.clock.monotonic()
-        guard loop.connections.all.count < loop.limits.connectionsMax else {
-            return drop(context, .tooManyConnections, now: now)
-        }
-        self.context = context
-        phase.awaitHead(since: now)
+    func open(over transport: Transport) {
+        self.transport = transport
         slot = loop.replica.attach(self)
-        loop.connections.insert(self)
+        loop.connections.insert(self, isStream: transport.isStream)
     }
 
-    func channelInactive(context: ChannelHandlerContext) {
-        deactivate()
-        context.fireChannelInactive()
-    }
-
-    func handlerRemoved(context: ChannelHandlerContext) {
-        deactivate()
-    }
-
-    private func deactivate() {
-        guard let slot else { return }
-        self.slot = nil
+    /// The client has gone.
+    func release() {
+        guard let slot = slot.take() else { return }
         endReading()
         loop.queries.remove(self, on: loop)
         loop.replica.detach(slot)
-        loop.connections.remove(self)
-        context = nil
+        loop.connections.remove(self, isStream: transport.isStream)
+        transport = .closed
         phase.close()
-        queue.removeAll()
-        _ = writer.take()
-    }
-
-    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-        hasNewParts = true
-        let part = unwrapInboundIn(data)
-        if mustQueue { queue.append(part) } else { receive(part) }
-    }
-
-    /// Whether a part that arrives now has to wait.
-    private var mustQueue: Bool { !queue.isEmpty || !takesParts }
-
-    private var takesParts: Bool {
-        phase.takesParts(hasRoom: writer.hasRoom(bytesMax: loop.limits.unsentBytesMax))
-    }
-
-    func channelReadComplete(context: ChannelHandlerContext) {
-        // Bytes that completed no part are the beginning of a head.
-        if !hasNewParts, queue.isEmpty { phase.awaitHead(since: loop.replica.clock.monotonic()) }
-        hasNewParts = false
-        endReading()
-        writeAtTurnEnd()
-        context.fireChannelReadComplete()
-    }
-
-    func read(context: ChannelHandlerContext) {
-        if queue.allowsReading(partsMax: loop.limits.pipelinedPartsMax) { context.read() }
-    }
-
-    func channelWritabilityChanged(context: ChannelHandlerContext) {
-        writer.isWritable = context.channel.isWritable
-        if !queue.isEmpty, takesParts { scheduleFlush() }
-        context.fireChannelWritabilityChanged()
-    }
-
-    func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
-        if event as? ChannelEvent == .inputClosed {
-            phase.closeInput()
-            closeIfFinished()
-        }
-        context.fireUserInboundEventTriggered(event)
-    }
-
-    private func closeIfFinished() {
-        if queue.isEmpty, phase.isFinished { close() }
-    }
-
-    func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        // The last response may still be on its way.
-        if !phase.isClosing { context.close(promise: nil) }
     }
 
     /// Opens a new snapshot for each request: a pipelined one may have been sent after a response
@@ -152,7 +59,7 @@ final class ConsulConnection: ChannelDuplexHandler, LoopClient {
         return isReading
     }
 
-    private func endReading() {
+    func endReading() {
         guard isReading else { return }
         isReading = false
         loop.measureResponded()
@@ -161,7 +68,7 @@ final class ConsulConnection: ChannelDuplexHandler, LoopClient {
 
     // MARK: Requests
 
-    private func receive(_ part: RequestPart) {
+    func receive(_ part: RequestPart) {
         switch part {
         case .head(let head): if phase.isIdle { begin(head) }
         case .body(let bytes): if let refusal = phase.append(bytes) { refuse(refusal) }
@@ -173,7 +80,7 @@ final class ConsulConnection: ChannelDuplexHandler, LoopClient {
     private func begin(_ head: RequestHead) {
         if let refusal = policy.cluster?.refusal(of: head) {
             // Not counted as an error: each agent's first request is refused.
-            writer.encode(refusal, on: loop, headers: policy.responseHeaders)
+            send(refusal)
             return close(whileSending: true)
         }
         loop.counts.requests += 1
@@ -184,8 +91,9 @@ final class ConsulConnection: ChannelDuplexHandler, LoopClient {
             phase.begin(request, at: timing.began / 1_000)
             options = request.options
             if request.wantsContinue {
-                writer.append(ByteBuffer(string: "HTTP/1.1 100 Continue\r\n\r\n"))
-                write()
+                let interim = ByteBuffer(string: "HTTP/1.1 100 Continue\r\n\r\n")
+                transport.send(encoded: interim, isComplete: false)
+                transport.flush()
             }
         case .refuse(let response): refuse(response)
         case .bare(let status): refuse(status: status)
@@ -206,7 +114,7 @@ final class ConsulConnection: ChannelDuplexHandler, LoopClient {
         let response =
             "HTTP/1.1 \(status)\r\nContent-Type: text/plain; charset=utf-8\r\n"
             + "Connection: close\r\n\r\n\(status)"
-        writer.append(ByteBuffer(string: policy.responseHeaders.added(to: response)))
+        transport.send(encoded: ByteBuffer(string: policy.responseHeaders.added(to: response)))
         close(whileSending: true)
     }
 
@@ -215,7 +123,7 @@ final class ConsulConnection: ChannelDuplexHandler, LoopClient {
         var response = response
         response.head.connection = .close
         loop.counts.errors += 1
-        writer.encode(response, on: loop, headers: policy.responseHeaders)
+        send(response)
         close(whileSending: true)
     }
 
@@ -223,10 +131,12 @@ final class ConsulConnection: ChannelDuplexHandler, LoopClient {
         guard beginReading() else { return respond(.text(500, "state is not readable")) }
         guard var request = incoming.request else { return respond(incoming.response) }
         request.body = incoming.body
-        request.client = clientAddress
+        request.client = client.address
         timing.record(request)
-        if loop.watch.isOn { trace.record(request, isLocal: isLocal) }
-        if let refusal = policy.refusal(of: request, isLocal: isLocal) { return respond(refusal) }
+        if loop.watch.isOn { trace.record(request, isLocal: client.isLocal) }
+        if let refusal = policy.refusal(of: request, isLocal: client.isLocal) {
+            return respond(refusal)
+        }
         perform(Dispatch.step(request, on: loop))
     }
 
@@ -262,11 +172,11 @@ final class ConsulConnection: ChannelDuplexHandler, LoopClient {
         _ content: ResponseHead.Content,
         _ work: (ConsulSettings, @escaping @Sendable (AdminResponse) -> Void) -> Void
     ) {
-        guard let context else { return }
+        guard transport.isOpen else { return }
         let tag = phase.awaitAdminResponse(content)
-        let connection = NIOLoopBound(self, eventLoop: context.eventLoop)
+        let connection = NIOLoopBound(self, eventLoop: loop.eventLoop)
         let limit = TimeAmount.milliseconds(loop.limits.operationMillisecondsMax)
-        let timeout = context.eventLoop.scheduleTask(in: limit) {
+        let timeout = loop.eventLoop.scheduleTask(in: limit) {
             connection.value.completed(tag: tag, .failure(500, "leader did not respond"))
         }
         work(loop.settings) { response in
@@ -284,21 +194,31 @@ final class ConsulConnection: ChannelDuplexHandler, LoopClient {
     }
 
     private func export(isStale: Bool) {
-        guard let context else { return }
         phase.beginExport()
-        SnapshotStreamer(context.channel, loop) { [weak self] event in
-            guard let self, phase.isExporting else { return }
-            switch event {
-            case .refused(let response): end(with: response)
-            case .begins(var head):
-                options.apply(to: &head)
-                writer.encode(head, on: loop, headers: policy.responseHeaders)
-                write()
-            case .ended:
-                phase.endExport()
-                if loop.isRetiring || options.connection == .close { close() } else { flush() }
-            }
+        SnapshotStreamer(on: loop) { [weak self] event in
+            guard let self, phase.isExporting else { return false }
+            handle(event)
+            return true
         }.start(isStale: isStale)
+    }
+
+    private func handle(_ event: SnapshotStreamer.Event) {
+        switch event {
+        case .refused(let response): end(with: response)
+        case .begins(var head):
+            options.apply(to: &head)
+            send(head)
+            transport.flush()
+        case .piece(let bytes, let written): transport.send(piece: bytes, promise: written)
+        // The Content-Length was sent, so only this shows that the body is incomplete.
+        case .failed: transport.abort()
+        case .ended:
+            phase.endExport()
+            if case .stream(let stream) = transport {
+                stream.send(piece: ByteBuffer(), isLast: true, promise: nil)
+            }
+            if loop.isRetiring || options.connection == .close { close() } else { flush() }
+        }
     }
 
     private func awaitBarrier(_ wait: ConsulLoop.Wait, _ read: PendingRead) {
@@ -313,10 +233,12 @@ final class ConsulConnection: ChannelDuplexHandler, LoopClient {
     }
 
     private func evaluate(_ query: StateQuery, _ options: ReadOptions) {
-        if options.index == 0 { return respond(Evaluator.evaluate(query, on: loop).response) }
+        if options.index == 0 {
+            return respond(Evaluator.evaluate(query, on: loop).response, to: query, options)
+        }
         let result = loop.queries.evaluateUnlessThrottled(query, on: loop)
         if let result, result.index > options.index || result.response.head.status >= 500 {
-            return respond(result.response)
+            return respond(result.response, to: query, options)
         }
         let jitterMax = UInt64(max(1, options.waitMilliseconds / loop.limits.waitJitterDivisor))
         timing.kind = .waiting
@@ -329,8 +251,19 @@ final class ConsulConnection: ChannelDuplexHandler, LoopClient {
             latest: result,
             on: loop
         )
-        if isWaiting { return phase.block() }
-        respond((result ?? Evaluator.evaluate(query, on: loop)).response)
+        guard isWaiting else {
+            let response = (result ?? Evaluator.evaluate(query, on: loop)).response
+            return respond(response, to: query, options)
+        }
+        if case .stream(let stream) = transport { stream.blockedRead = .atOnce(query, options) }
+        phase.block()
+    }
+
+    /// A stream's query is evaluated again later if too much of its connection is unread.
+    private func respond(_ response: Response, to query: StateQuery, _ options: ReadOptions) {
+        guard case .stream(let stream) = transport, stream.awaitsRoom(forBytes: response.body.count)
+        else { return respond(response) }
+        phase.postpone(.atOnce(query, options))
     }
 
     /// The trace info of a request, unless the connection is at a later one.
@@ -349,22 +282,26 @@ final class ConsulConnection: ChannelDuplexHandler, LoopClient {
         timing.connection = position
         let end = time ?? (timing.isTraced ? loop.replica.clock.microseconds() : nil)
         if let end { loop.measure(timing, trace, at: end) } else { loop.unmeasured.append(timing) }
-        writer.encode(response, on: loop, headers: policy.responseHeaders)
+        send(response)
         if response.head.connection == .close { close() }
     }
 
     /// Responds to the blocking query, whose result was there at `time` (microseconds).
     func unblock(_ shared: SharedResponse, at time: Int64) {
         guard phase.unblock() else { return }
+        if case .stream(let stream) = transport, let read = stream.blockedRead.take(),
+            stream.awaitsRoom(forBytes: shared.response.body.count)
+        {
+            return phase.postpone(read)
+        }
         // The shared bytes lack the headers of the port.
         if options.acceptsPlain, policy.responseHeaders.isEmpty, !loop.isRetiring {
             loop.measure(timing, trace, at: time)
-            writer.append(shared.plain)
+            transport.send(encoded: shared.plain)
         } else {
             respond(shared.response, at: time)
         }
-        writeAtTurnEnd()
-        if !queue.isEmpty { scheduleFlush() }
+        if case .socket(let socket) = transport { socket.unblocked() }
     }
 
     /// Ends the request in work with a response that does not come from the replica.
@@ -373,38 +310,19 @@ final class ConsulConnection: ChannelDuplexHandler, LoopClient {
         flush()
     }
 
-    private func writeAtTurnEnd() {
-        if !writer.isEmpty, let slot { loop.replica.wantsTurnEnd(slot) }
+    private func send(_ response: Response) {
+        transport.send(response, on: loop, headers: policy.responseHeaders)
     }
 
     func turnEnded() {
-        write()
-        if !queue.isEmpty, takesParts { scheduleFlush() }
+        if case .socket(let socket) = transport { socket.turnEnded() }
     }
 
-    private func write() {
-        guard let context, let bytes = writer.take() else { return }
-        context.writeAndFlush(wrapOutboundOut(bytes), promise: nil)
-    }
-
-    /// Closes after the last response is sent. `whileSending`: closes only the output at first,
-    /// since a full close with unread input would reset the connection and lose the response.
-    private func close(whileSending: Bool = false) {
+    /// Closes after the last response is sent; a stream ends with its response anyway.
+    /// - Parameter whileSending: the client may not have sent all of its request.
+    func close(whileSending: Bool = false) {
         phase.close()
-        queue.removeAll()
-        let bytes = writer.take() ?? ByteBuffer()
-        guard let context else { return }
-        let channel = context.channel
-        let written = context.writeAndFlush(wrapOutboundOut(bytes))
-        guard whileSending else {
-            written.whenComplete { _ in channel.close(promise: nil) }
-            return
-        }
-        written.flatMap { channel.close(mode: .output) }.whenFailure { _ in
-            channel.close(promise: nil)
-        }
-        let linger = TimeAmount.milliseconds(loop.limits.lingerMilliseconds)
-        context.eventLoop.scheduleTask(in: linger) { channel.close(promise: nil) }
+        if case .socket(let socket) = transport { socket.close(whileSending: whileSending) }
     }
 
     // MARK: Replica
@@ -428,21 +346,7 @@ final class ConsulConnection: ChannelDuplexHandler, LoopClient {
         case .respond(let response, let time): respond(response, at: time)
         case .read(let read, let ledTerm): resume(read, ledTerm)
         }
-        while takesParts, let part = queue.popFirst() { receive(part) }
-        endReading()
-        writeAtTurnEnd()
-        if queue.resumesReading() { context?.read() }
-        closeIfFinished()
-    }
-
-    /// Not at once: the caller may have more connections to serve, or may be writing to this one.
-    private func scheduleFlush() {
-        guard !isFlushScheduled, let context else { return }
-        isFlushScheduled = true
-        context.eventLoop.assumeIsolated().execute {
-            self.isFlushScheduled = false
-            self.flush()
-        }
+        if case .socket(let socket) = transport { socket.receiveQueued() } else { endReading() }
     }
 
     private func resume(_ read: PendingRead, _ ledTerm: UInt64?) {
@@ -468,42 +372,38 @@ final class ConsulConnection: ChannelDuplexHandler, LoopClient {
     /// Closes the connection of a client that sends too slowly or does not read its response.
     /// - Parameter now: milliseconds.
     func checkProgress(now: Int64) {
-        guard let context else { return }
+        guard transport.isOpen else { return }
         if phase.isAwaitingBarrier, let reason = loop.replica.status.notServingReason {
             return end(with: .text(500, reason))
         }
         switch phase.checkTimeout(now: now, loop.limits) {
         case .none: break
-        case .close: return drop(context, .notSending, now: now)
+        case .close: return drop(.notSending)
         case .leaderTimedOut:
             timing = RequestTiming()
             return end(with: .text(500, "rpc error: leader timed out"))
         }
-        // Only a test's channel lacks the option; it holds nothing back.
-        let unsentBytes = (try? context.channel.syncOptions?.getOption(.bufferedWritableBytes)) ?? 0
-        let stalled = writer.stalledMilliseconds(unsentBytes: unsentBytes, now: now)
-        if stalled > loop.limits.stalledWriteMillisecondsMax {
-            drop(context, .notReading, now: now)
+        if transport.stalledMilliseconds(now: now) > loop.limits.stalledWriteMillisecondsMax {
+            drop(.notReading)
         }
     }
 
-    /// Closes the connection without a response.
-    private func drop(
-        _ context: ChannelHandlerContext,
-        _ reason: HTTPPortPolicy.CloseReason,
-        now: Int64
-    ) {
-        let client = RequestTraceInfo.name(of: clientAddress, isLocal: isLocal)
-        policy.logClosing(reason, from: client, now: now, loop.logger)
-        context.close(promise: nil)
+    /// Closes without a response.
+    private func drop(_ reason: HTTPPortPolicy.CloseReason) {
+        logClosing(reason)
+        transport.abort()
     }
 
-    /// Closes the connection if it is idle; otherwise it closes after its response.
+    func logClosing(_ reason: HTTPPortPolicy.CloseReason) {
+        let now = loop.replica.clock.monotonic()
+        policy.logClosing(reason, from: client.name, now: now, loop.logger)
+    }
+
+    /// Closes a connection that is idle; otherwise it closes after its response.
     func retire() {
-        if phase.isIdle, queue.isEmpty { close() }
+        guard case .socket(let socket) = transport else { return }
+        if phase.isIdle, !socket.hasQueuedRequests { close() }
     }
 
-    func closeForShutdown() {
-        context?.close(promise: nil)
-    }
+    func closeForShutdown() { transport.abort() }
 }

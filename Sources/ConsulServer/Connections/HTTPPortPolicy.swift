@@ -12,6 +12,8 @@ package final class HTTPPortPolicy: Sendable {
     /// Nil while the node is in no cluster.
     let cluster: ClusterGate?
     private let writers: [AddressRange]
+    /// Nil on the HTTP ports, which serve every route.
+    private let agents: AgentAccess?
     private let closings = Mutex<[CloseReason: LogLineLimiter]>([:])
 
     /// Why the server closes a connection that has not failed.
@@ -33,8 +35,10 @@ package final class HTTPPortPolicy: Sendable {
     package init(
         responseHeaders: ResponseHeaders = .none,
         writers: [AddressRange] = [],
-        cluster: ClusterGate? = nil
+        cluster: ClusterGate? = nil,
+        agents: AgentAccess? = nil
     ) {
+        self.agents = agents
         self.cluster = cluster
         self.responseHeaders = responseHeaders
         self.writers = writers
@@ -45,10 +49,23 @@ package final class HTTPPortPolicy: Sendable {
         HTTPPortPolicy(responseHeaders: responseHeaders, writers: writers, cluster: cluster)
     }
 
-    /// Refuses a write from an address that may not write. As in Consul, a malformed query and a
-    /// method that the endpoint lacks are refused for their own reasons.
+    /// The same policy, for the peer port.
+    /// - Parameter isProven: the agent has shown the key or a certificate, and may write from any
+    ///   address, as a client of Consul may.
+    package func forAgents(_ access: AgentAccess, isProven: Bool) -> HTTPPortPolicy {
+        HTTPPortPolicy(
+            responseHeaders: responseHeaders,
+            writers: isProven ? [] : writers,
+            cluster: cluster,
+            agents: access
+        )
+    }
+
+    /// Refuses what the port does not serve, and a write from an address that may not write. As in
+    /// Consul, a malformed query and a method that the endpoint lacks have their own reasons.
     /// - Parameter isLocal: whether the client uses the Unix socket, whose permissions decide.
     func refusal(of request: Request, isLocal: Bool) -> Response? {
+        if let refusal = agents?.refusal(of: request.endpoint) { return refusal }
         guard !writers.isEmpty, !isLocal, request.method != .get,
             let methods = request.endpoint.methods, request.method.isOne(of: methods),
             !request.parameters.isMalformed,
@@ -84,8 +101,9 @@ extension ConsulFrontEnd {
         policy: HTTPPortPolicy = HTTPPortPolicy()
     ) throws {
         let handlers = channel.pipeline.syncOperations
-        try handlers.addHandler(ByteToMessageHandler(RequestDecoder(loop.limits)))
-        try handlers.addHandler(ConsulConnection(loop: loop, policy: policy))
+        let http1 = HTTP1Handler(loop: loop, policy: policy)
+        try handlers.addHandler(VersionDetectionHandler(loop: loop, policy: policy, before: http1))
+        try handlers.addHandler(http1)
     }
 
     /// Responds 429 to a client whose address has too many connections, and closes. Call it on the

@@ -46,12 +46,8 @@ final class RefusedConnection: ChannelInboundHandler {
     private func refuse(_ context: ChannelHandlerContext) {
         guard !hasResponse else { return }
         hasResponse = true
-        let channel = context.channel
-        context.writeAndFlush(wrapOutboundOut(response))
-            .flatMap { channel.close(mode: .output) }
-            .whenFailure { _ in channel.close(promise: nil) }
-        let linger = TimeAmount.milliseconds(loop.limits.lingerMilliseconds)
-        context.eventLoop.scheduleTask(in: linger) { channel.close(promise: nil) }
+        let written = context.writeAndFlush(wrapOutboundOut(response))
+        context.channel.closeLingering(after: written, milliseconds: loop.limits.lingerMilliseconds)
     }
 
     func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {

@@ -135,7 +135,7 @@ final class RequestDecoder: ByteToMessageDecoder {
         return .continue
     }
 
-    private static let tooLong = RequestHeadError(status: "431 Request Header Fields Too Large")
+    static let tooLong = RequestHeadError(status: "431 Request Header Fields Too Large")
 
     /// Some clients end a body with an empty line that Content-Length does not include.
     private static func skipEmptyLines(_ buffer: inout ByteBuffer) {

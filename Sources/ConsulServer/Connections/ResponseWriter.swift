@@ -7,9 +7,7 @@ struct ResponseWriter {
     private var buffer: ByteBuffer?
     /// As the channel last reported.
     var isWritable = true
-    /// What the channel held at the last call of `stalledMilliseconds` that saw a change, and when.
-    private var unsentBytes = 0
-    private var unsentSince: Int64 = 0
+    var progress = WriteProgress()
 
     var isEmpty: Bool { buffer == nil }
 
@@ -37,6 +35,13 @@ struct ResponseWriter {
 
     /// The bytes to be handed to the channel; nil: none.
     mutating func take() -> ByteBuffer? { buffer.take() }
+}
+
+/// Finds a client that has stopped reading.
+struct WriteProgress {
+    /// What the channel held at the last call of `stalledMilliseconds` that saw a change, and when.
+    private var unsentBytes = 0
+    private var unsentSince: Int64 = 0
 
     /// For how long the client has read nothing of what the channel holds.
     /// - Parameter bytes: how much the channel holds now.

@@ -1,10 +1,10 @@
 import Bytes
-import ClientPorts
 import ConsulConfiguration
 import Disk
 import PeerTransport
 import RaftStore
 package import Settings
+import TransportSecurity
 
 extension ServerConfiguration {
     /// The effective value of a setting that means "automatic"; nil for others.
@@ -46,20 +46,18 @@ extension ServerConfiguration {
         ]
     }
 
-    /// Consul's agents use the port of servers, so its servers' HTTP ports are often on loopback.
     private var reachWarnings: [String] {
-        let hosts = [clientAddresses.http, clientAddresses.https].flatMap(ListenAddress.hosts(in:))
-        guard consul != nil, !Self.isLoopback(bind), hosts.allSatisfy(Self.isLoopback) else {
-            return []
-        }
+        guard agentRequirement == .tlsAndKey, !security.peerKeys.closesPort else { return [] }
         return [
-            "agents on other machines cannot reach this server: they use its HTTP port, which is "
-                + "on loopback; for them, add its address to client_addr"
+            "agents need neither a certificate nor a key: anyone who reaches the peer port can "
+                + "use the Consul API" + (access.isEnabled ? ", within the ACLs" : "")
+                + "; give servers and agents one key (\(Setting.peerKeyFile.flag) or encrypt)"
         ]
     }
 
     private var peerPortWarnings: [String] {
         if security.peers == .require, security.peerKeys.hasKey {
+            if agentRequirement == .tlsAndKey { return [] }
             return ["the peer key (encrypt) is not used: nodes must have certificates instead"]
         }
         if isLevelHeld, !security.isPeerPortOpen, security.peers != .require {

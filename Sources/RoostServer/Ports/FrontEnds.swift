@@ -56,7 +56,17 @@ struct FrontEnds {
             ConnectionDrainer(retire: zooKeeper.retire, remains: zooKeeper.hasConnections)
         ) { channel in try zooKeeper.initialize(channel) }
         let consulLoops = ConsulLoops()
-        let consulListener = try await bind(consulLoops, engine, configuration, security, logger)
+        let policy = httpPolicy(engine, configuration)
+        let agents = AgentPort(configuration, security, policy, logger: logger)
+        let consulListener = try await Listener.bind(
+            consulEndpoints(configuration, security),
+            engine.loops,
+            ConnectionDrainer(
+                retire: { try await agents.close(then: consulLoops.retire) },
+                remains: consulLoops.haveConnections
+            ),
+            initialize: httpInitializer(consulLoops, policy, configuration, logger)
+        )
         let dnsLoops = DNSLoops()
         let dns = try await dnsLoops.listen(configuration, on: engine.loops, logger: logger)
         let collector = MetricsCollector(
@@ -72,7 +82,7 @@ struct FrontEnds {
             configuration,
             collector,
             shared,
-            port: consulListener.port("http") ?? -1,
+            listener: consulListener,
             logger
         )
         for context in engine.loops.contexts {
@@ -91,6 +101,7 @@ struct FrontEnds {
         try await consulLoops.announce(on: engine.loops.contexts[0].loop)
         try await zooKeeperListener.accept()
         try await consulListener.accept()
+        agents.open(on: engine.loops, consulLoops)
         try await dns?.accept()
         return FrontEnds(
             zooKeeper: zooKeeperListener,
@@ -107,35 +118,27 @@ struct FrontEnds {
         logger: Logger
     ) -> ConfiguredServices { ConfiguredServices(engine, consulLoops, definitions, logger: logger) }
 
-    private static func bind(
-        _ consul: ConsulLoops,
+    private static func httpPolicy(
         _ engine: Engine,
-        _ configuration: ServerConfiguration,
-        _ security: Security,
-        _ logger: Logger
-    ) async throws -> Listener {
-        let limiter = ConnectionLimiter(
-            configuration.access.httpConnectionsPerAddressMax,
-            "HTTP",
-            logger
-        )
+        _ configuration: ServerConfiguration
+    ) -> HTTPPortPolicy {
         let cluster = ClusterGate(
             datacenter: configuration.datacenter,
             foundingID: engine.members.roster.read { $0.foundingID },
             clusterID: { [members = engine.members] in members.clusterID }
         )
-        let policy = configuration.access.http.policy.serving(cluster)
-        return try await Listener.bind(
-            consulEndpoints(configuration, security),
-            engine.loops,
-            ConnectionDrainer(retire: consul.retire, remains: consul.haveConnections)
-        ) { channel in
-            let loop = consul.loop(of: channel)
-            do { try limiter.admit(channel) } catch {
-                return try ConsulFrontEnd.refuse(channel, loop: loop, policy: policy)
-            }
-            try ConsulFrontEnd.configure(channel, loop: loop, policy: policy)
-        }
+        return configuration.access.http.policy.serving(cluster)
+    }
+
+    private static func httpInitializer(
+        _ consul: ConsulLoops,
+        _ policy: HTTPPortPolicy,
+        _ configuration: ServerConfiguration,
+        _ logger: Logger
+    ) -> @Sendable (any Channel) throws -> Void {
+        let limit = configuration.access.httpConnectionsPerAddressMax
+        let limiter = ConnectionLimiter(limit, "HTTP", logger)
+        return { try consul.serve($0, policy: policy, limiter: limiter) }
     }
 
     static func zooKeeperEndpoints(
@@ -213,7 +216,7 @@ struct FrontEnds {
         _ configuration: ServerConfiguration,
         _ collector: MetricsCollector,
         _ shared: Services,
-        port: Int,
+        listener: Listener,
         _ logger: Logger
     ) -> ConsulSettings {
         let own = HostPort(engine.sharedStatus.current.ownAddress)
@@ -222,8 +225,9 @@ struct FrontEnds {
             nodeID: engine.nodeUUID,
             address: own?.host ?? configuration.advertise,
             peerPort: own?.port ?? configuration.peerPort,
-            httpPort: port
+            httpPort: listener.port("http") ?? -1
         )
+        settings.httpsPort = listener.port("https") ?? -1
         settings.datacenter = configuration.datacenter
         settings.tokens = configuration.access.tokens(in: configuration.dataDirectory, logger)
         settings.limits.validatesKeys = configuration.access.validatesKeys

@@ -9,6 +9,8 @@ import TransportSecurity
 /// TLS of all ports of a node.
 struct Security: Sendable {
     let peers: PeerSecurity
+    /// Nil if the peer port serves no agents.
+    let agents: AgentPortPolicy?
     /// Nil if the port is off.
     let https: TLSPortPolicy?
     let zooKeeper: TLSPortPolicy?
@@ -63,6 +65,14 @@ struct Security: Sendable {
                 logger: logger,
                 count: metrics.counting("peer", isOn: settings.encryptsPeers)
             ),
+            agents: configuration.agentRequirement.map {
+                AgentPortPolicy(
+                    requiring: $0,
+                    credentialStore: credentialStore,
+                    keyring: keyring,
+                    logger: logger
+                )
+            },
             https: port(
                 settings.httpsPort,
                 name: "the HTTPS port",

@@ -55,14 +55,7 @@ package struct SecuritySettings: Sendable {
         warnings += agentWarnings(in: settings)
     }
 
-    /// Consul's agents use the port of servers for everything; Roost's use HTTPS and DNS.
     private func agentWarnings(in settings: ResolvedSettings) -> [String] {
-        if peers != .off, httpsPort == nil, case .consul = settings.entry(.peerTls).source {
-            return [
-                "agents with TLS cannot reach this server: they use its HTTPS port, not the "
-                    + "port of servers; for them, set ports.https = 8501"
-            ]
-        }
         let isVerifying =
             settings.bool(.tlsVerifyOutgoing) || settings.bool(.tlsVerifyServerHostname)
         guard isVerifying, settings.port(.dnsPort) != nil else { return [] }
@@ -71,6 +64,9 @@ package struct SecuritySettings: Sendable {
                 + "with ports.dns = -1 or \(Setting.dnsPort.flag)=-1"
         ]
     }
+
+    /// The peer keys; reads their file.
+    package func keyPolicy() throws(CredentialError) -> PeerKeyPolicy { try peerKeys.policy() }
 
     var encryptsPeers: Bool { peers != .off || peerKeys.hasKey }
     /// Whether a connection to the peer port needs neither certificate nor key.
@@ -81,7 +77,7 @@ package struct SecuritySettings: Sendable {
 
     /// Reads the keys and certificates as a server's start does; returns the warnings.
     package func checkFiles() async throws(CredentialError) -> [String] {
-        _ = try peerKeys.policy()
+        _ = try keyPolicy()
         try ofChecks?.checkFiles()
         guard let files else { return [] }
         let now = wallMilliseconds() / 1_000

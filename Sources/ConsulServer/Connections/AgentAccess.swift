@@ -1,0 +1,37 @@
+/// What the peer port serves to agents: the cluster's data, as Consul's RPC port does. What
+/// concerns this server alone, its znodes and its membership stay with the HTTP ports, which the
+/// operator may have closed to others. A new route is refused until it is listed here.
+package struct AgentAccess: Sendable {
+    private static let prefixes = [
+        "/v1/kv/", "/v1/txn", "/v1/session/", "/v1/catalog/", "/v1/health/", "/v1/status/",
+        "/v1/coordinate/", "/v1/event/list", "/v1/query", "/v1/acl/", "/v1/internal/acl/",
+        "/v1/operator/raft/configuration", "/v1/operator/usage", "/v1/agent/force-leave/",
+        "/v1/roost/agents/", "/livez", "/readyz",
+    ]
+    private static let snapshotPath = "/v1/snapshot"
+    /// The root responds to paths that are not served.
+    private static let paths = ["/", "/v1/agent/members", "/v1/roost/members", snapshotPath]
+
+    /// By the endpoint's index.
+    private static let isServed: [Bool] = Routes.all.map { route in
+        route.paths.allSatisfy { path in
+            paths.contains(path) || prefixes.contains { path.hasPrefix($0) }
+        }
+    }
+
+    private let servesSnapshots: Bool
+
+    /// - Parameter servesSnapshots: a snapshot has the znodes too, whatever their ACLs say.
+    package init(servesSnapshots: Bool) { self.servesSnapshots = servesSnapshots }
+
+    func refusal(of endpoint: Endpoint) -> Response? {
+        guard Self.isServed[endpoint.index] else {
+            return .text(403, "not served to agents; send it to a server's HTTP port")
+        }
+        guard !servesSnapshots, endpoint.path == Self.snapshotPath else { return nil }
+        return .text(
+            403,
+            "without ACLs, snapshots are not served to agents; ask a server's HTTP port"
+        )
+    }
+}

@@ -1,0 +1,273 @@
+import ConsulProtocol
+import DequeModule
+import Multiplexing
+import NIOCore
+import NIOHPACK
+import NIOHTTP2
+import Replica
+import Watches
+
+/// The channel of an HTTP/2 connection, as an agent has one. It handles frames itself: a stream
+/// is a `ConsulConnection` without a channel, so that tens of thousands can wait.
+///
+/// Frames are written at the end of the loop's turn. So a stream closes, and leaves the loop's
+/// tables, while nobody goes through those.
+final class HTTP2Handler: ChannelInboundHandler, LoopClient {
+    typealias InboundIn = HTTP2Frame
+    typealias OutboundOut = HTTP2Frame
+
+    private let loop: ConsulLoop
+    private let policy: HTTPPortPolicy
+    private let failure: FailureWatch
+    private var context: ChannelHandlerContext?
+    private var slot: ClientSlot?
+    private var client = HTTPClientOrigin()
+    private var streams: [HTTP2StreamID: HTTP2Stream] = [:]
+    private var lastStream = HTTP2StreamID.rootStream
+    private var window = ConnectionWindow()
+    var budget: StreamBudget
+    /// Streams whose reads wait for room in `budget`; some may have closed.
+    private var postponed: Deque<HTTP2StreamID> = []
+    private var outbox: [(frame: HTTP2Frame, promise: EventLoopPromise<Void>?)] = []
+    private var progress = WriteProgress()
+    private var state = State.serving
+
+    private enum State {
+        case serving
+        /// GOAWAY was sent or received; the connection closes with its last stream.
+        case draining
+        case closing
+    }
+
+    /// Call it on the channel's event loop.
+    static func add(to channel: any Channel, loop: ConsulLoop, policy: HTTPPortPolicy) throws {
+        let failure = FailureWatch()
+        let handlers = channel.pipeline.syncOperations
+        try handlers.addHandler(NIOHTTP2Handler.multiplexing(.server, frameDelegate: failure))
+        try handlers.addHandler(HTTP2Handler(loop: loop, policy: policy, failure: failure))
+    }
+
+    private init(loop: ConsulLoop, policy: HTTPPortPolicy, failure: FailureWatch) {
+        self.loop = loop
+        self.policy = policy
+        self.failure = failure
+        budget = StreamBudget(loop.limits)
+    }
+
+    // MARK: Channel
+
+    /// The channel is active: it has sent its first bytes.
+    func handlerAdded(context: ChannelHandlerContext) {
+        self.context = context
+        client = HTTPClientOrigin(of: context.channel)
+        guard loop.connections.socketCount < loop.limits.connectionsMax else {
+            return drop(.tooManyConnections)
+        }
+        slot = loop.replica.attach(self)
+        loop.connections.insert(self)
+        context.writeAndFlush(wrapOutboundOut(window.opening), promise: nil)
+        if loop.isRetiring { retire() }
+    }
+
+    func channelInactive(context: ChannelHandlerContext) {
+        deactivate()
+        context.fireChannelInactive()
+    }
+
+    func handlerRemoved(context: ChannelHandlerContext) { deactivate() }
+
+    private func deactivate() {
+        (context, state) = (nil, .closing)
+        guard let slot = slot.take() else { return }
+        loop.replica.detach(slot)
+        loop.connections.remove(self)
+        let (open, unsent) = (streams.values, outbox)
+        (streams, outbox) = ([:], [])
+        for stream in open { stream.release() }
+        for (_, promise) in unsent { promise?.fail(ChannelError.ioOnClosedChannel) }
+    }
+
+    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        guard state != .closing else { return }
+        let frame = unwrapInboundIn(data)
+        switch frame.payload {
+        case .headers(let head):
+            // Otherwise they are trailers.
+            if frame.streamID > lastStream { open(frame.streamID, head) }
+            if head.endStream { endRequest(of: frame.streamID) }
+        case .data(let data):
+            receive(data, on: frame.streamID)
+            if data.endStream { endRequest(of: frame.streamID) }
+        case .goAway:
+            state = .draining
+            awaitTurnEnd()
+        default: break
+        }
+    }
+
+    func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+        if let update = event as? NIOHTTP2WindowUpdatedEvent {
+            if update.streamID != .rootStream { streams[update.streamID]?.hasProgressed = true }
+            if let frame = window.update(after: update) { send(frame.payload, on: .rootStream) }
+        } else if let closed = event as? StreamClosedEvent {
+            remove(closed.streamID)
+        } else if event as? ChannelEvent == .inputClosed {
+            context.close(promise: nil)
+        }
+    }
+
+    func errorCaught(context: ChannelHandlerContext, error: any Error) {
+        // The library has reset the stream of any other error of its own.
+        guard failure.hasFailed || !(error is any NIOHTTP2Error) else { return }
+        state = .closing
+        context.close(promise: nil)
+    }
+
+    // MARK: Streams
+
+    private func open(_ id: HTTP2StreamID, _ head: HTTP2Frame.FramePayload.Headers) {
+        lastStream = id
+        let request = ConsulConnection(loop: loop, policy: policy)
+        request.client = client
+        let stream = HTTP2Stream(id, request: request, handler: self)
+        stream.isRequestComplete = head.endStream
+        streams[id] = stream
+        let (part, bytes) = HTTP2Heads.request(head.headers, bytesMax: loop.limits.headBytesMax)
+        guard state == .serving, hasStream(for: part), budget.add(request: bytes, to: &stream.held)
+        else { return stream.reset(.refusedStream) }
+        request.open(over: .stream(stream))
+        request.receive(part)
+    }
+
+    /// Only reads wait for long, so that they must leave streams to the others.
+    private func hasStream(for part: RequestPart) -> Bool {
+        let (count, limit) = (loop.connections.streamCount, loop.limits.streamsMax)
+        if count < limit { return true }
+        guard case .head(let head) = part else { return false }
+        return head.method != "GET" && count < 2 * limit
+    }
+
+    private func receive(_ data: HTTP2Frame.FramePayload.Data, on id: HTTP2StreamID) {
+        guard let stream = streams[id], stream.takesBody, case .byteBuffer(let bytes) = data.data
+        else { return }
+        guard budget.add(request: bytes.readableBytes, to: &stream.held) else {
+            return stream.reset(.refusedStream)
+        }
+        // A copy: a slice would keep all that was read with it, while the stream waits.
+        if bytes.readableBytes > 0 { stream.request.receive(.body(ByteBuffer(buffer: bytes))) }
+        guard stream.takesBody, !data.endStream else { return }
+        stream.acknowledge(bytes: bytes.readableBytes + (data.paddingBytes.map { $0 + 1 } ?? 0))
+    }
+
+    private func endRequest(of id: HTTP2StreamID) {
+        guard let stream = streams[id] else { return }
+        stream.isRequestComplete = true
+        stream.request.receive(.end)
+        stream.request.endReading()
+    }
+
+    private func remove(_ id: HTTP2StreamID) {
+        guard let stream = streams.removeValue(forKey: id) else { return }
+        budget.remove(stream.held)
+        stream.release()
+        if state == .draining || !postponed.isEmpty { awaitTurnEnd() }
+    }
+
+    func postpone(_ id: HTTP2StreamID) { postponed.append(id) }
+
+    // MARK: Writing
+
+    func send(
+        _ payload: HTTP2Frame.FramePayload,
+        on id: HTTP2StreamID,
+        promise: EventLoopPromise<Void>? = nil
+    ) {
+        guard slot != nil else {
+            promise?.fail(ChannelError.ioOnClosedChannel)
+            return
+        }
+        if outbox.isEmpty { awaitTurnEnd() }
+        outbox.append((HTTP2Frame(streamID: id, payload: payload), promise))
+    }
+
+    private func awaitTurnEnd() {
+        if let slot { loop.replica.wantsTurnEnd(slot) }
+    }
+
+    func turnEnded() {
+        while budget.hasRoom, let id = postponed.popFirst() { streams[id]?.request.flush() }
+        guard let context else { return }
+        let frames = outbox
+        outbox = []
+        for (frame, promise) in frames {
+            guard frame.streamID == .rootStream || streams[frame.streamID] != nil else {
+                promise?.fail(ChannelError.ioOnClosedChannel)
+                continue
+            }
+            context.write(wrapOutboundOut(frame), promise: promise)
+        }
+        context.flush()
+        if state == .draining, streams.isEmpty { closeAfterWriting() }
+    }
+
+    func completed(tag: UInt32, _ completion: Completion) {}
+
+    func watchFired(_ event: ZnodeWatchEvent) {}
+
+    func sessionEnded(_ reason: SessionEnd) {}
+
+    func flush() {}
+
+    // MARK: Ending
+
+    /// Tells the client to open no more streams here, and closes after the last one.
+    func retire() {
+        guard state == .serving else { return }
+        state = .draining
+        send(
+            .goAway(lastStreamID: lastStream, errorCode: .noError, opaqueData: nil),
+            on: .rootStream
+        )
+    }
+
+    private func closeAfterWriting() {
+        guard let context else { return }
+        state = .closing
+        let (channel, linger) = (context.channel, loop.limits.lingerMilliseconds)
+        // A frame that changes nothing, to learn when those before it are out.
+        let last = HTTP2Frame(streamID: .rootStream, payload: .ping(HTTP2PingData(), ack: false))
+        let written = context.writeAndFlush(wrapOutboundOut(last))
+        written.whenComplete { _ in channel.closeLingering(after: written, milliseconds: linger) }
+    }
+
+    /// Closes the connection if the client has stopped reading it.
+    func checkProgress(now: Int64) {
+        guard let context else { return }
+        postponed.removeAll { streams[$0] == nil }
+        let stalled = progress.stalledMilliseconds(
+            unsentBytes: context.channel.unsentBytes,
+            now: now
+        )
+        if stalled > loop.limits.stalledWriteMillisecondsMax { drop(.notReading) }
+    }
+
+    private func drop(_ reason: HTTPPortPolicy.CloseReason) {
+        let now = loop.replica.clock.monotonic()
+        policy.logClosing(reason, from: client.name, now: now, loop.logger)
+        abort()
+    }
+
+    func abort() {
+        state = .closing
+        context?.close(promise: nil)
+    }
+}
+
+/// Notices when the library gives a connection up. It reports errors of streams the same way.
+private final class FailureWatch: NIOHTTP2FrameDelegate {
+    private(set) var hasFailed = false
+
+    func wroteFrame(_ frame: HTTP2Frame) {
+        if case .goAway(_, let code, _) = frame.payload, code != .noError { hasFailed = true }
+    }
+}

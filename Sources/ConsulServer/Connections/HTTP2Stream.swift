@@ -1,0 +1,115 @@
+import ConsulProtocol
+import Multiplexing
+import NIOCore
+import NIOHTTP2
+
+/// One request of an HTTP/2 connection, and its response.
+final class HTTP2Stream {
+    let id: HTTP2StreamID
+    let request: ConsulConnection
+    /// Keeps this stream until the stream has closed.
+    private let handler: HTTP2Handler
+    /// What this stream has added to the handler's `StreamBudget`.
+    var held = StreamBudget.Share()
+    /// The query that it waits for, to be evaluated again if its result finds no room.
+    var blockedRead: PendingRead?
+    var isRequestComplete = false
+    /// Whether a frame was sent or the window has grown since the last look.
+    var hasProgressed = false
+    private var state = State.open
+    private var progressedAt: Int64 = 0
+    /// Bytes of the body for which the client has got no window back.
+    private var unacknowledgedBytes = 0
+
+    private enum State {
+        case open
+        /// The response has begun.
+        case sending
+        case reset
+    }
+
+    init(_ id: HTTP2StreamID, request: ConsulConnection, handler: HTTP2Handler) {
+        self.id = id
+        self.request = request
+        self.handler = handler
+    }
+
+    /// Whether more of the request is of use.
+    var takesBody: Bool { state != .reset && !request.phase.isClosing }
+
+    /// Opens the window again when half of it is used.
+    func acknowledge(bytes: Int) {
+        unacknowledgedBytes += bytes
+        guard unacknowledgedBytes >= MultiplexLimits.streamWindowBytes / 2 else { return }
+        handler.send(.windowUpdate(windowSizeIncrement: unacknowledgedBytes), on: id)
+        unacknowledgedBytes = 0
+    }
+
+    // MARK: Responses
+
+    /// Whether a read with such a response must be repeated later; `request.flush` is called then.
+    func awaitsRoom(forBytes bytes: Int) -> Bool {
+        if handler.budget.hasRoom(forResponse: bytes) { return false }
+        handler.postpone(id)
+        return true
+    }
+
+    /// - Parameter encoded: head and body, as in HTTP/1.
+    func send(_ encoded: ByteBuffer, isComplete: Bool) {
+        guard state != .reset else { return }
+        var body = encoded
+        let headers = HTTP2Heads.response(from: &body)
+        guard handler.budget.add(response: body.readableBytes, to: &held) else {
+            return reset(.enhanceYourCalm)
+        }
+        if isComplete { beginSending() }
+        let endsWithHead = isComplete && body.readableBytes == 0
+        let head = HTTP2Frame.FramePayload.Headers(headers: headers, endStream: endsWithHead)
+        handler.send(.headers(head), on: id, promise: endsWithHead ? endOfResponse() : nil)
+        if isComplete, !endsWithHead { send(piece: body, isLast: true, promise: endOfResponse()) }
+    }
+
+    func send(piece: ByteBuffer, isLast: Bool, promise: EventLoopPromise<Void>?) {
+        guard state != .reset else {
+            promise?.fail(ChannelError.ioOnClosedChannel)
+            return
+        }
+        beginSending()
+        let data = HTTP2Frame.FramePayload.Data(data: .byteBuffer(piece), endStream: isLast)
+        handler.send(.data(data), on: id, promise: promise)
+    }
+
+    private func beginSending() { (state, hasProgressed) = (.sending, true) }
+
+    /// Tells a client that is still sending to stop (RFC 9113, 8.1); not before the response is
+    /// out, which the reset would overtake.
+    private func endOfResponse() -> EventLoopPromise<Void>? {
+        guard !isRequestComplete else { return nil }
+        let promise = request.loop.eventLoop.makePromise(of: Void.self)
+        promise.futureResult.assumeIsolated().whenSuccess { self.reset(.noError) }
+        return promise
+    }
+
+    func stalledMilliseconds(now: Int64) -> Int64 {
+        guard state == .sending else { return 0 }
+        if hasProgressed { (hasProgressed, progressedAt) = (false, now) }
+        return now - progressedAt
+    }
+
+    // MARK: Ending
+
+    func cancel() { reset(.cancel) }
+
+    func reset(_ reason: HTTP2ErrorCode) {
+        guard state != .reset else { return }
+        state = .reset
+        request.phase.close()
+        handler.send(.rstStream(reason), on: id)
+    }
+
+    /// The stream or its connection has closed.
+    func release() {
+        state = .reset
+        request.release()
+    }
+}

@@ -1,0 +1,24 @@
+import Bytes
+import ConsulProtocol
+import Replica
+
+/// /v1/roost/agents/servers: where an agent reaches this server, and the others. It needs no
+/// token, as /v1/status/peers. A server knows only its own HTTP ports.
+enum ServerAddresses {
+    static func list(_ request: Request, on loop: ConsulLoop) -> Response {
+        let settings = loop.settings
+        var json = JSONWriter()
+        json.beginObject()
+        json.member("Peer", ByteString(loop.status.ownAddress))
+        json.member("HTTPPort", settings.httpPort)
+        json.member("HTTPSPort", settings.httpsPort)
+        json.name("Peers")
+        json.beginArray()
+        for server in loop.status.servers where !server.address.isEmpty {
+            json.string(server.address)
+        }
+        json.endArray()
+        json.endObject()
+        return .json(json.bytes)
+    }
+}

@@ -1,0 +1,30 @@
+package import NIOHTTP2
+
+/// Keeps the window of a connection's inbound data open.
+package struct ConnectionWindow {
+    /// RFC 9113, 6.9.2.
+    private static let initialBytes = 65_535
+    private static let step = MultiplexLimits.connectionWindowBytes / 2
+
+    /// Whether an increment was written, and no event has shown it yet.
+    private var isGrowing = true
+
+    package init() {}
+
+    /// To be written when the connection begins.
+    package var opening: HTTP2Frame {
+        Self.frame(increment: MultiplexLimits.connectionWindowBytes - Self.initialBytes)
+    }
+
+    /// The frame to write, if half of the window is used.
+    package mutating func update(after event: NIOHTTP2WindowUpdatedEvent) -> HTTP2Frame? {
+        guard event.streamID == .rootStream, let bytes = event.inboundWindowSize else { return nil }
+        let wasGrowing = isGrowing
+        isGrowing = bytes < Self.step
+        return isGrowing && !wasGrowing ? Self.frame(increment: Self.step) : nil
+    }
+
+    private static func frame(increment: Int) -> HTTP2Frame {
+        HTTP2Frame(streamID: .rootStream, payload: .windowUpdate(windowSizeIncrement: increment))
+    }
+}

@@ -1,0 +1,77 @@
+import ConsulServer
+import Logging
+import NIOCore
+import PeerTransport
+import Settings
+import TransportSecurity
+
+/// The peer port, as agents use it.
+struct AgentPort: Sendable {
+    private let handOver: AgentHandOver
+    /// Nil if it serves none.
+    private let admission: AgentPortPolicy?
+    private let proven: HTTPPortPolicy
+    private let unproven: HTTPPortPolicy
+    /// Of its own, so that the other programs of a machine cannot lock its agent out.
+    private let limiter: ConnectionLimiter
+
+    init(
+        _ configuration: ServerConfiguration,
+        _ security: Security,
+        _ policy: HTTPPortPolicy,
+        logger: Logger
+    ) {
+        handOver = security.peers.agents
+        admission = security.agents
+        // Unless nodes need certificates, whoever is let in could join, and get all data so.
+        let access = AgentAccess(
+            servesSnapshots: configuration.security.peers != .require
+                || configuration.access.isEnabled
+        )
+        proven = policy.forAgents(access, isProven: true)
+        unproven = policy.forAgents(access, isProven: false)
+        let limit = configuration.access.httpConnectionsPerAddressMax
+        limiter = ConnectionLimiter(limit, "agent", logger)
+    }
+
+    func open(on loops: ClientLoops, _ consul: ConsulLoops) {
+        guard let admission else { return }
+        handOver.open(on: loops.group) { channel in
+            try admission.watch(channel) { channel, isProven in
+                try consul.serve(channel, policy: isProven ? proven : unproven, limiter: limiter)
+            }
+        }
+    }
+
+    /// Takes no more connections, and has those that are open drained.
+    func close(then retire: () async throws -> Void) async throws {
+        handOver.close()
+        try await retire()
+    }
+}
+
+extension ServerConfiguration {
+    /// What an agent must show at the peer port; nil if the port serves no agents.
+    var agentRequirement: AgentPortPolicy.Requirement? {
+        let choice = settings.text(.peerAgents)
+        // Who has turned the Consul API off has no agents; a server of Consul serves them anyway.
+        let hasAPI =
+            httpPort != nil || security.httpsPort != nil || access.http.socket != nil
+            || consul != nil
+        guard choice != "off", hasAPI else { return nil }
+        guard security.peers == .require else { return .key }
+        return choice == "uncertified" ? .tlsAndKey : .certificate
+    }
+}
+
+extension ConsulLoops {
+    /// Adds the handlers of the API, or of a refusal if the client's address has too many
+    /// connections. Call it on the channel's event loop.
+    func serve(_ channel: any Channel, policy: HTTPPortPolicy, limiter: ConnectionLimiter) throws {
+        let loop = loop(of: channel)
+        do { try limiter.admit(channel) } catch {
+            return try ConsulFrontEnd.refuse(channel, loop: loop, policy: policy)
+        }
+        try ConsulFrontEnd.configure(channel, loop: loop, policy: policy)
+    }
+}

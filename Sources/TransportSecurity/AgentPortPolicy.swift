@@ -1,0 +1,123 @@
+package import Logging
+package import NIOCore
+
+/// Which agents the peer port admits.
+package final class AgentPortPolicy: Sendable {
+    package enum Requirement: Sendable {
+        /// The peer key, if nodes need it too. TLS with the server's certificate is offered.
+        case key
+        /// The same, and TLS with the server's certificate: Consul's `auto_encrypt`.
+        case tlsAndKey
+        /// A certificate of the CA, with any name.
+        case certificate
+    }
+
+    /// Adds the handlers of an agent; told whether it has shown a key or a certificate.
+    package typealias Admit = @Sendable (any Channel, _ isProven: Bool) throws -> Void
+
+    fileprivate let port: TLSPortPolicy
+    fileprivate let keyring: PeerKeyring
+
+    fileprivate static let keyRefusal = refusal(
+        "this cluster requires its key; give the agent the servers' encrypt or --peer-key"
+    )
+    private static let plainRefusal = refusal(
+        "this server requires TLS; give the agent ca_file and verify_outgoing, or --tls-ca"
+    )
+
+    private static func refusal(_ reason: String) -> String {
+        "HTTP/1.1 403 Forbidden\r\nContent-Length: \(reason.utf8.count)\r\n"
+            + "Connection: close\r\n\r\n\(reason)"
+    }
+
+    package init(
+        requiring requirement: Requirement,
+        credentialStore: CredentialStore?,
+        keyring: PeerKeyring,
+        logger: Logger
+    ) {
+        self.keyring = keyring
+        port = TLSPortPolicy(
+            "the peer port, of an agent",
+            credentialStore,
+            clients: requirement == .certificate ? .certified : .anybody,
+            plain: requirement == .key ? .admitted : .refused(response: Self.plainRefusal),
+            keys: TLSPortPolicy.Keys(keyring, response: Array(Self.keyRefusal.utf8)),
+            refusalLevel: .warning,
+            logger: logger
+        )
+    }
+
+    /// Call it on the channel's event loop, before other handlers are added.
+    package func watch(_ channel: any Channel, admit: @escaping Admit) throws {
+        try port.watch(channel) { [self] channel, _ in
+            // A plain connection, or a handshake with the key: the keyring has decided.
+            if let isProven = keyring.hasProvedKey(channel) { return try admit(channel, isProven) }
+            try channel.pipeline.syncOperations.addHandler(KeyProofReader(self, admit: admit))
+        }
+    }
+}
+
+/// Reads the proof of the key that may follow a handshake with certificates.
+private final class KeyProofReader: ChannelInboundHandler, RemovableChannelHandler {
+    typealias InboundIn = ByteBuffer
+    typealias InboundOut = ByteBuffer
+    typealias OutboundOut = ByteBuffer
+
+    private let policy: AgentPortPolicy
+    private let admit: AgentPortPolicy.Admit
+    /// Nil once it is decided.
+    private var held: ByteBuffer? = ByteBuffer()
+    private var timeout: Scheduled<Void>?
+
+    init(_ policy: AgentPortPolicy, admit: @escaping AgentPortPolicy.Admit) {
+        self.policy = policy
+        self.admit = admit
+    }
+
+    func handlerAdded(context: ChannelHandlerContext) {
+        let channel = context.channel
+        let limit = TimeAmount.milliseconds(policy.port.limits.handshakeMilliseconds)
+        timeout = context.eventLoop.scheduleTask(in: limit) { channel.close(promise: nil) }
+    }
+
+    func handlerRemoved(context: ChannelHandlerContext) { timeout?.cancel() }
+
+    func errorCaught(context: ChannelHandlerContext, error: any Error) {
+        context.close(promise: nil)
+    }
+
+    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        guard var bytes = held.take() else { return }
+        bytes.writeImmutableBuffer(unwrapInboundIn(data))
+        let hasProof = bytes.readableBytesView.first == AgentOpening.proofPrefix.utf8.first
+        let lineBytes = hasProof ? AgentOpening.proofLineBytes : 0
+        guard bytes.readableBytes > 0, let line = bytes.readBytes(length: lineBytes) else {
+            held = bytes
+            return
+        }
+        guard let isProven = check(line, context.channel) else { return refuse(context) }
+        do { try admit(context.channel, isProven) } catch { return context.close(promise: nil) }
+        if bytes.readableBytes > 0 { context.fireChannelRead(wrapInboundOut(bytes)) }
+        context.pipeline.syncOperations.removeHandler(self, promise: nil)
+    }
+
+    /// Whether the agent has shown that it belongs; nil: it is refused.
+    private func check(_ line: [UInt8], _ channel: any Channel) -> Bool? {
+        if policy.port.clients == .certified { return true }
+        let key = AgentOpening.key(provedBy: line, among: policy.keyring.policy.keys)
+        do { try policy.keyring.admit(channel, .inbound, keyID: key?.id) } catch { return nil }
+        return key != nil
+    }
+
+    private func refuse(_ context: ChannelHandlerContext) {
+        let channel = context.channel
+        policy.port.logRefusal(
+            of: channel.remoteAddress?.clientHost ?? "unknown",
+            "agent has not proved the key; give it the same --peer-key or encrypt"
+        )
+        let response = ByteBuffer(string: AgentPortPolicy.keyRefusal)
+        // The agent closes, or else the timeout: closing with unread input could lose the reason.
+        context.writeAndFlush(wrapOutboundOut(response), promise: nil)
+    }
+}
