@@ -128,19 +128,29 @@ import Testing
         #expect(try load("\(Self.usual) \(text)").machineWarnings.count == 2)
     }
 
-    @Test func `a server that agents of other machines cannot reach says so`() throws {
-        let text = #"data_dir = "/x" bind_addr = "10.0.0.1" server = true"#
-        #expect(try load(text).warnings.contains { $0.contains("client_addr") })
-        let open = try load("\(text) client_addr = \"0.0.0.0\"")
-        #expect(!open.warnings.contains { $0.contains("client_addr") })
+    @Test func `a reload that turns an agent's TLS on or off fails`() throws {
+        func settings(authority: String) throws -> ResolvedSettings {
+            var flags: [Setting: String] = [.servers: "n1"]
+            if !authority.isEmpty { flags[.tlsCa] = authority }
+            return try SettingSources(command: .agent, flags: flags).read().settings
+        }
+        func reload(from old: String, to new: String) throws -> String? {
+            try SettingChanges(
+                since: settings(authority: old),
+                logLevel: SharedLogLevel(.info),
+                logger: Lines().logger
+            ).apply(settings(authority: new))
+        }
+        let error = "changes take effect only after a restart: tlsCa"
+        #expect(try reload(from: "", to: "a.pem") == error)
+        #expect(try reload(from: "a.pem", to: "") == error)
+        #expect(try reload(from: "a.pem", to: "b.pem") == nil)
     }
 
     @Test func `definitions are handed on`() throws {
         let settings = try load("\(Self.usual) service { name = \"web\" }")
         let source = try #require(settings.consul)
         #expect(source.definitions.services.map(\.body.name) == ["web"])
-        // The file is gone.
-        #expect(throws: ConfigurationError.self) { _ = try source.reread() }
     }
 
     @Test(

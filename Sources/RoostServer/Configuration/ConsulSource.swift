@@ -35,12 +35,6 @@ package struct ConsulSource: Sendable {
         } catch { throw ConfigurationError(error) }
     }
 
-    /// Reads the files again, for a reload.
-    func reread() throws(ConfigurationError) -> (ConsulDefinitions, warnings: [String]) {
-        let found = try Self.files(flags).definitions
-        return (found, found.warnings + found.validationErrors(allowsScripts: allowsScripts))
-    }
-
     /// The settings with their keys and places.
     var layer: [Setting: GivenValue] {
         var layer = settings.values

@@ -8,7 +8,7 @@ import TransportSecurity
 struct Reload: Sendable {
     /// Nil: TLS is off.
     let credentialStore: CredentialStore?
-    /// Nil: there are no such files.
+    /// As at the start; nil: there are no such files.
     let source: ConsulSource?
     let definitions: AsyncStream<ConsulDefinitions>.Continuation
     let logger: Logger
@@ -18,13 +18,15 @@ struct Reload: Sendable {
     /// - Throws: `ConfigurationError` or `CredentialError`; what could not be read stays as it was.
     func perform() async throws {
         await credentialStore?.refresh(isAsked: true)
-        if let source {
-            let (found, warnings) = try source.reread()
-            warnings.forEach { logger.warning("\($0)") }
+        // Once, so that all parts come from the same version of the files.
+        let (settings, files) = try peerKeys.sources.read()
+        if let source, let found = files?.definitions {
+            let errors = found.validationErrors(allowsScripts: source.allowsScripts)
+            for text in found.warnings + errors { logger.warning("\(text)") }
             definitions.yield(found)
         }
-        try peerKeys.perform()
-        if let reason = try changes.apply(peerKeys.sources.read().settings) {
+        try peerKeys.perform(settings)
+        if let reason = try changes.apply(settings) {
             throw ConfigurationError.file(path: "reload", reason: reason)
         }
     }

@@ -14,13 +14,21 @@ package struct SettingChanges: Sendable {
         self.logger = logger
     }
 
-    private var reloaded: [Setting] {
+    private func reloaded(in new: ResolvedSettings) -> [Setting] {
         switch started.role {
         case .server:
             [.logLevel, .peerKey, .peerKeyFile, .peerKeyVerifyIncoming, .peerKeyVerifyOutgoing]
         case .agent:
-            [.logLevel, .aclDefaultToken, .aclAgentToken, .nodeMeta, .tlsCa, .tlsCert, .tlsKey]
+            // An agent takes other files, but does not turn TLS on or off.
+            [.logLevel, .aclDefaultToken, .aclAgentToken, .nodeMeta]
+                + (Self.usesTLS(started) == Self.usesTLS(new) ? Self.tlsFiles : [])
         }
+    }
+
+    private static let tlsFiles: [Setting] = [.tlsCa, .tlsCert, .tlsKey]
+
+    private static func usesTLS(_ settings: ResolvedSettings) -> Bool {
+        tlsFiles.contains { !settings.text($0).isEmpty }
     }
 
     /// Sets the log level, and warns of changes that need a restart.
@@ -28,6 +36,7 @@ package struct SettingChanges: Sendable {
     ///   must not be told of success.
     package func apply(_ new: ResolvedSettings) throws(ConfigurationError) -> String? {
         logLevel.configure(try ServerConfiguration.logLevel(in: new))
+        let reloaded = reloaded(in: new)
         let changed = Setting.all.filter {
             !reloaded.contains($0) && new.entry($0).value != started.entry($0).value
         }

@@ -66,11 +66,4 @@ package struct SettingSources: Sendable {
         } catch { wanted = "a valid template: \(error)" }
         throw .value(setting, given.text, wanted: wanted, source: given.source)
     }
-
-    func peerKeys() throws(ConfigurationError) -> PeerKeySettings {
-        let settings = try read().settings
-        do throws(ConfigurationError) { return try PeerKeySettings(reading: settings) } catch {
-            throw error.withSource(in: settings)
-        }
-    }
 }

@@ -7,8 +7,12 @@ struct PeerKeyReload: Sendable {
     let sources: SettingSources
 
     /// - Throws: `ConfigurationError` or `CredentialError`; the former keys stay.
-    func perform() throws {
-        let policy = try sources.peerKeys().policy()
+    func perform(_ settings: ResolvedSettings) throws {
+        let keys: PeerKeySettings
+        do throws(ConfigurationError) { keys = try PeerKeySettings(reading: settings) } catch {
+            throw error.withSource(in: settings)
+        }
+        let policy = try keys.policy()
         // A file that is missing for a moment must not open the port.
         if policy.keys.isEmpty, keyring.policy.requiresKey(.inbound) {
             throw ConfigurationError.value(
