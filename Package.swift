@@ -201,7 +201,7 @@ let package = Package(
         module("Commands", ["Bytes", crypto]),
         module("Raft"),
         module("RaftStore", ["Raft", "LMDB", "Disk", "Bytes", "ServerMetrics", crypto]),
-        module("StateMachine", ["Commands", "LMDB", "Bytes", crypto]),
+        module("StateMachine", ["Commands", "LMDB", "Bytes", "ConsulACL", "DNSProtocol", crypto]),
         module("Watches", ["Commands", "Bytes"]),
         module(
             "Replica",
@@ -240,7 +240,8 @@ let package = Package(
             "ConsulServer",
             [
                 "ConsulProtocol", "Replica", "StateMachine", "Watches", "Commands", "Bytes",
-                "ServerMetrics", "ConsulACL", crypto, deque, logging, nioCore,
+                "ServerMetrics", "ConsulACL", "DNSProtocol", "Multiplexing", crypto, deque, logging,
+                nioCore, nioHPACK, nioHTTP2,
             ]
         ),
         module(
@@ -268,8 +269,8 @@ let package = Package(
             "PeerTransport",
             [
                 "TransportSecurity", "PeerProtocol", "Replica", "RaftStore", "Raft", "Commands",
-                "Membership", "AcceptControl", "Console", "Disk", "Bytes", logging, nioCore,
-                nioPosix, nioSSL, nioTLS, nioConcurrency,
+                "Membership", "AcceptControl", "Console", "Disk", "Bytes", "ClientPorts", logging,
+                nioCore, nioPosix, nioSSL, nioTLS, nioConcurrency,
             ]
         ),
         module(
@@ -309,6 +310,7 @@ let package = Package(
             ],
             exclude: ["Docs.docc"]
         ),
+        module("Multiplexing", [nioCore, nioHTTP2]),
         module("UnixSockets", [nioCore, nioPosix]),
         module("AcceptControl", ["Disk", logging, nioCore, nioPosix]),
         // The agent of a machine that runs services.
@@ -317,7 +319,8 @@ let package = Package(
             [
                 "HealthChecks", "ConsulProtocol", "Commands", "Bytes", "Disk", "Console",
                 "DNSServer", "ServerMetrics", "UnixSockets", "AcceptControl", "TransportSecurity",
-                "ClientPorts", "Daemon", "ConsulACL", logging, nioCore, nioPosix, nioSSL, nioTLS,
+                "ClientPorts", "Daemon", "ConsulACL", "DNSProtocol", logging, nioCore, nioPosix,
+                nioSSL, nioTLS,
             ]
         ),
         module("Console", ["CSpawn", "Disk"]),
@@ -416,7 +419,13 @@ let package = Package(
         ),
         tests("ConsulACLTests", ["ConsulACL", "PolicyLanguage", "Bytes", "SeededRandom"]),
         tests("CommandsTests", ["Commands", "Bytes"]),
-        tests("StateMachineTests", ["StateMachine", "Commands", "LMDB", "Bytes", "SeededRandom"]),
+        tests(
+            "StateMachineTests",
+            [
+                "StateMachine", "Commands", "LMDB", "Bytes", "SeededRandom", "ConsulACL",
+                "DNSProtocol",
+            ]
+        ),
         tests("WatchesTests", ["Watches", "Commands", "Bytes"]),
         tests(
             "ReplicaTests",

@@ -45,6 +45,14 @@ public struct ConsulLimits: Sendable {
     public var responseBytesMax = 1 << 30
     /// Connections per event loop.
     public var connectionsMax = 20_000
+    /// Streams of HTTP/2 per event loop above which reads are refused; writes at twice as many.
+    public var streamsMax = 250_000
+    /// What the streams of one connection hold in requests, and in responses that are not sent
+    /// yet. Above it requests are refused, and reads wait.
+    public var streamsBytesMax = 64 << 20
+    /// What one response counts at most, and the size up to which there is always room.
+    public var streamShareBytesMax = 8 << 20
+    public var streamSmallBytesMax = 4_096
     /// Connections per event loop that are refused with a response at one time; more are closed
     /// without one.
     public var refusedConnectionsMax = 100

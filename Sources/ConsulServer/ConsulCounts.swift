@@ -161,7 +161,7 @@ extension ConsulLoop {
         return counts
     }
 
-    package var connectionCount: Int { connections.all.count }
+    package var connectionCount: Int { connections.socketCount }
     package var blockedCount: Int { queries.waitingCount }
     package var queryCount: Int { queries.count }
 }

@@ -77,16 +77,18 @@ package final class ConsulLoop {
     /// Blocking queries end with the current result.
     package func retire() {
         isRetiring = true
+        for handler in connections.handlers { handler.retire() }
         queries.respondToAll(on: self)
         for connection in connections.all { connection.retire() }
     }
 
-    package var hasConnections: Bool { !connections.all.isEmpty }
+    package var hasConnections: Bool { connections.socketCount > 0 }
 
     package func stop() {
         sweep?.cancel()
         sweep = nil
         queries.stop()
+        for handler in connections.handlers { handler.abort() }
         for connection in connections.all { connection.closeForShutdown() }
     }
 
@@ -176,26 +178,7 @@ package final class ConsulLoop {
     private func dropStalled() {
         let now = replica.clock.monotonic()
         guard pause.isOver(now: now, interval: ConsulLimits.sweepMilliseconds) else { return }
+        for handler in connections.handlers { handler.checkProgress(now: now) }
         for connection in connections.all { connection.checkProgress(now: now) }
-    }
-}
-
-/// The connections of an event loop. Each knows its position.
-struct ConnectionTable {
-    private(set) var all: [ConsulConnection] = []
-
-    mutating func insert(_ connection: ConsulConnection) {
-        connection.position = all.count
-        all.append(connection)
-    }
-
-    mutating func remove(_ connection: ConsulConnection) {
-        let position = connection.position
-        guard position < all.count, all[position] === connection, let last = all.popLast() else {
-            return
-        }
-        guard last !== connection else { return }
-        all[position] = last
-        last.position = position
     }
 }

@@ -1,7 +1,6 @@
 import Bytes
 package import Commands
 package import ConsulProtocol
-package import NIOCore
 package import Replica
 package import ServerMetrics
 
@@ -18,24 +17,7 @@ package import ServerMetrics
 /// Map: `Connections` (channel handlers, limits and timeouts), `Routing` (one row per endpoint),
 /// `Tokens` (access control and /v1/acl), `Handlers` (one file per family of endpoints), `Queries`
 /// (reads, and the clients that wait for them), `ConsulAgent` (this node's own registration).
-package enum ConsulFrontEnd {
-    /// Adds the handlers of an accepted connection. Call it on the channel's event loop.
-    package static func configure(_ channel: any Channel, loop: ConsulLoop) throws {
-        let handlers = channel.pipeline.syncOperations
-        try handlers.addHandler(ByteToMessageHandler(RequestDecoder(loop.limits)))
-        try handlers.addHandler(ConsulConnection(loop: loop))
-    }
-
-    /// Responds 429 to a client whose address has too many connections, and closes. Call it on the
-    /// channel's event loop.
-    /// - Throws: `TooManyRefusals` if the connection must be closed without a response.
-    package static func refuse(_ channel: any Channel, loop: ConsulLoop) throws {
-        guard loop.refusedConnections < loop.limits.refusedConnectionsMax else {
-            throw TooManyRefusals()
-        }
-        try channel.pipeline.syncOperations.addHandler(RefusedConnection(loop: loop))
-    }
-}
+package enum ConsulFrontEnd {}
 
 /// Output format of /v1/agent/metrics.
 package enum MetricsFormat: Sendable {
@@ -59,6 +41,8 @@ package struct ConsulSettings: Sendable {
     package var datacenter = "dc1"
     package var peerPort: Int
     package var httpPort: Int
+    /// -1: off.
+    package var httpsPort = -1
     /// The version of Consul that is imitated; clients read it.
     package var version = ConsulVersion.reported
     package var limits = ConsulLimits()

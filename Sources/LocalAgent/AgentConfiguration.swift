@@ -19,7 +19,7 @@ package struct AgentConfiguration: Sendable {
     /// 0: any free port; nil: off.
     package var httpPort: Int? = 8_500
     package var dnsPort: Int? = 8_600
-    /// Its recursors and domains are used; nil: all queries go to the servers.
+    /// Nil: DNS is off.
     package var dns: DNSSettings?
     /// Serves the HTTP API too.
     package var socket: UnixSocket?
@@ -33,7 +33,7 @@ package struct AgentConfiguration: Sendable {
     package var requiresDatacenter = false
     /// HTTP addresses of servers, see `ServerAddresses`. Others are learned from the catalog.
     package var servers: [HostPort]
-    /// DNS addresses of servers; empty: port 8600 of all servers.
+    /// Only warned of: agents of 0.6.0 passed DNS queries to them.
     package var dnsServers: [HostPort] = []
     /// The address of this machine in the catalog; "": the one that it has towards the servers.
     package var advertise = ""

@@ -1,3 +1,4 @@
+import DNSServer
 import ServerMetrics
 
 /// What the agent counted since its start, for /v1/agent/metrics.
@@ -8,11 +9,10 @@ struct AgentCounts {
     var failed: UInt64 = 0
     /// Requests that the agent answered itself.
     var local: UInt64 = 0
-    var dnsQueries: UInt64 = 0
-    var unansweredDNSQueries: UInt64 = 0
 
     func metrics(_ agent: AgentLoop) -> [Metric] {
         let sync = agent.sync.counts
+        let dns = agent.dns?.counts ?? DNSCounts()
         return [
             .gauge(
                 "roost.agent.services",
@@ -32,10 +32,10 @@ struct AgentCounts {
             .counter("consul.client.rpc", passed + failed, "Requests for servers."),
             .counter("consul.client.rpc.failed", failed, "Requests that no server answered."),
             .counter("roost.agent.requests.local", local, "Requests answered by the agent."),
-            .counter("roost.agent.names", dnsQueries, "DNS queries."),
+            .counter("roost.agent.names", dns.queryCount, "DNS queries."),
             .counter(
                 "roost.agent.names.failed",
-                unansweredDNSQueries,
+                dns.failureCount,
                 "DNS queries without an answer."
             ),
             .counter(

@@ -73,14 +73,11 @@ package struct AgentLimits: Sendable {
 
     // MARK: DNS
 
-    /// How long a server has to answer before the next one is asked too, and how many are asked.
-    package var dnsMilliseconds: Int64 = 300
-    package var dnsAttemptsMax = 4
-    package var pendingQueriesMax = 4_096
     package var dnsConnectionsMax = 200
-    package var dnsIdleMilliseconds: Int64 = 30_000
-    /// How often the addresses of servers that were given by name are looked up.
-    package var resolveMilliseconds: Int64 = 60_000
+    /// The health of one service: about 50,000 instances.
+    package var dnsResponseBytesMax = 64 << 20
+    /// Pause between log lines about failed lookups, and about refused connections.
+    package var dnsLogMilliseconds: Int64 = 30_000
 
     package init() {}
 }

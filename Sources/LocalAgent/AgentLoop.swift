@@ -1,7 +1,6 @@
 import Bytes
 import Commands
 import ConsulProtocol
-import DNSServer
 import Disk
 import HealthChecks
 import Logging
@@ -22,11 +21,7 @@ final class AgentLoop {
     var state: LocalState
     var tenure = NodeTenure()
     private(set) lazy var sync = CatalogSync(self)
-    private(set) lazy var dnsServers = DNSServers(self)
-    private(set) lazy var dnsRelay = DNSRelay(self)
-    private(set) lazy var forwarder = configuration.dns.flatMap {
-        Forwarder($0, on: eventLoop, logger: logger, random: random)
-    }
+    private(set) lazy var dns = configuration.dns.map { AgentDNS(self, settings: $0) }
     private lazy var heartbeat = Heartbeat(self)
     private lazy var aliases = AliasWatches(self)
     private let files: FileThread
@@ -107,7 +102,6 @@ final class AgentLoop {
         apply(state.restore(stored, services, checks, now: now()))
         sync.compare()
         heartbeat.start()
-        dnsServers.start()
         sweepLater()
     }
 
@@ -118,8 +112,7 @@ final class AgentLoop {
         isStopped = true
         sync.stop()
         heartbeat.stop()
-        dnsRelay.stop()
-        dnsServers.stop()
+        dns?.stop()
         aliases.stop()
         deadline?.timer.cancel()
         sweep?.cancel()
@@ -394,8 +387,6 @@ final class AgentLoop {
         let hosts = records.compactMap { ServerRecord($0)?.host }
         let port = configuration.servers.first?.port ?? ServerAddresses.plainPort
         pool.list.learn(hosts.map { HostPort(host: $0, port: port) })
-        guard configuration.dnsServers.isEmpty else { return }
-        dnsServers.learn(hosts.map { HostPort(host: $0, port: ServerAddresses.dnsPort) })
     }
 
     func setToken(_ secret: ByteString, isAgents: Bool) {
@@ -434,12 +425,12 @@ final class AgentLoop {
         consume: ((ByteBuffer) -> Void)? = nil,
         _ done: @escaping (Result<OwnResponse, AgentError>) -> Void
     ) -> ServerExchange {
-        pool.ask(
-            request,
-            bytesMax: configuration.limits.responseBytesMax,
-            consume: consume,
-            done
-        )
+        let writesCatalog = request.method == "PUT" && request.target.hasPrefix("/v1/catalog/")
+        let bytesMax = configuration.limits.responseBytesMax
+        return pool.ask(request, bytesMax: bytesMax, consume: consume) { [weak self] result in
+            if writesCatalog, case .success = result { self?.dns?.catalogChanged() }
+            done(result)
+        }
     }
 
     // MARK: Clients

@@ -1,5 +1,6 @@
 import AcceptControl
 import ClientPorts
+import DNSServer
 import Logging
 import NIOCore
 import NIOPosix
@@ -40,15 +41,16 @@ struct AgentPorts: Sendable {
             let hosts = configuration.bind
             ports.httpPort = try await ports.add("HTTP", hosts: hosts, port: port, serve: serveHTTP)
         }
-        if let port = configuration.dnsPort {
+        if let port = configuration.dnsPort, let limits = configuration.dns?.limits {
             let datagrams = DatagramSocket.Settings(
                 loop: agent.eventLoop,
                 logger: logger,
-                initialize: { try agent.value.dnsRelay.serve(datagrams: $0) }
+                options: { $0.readingBursts(limits) },
+                initialize: { try agent.value.dns?.serve(datagrams: $0) }
             )
             let hosts = configuration.dnsBind
             _ = try await ports.add("DNS", hosts: hosts, port: port, datagrams: datagrams) {
-                try agent.value.dnsRelay.serve(connection: $0)
+                try agent.value.dns?.serve(connection: $0)
             }
         }
         guard let socket = configuration.socket else { return ports }

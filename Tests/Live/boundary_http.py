@@ -36,6 +36,7 @@ ROUTES = [
     *[("GET", f"/v1/{path}/", "web", f"{READ} tag passing")
       for path in ("catalog/service", "health/service", "health/checks")],
     *[("GET", f"/v1/{path}/", "n1", READ) for path in ("catalog/node", "catalog/node-services", "health/node")],
+    ("GET", "/v1/internal/address/", "127.0.0.1", READ),
     ("GET", "/v1/health/state/", "any", READ),
     ("GET", "/v1/agent/metrics", "", "format"),
     ("GET", "/v1/agent/members", "", "wan segment filter"),

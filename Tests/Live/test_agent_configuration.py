@@ -32,7 +32,7 @@ class Configured(Agent):
                              f"ports {{ http = {self.port} dns = {self.dns} }}\n{text}")
 
     def command(self):
-        return [self.binary, "agent", "-config-file", self.file, f"--servers={self.servers}", f"--dns-servers={self.names}"]
+        return [self.binary, "agent", "-config-file", self.file, f"--servers={self.servers}"]
 
 
 @pytest.fixture
@@ -95,8 +95,8 @@ def test_what_only_servers_use_is_named(launch, configured):
     agent = configured(launch(), """
         server = true
         alt_domain = "example.test"
-        dns_config { service_ttl { "*" = "30s" } }""").start()
-    assert "set it for roost server: dns_config.service_ttl\n" in agent.log()
+        limits { kv_max_value_size = 1000000 }""").start()
+    assert "set it for roost server: limits.kv_max_value_size\n" in agent.log()
     assert "ignored server = true: --servers makes this a client agent" in agent.log()
 
 

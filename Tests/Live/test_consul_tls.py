@@ -148,7 +148,7 @@ def test_an_agent_needs_only_the_authority(tmp_path, made, own):
     agent.arguments.append(f"--tls-ca={made.directory}/cas")
     assert run("config", "check", *agent.command()[2:]).returncode == 0
     agent.start()
-    assert "an agent serves no HTTPS" in agent.log() and "DNS queries are passed" in agent.log()
+    assert "an agent serves no HTTPS" in agent.log()
     with pytest.raises(ConnectionRefusedError):
         socket.create_connection(("127.0.0.1", closed), 10)
 

@@ -213,36 +213,3 @@ import Testing
         #expect(bytes.hasPrefix("PUT /v1/session/create\(sent) HTTP/1.1\r\n"))
     }
 }
-
-@Suite struct DNSQuestionTests {
-    /// A query for the A record of `web.consul`, or a response to it.
-    private func message(_ name: String, id: UInt16 = 7, flags: UInt16 = 0x0100) -> ByteBuffer {
-        var buffer = ByteBuffer()
-        for word in [id, flags, 1, 0, 0, 0] { buffer.writeInteger(word) }
-        for label in name.split(separator: ".") {
-            buffer.writeInteger(UInt8(label.utf8.count))
-            buffer.writeString(String(label))
-        }
-        buffer.writeBytes([0, 0, 1, 0, 1])
-        return buffer
-    }
-
-    @Test func `a response must have the ID and the question of its query`() throws {
-        let query = try #require(DNSQuestion(message("web.consul")))
-        let response = try #require(DNSQuestion(message("WEB.consul", id: 9, flags: 0x8580)))
-        #expect(response.answers(query, id: 9))
-        #expect(!response.answers(query, id: 7))
-        let other = try #require(DNSQuestion(message("api.consul", id: 9, flags: 0x8580)))
-        #expect(!other.answers(query, id: 9))
-        #expect(!query.answers(query, id: 7))
-        #expect(DNSQuestion(ByteBuffer(string: "short")) == nil)
-    }
-
-    @Test func `a failure repeats the question`() throws {
-        let failure = DNSQuestion.failure(of: message("web.consul"))
-        let parsed = try #require(DNSQuestion(failure))
-        #expect(parsed.isResponse && parsed.id == 7)
-        #expect(parsed.question == DNSQuestion(message("web.consul"))?.question)
-        #expect(failure.getInteger(at: 2, as: UInt16.self) == 0x8102)
-    }
-}

@@ -192,8 +192,8 @@ extension KeyGroup {
         ),
         KeyGroup(
             .absent("responses come from a server's state, not from a cache"),
-            text: "discovery_max_stale dns_config.cache_max_age",
-            flag: "dns_config.use_cache http_config.use_cache",
+            text: "discovery_max_stale",
+            flag: "http_config.use_cache",
             integer: "cache.entry_fetch_max_burst",
             number: "cache.entry_fetch_rate cache.entry_fetch_rate_limit"
         ),

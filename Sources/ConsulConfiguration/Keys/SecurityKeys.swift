@@ -29,7 +29,6 @@ extension KeyGroup {
         KeyGroup(
             .absent("certificates come from files"),
             text: "auto_config.intro_token auto_config.intro_token_file",
-            flag: "auto_encrypt.allow_tls",
             texts: """
                 auto_config.dns_sans auto_config.ip_sans auto_config.server_addresses
                 auto_encrypt.dns_san auto_encrypt.ip_san

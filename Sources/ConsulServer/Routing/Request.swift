@@ -51,8 +51,6 @@ struct Request {
     var accept = AcceptedFormats()
     /// Set by `TokenGate`; nil if ACLs are disabled, or the endpoint needs no right.
     var authorizer: Authorizer?
-    /// Whether the request is for a list that the client may not read.
-    var hidesRows = false
     /// Whether the wait of `HandlerAction.wait` is over.
     var hasWaited = false
 

@@ -71,6 +71,8 @@ enum Routes {
             flags: .catalogRead, query: CatalogHandler.node),
         Route(["/v1/catalog/node-services/"], needs: .rows(of: .node),
             flags: .catalogRead, query: CatalogHandler.nodeServices),
+        Route(["/v1/internal/address/"], needs: .rows(of: .node),
+            flags: .catalogRead, query: AddressHandler.owner),
     ]
 
     private static let health: [Route] = [
@@ -164,6 +166,8 @@ enum Routes {
             flags: .local, handler: AgentMembership.join),
         Route(["/v1/roost/agents/alive"], methods: .put, needs: .write(.node, on: .ownNode),
             flags: .local, handler: AgentMembership.renew),
+        Route(["/v1/roost/agents/servers"], methods: .get, needs: .nothing,
+            flags: [.local, .stateless], respond: ServerAddresses.list),
     ]
 
     private static let status: [Route] = [

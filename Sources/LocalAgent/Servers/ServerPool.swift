@@ -283,6 +283,9 @@ final class ServerPool {
         }
     }
 
+    /// Whether requests share a connection.
+    var isMultiplexed: Bool { false }
+
     var connectionCount: Int { links.values.reduce(0) { $0 + $1.all.count } }
 }
 

@@ -52,17 +52,6 @@ package struct SecuritySettings: Sendable {
             ofChecks = ClientTLS(credentials: credentials, options: options)
         }
         try check()
-        warnings += agentWarnings(in: settings)
-    }
-
-    private func agentWarnings(in settings: ResolvedSettings) -> [String] {
-        let isVerifying =
-            settings.bool(.tlsVerifyOutgoing) || settings.bool(.tlsVerifyServerHostname)
-        guard isVerifying, settings.port(.dnsPort) != nil else { return [] }
-        return [
-            "DNS queries are passed to the servers without TLS; to rule that out, turn DNS off "
-                + "with ports.dns = -1 or \(Setting.dnsPort.flag)=-1"
-        ]
     }
 
     /// The peer keys; reads their file.

@@ -46,7 +46,7 @@ extension Setting {
         "aclDnsToken",
         topic: .access,
         kind: .text(""),
-        for: .servers,
+        for: .both,
         trait: .secret,
         consul: .key("acl.tokens.dns", as: .combined),
         help: "Token secret for DNS queries; empty: --acl-default-token."

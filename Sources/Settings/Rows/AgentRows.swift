@@ -16,8 +16,7 @@ extension Setting {
         topic: .agent,
         kind: .text(""),
         for: .agents,
-        help:
-            "DNS addresses of servers, HOST:PORT, comma-separated; empty: port 8600 of all servers."
+        help: "Has no effect: an agent answers DNS queries itself."
     )
 
     package static let aclAgentToken = Setting(

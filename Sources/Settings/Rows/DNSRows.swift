@@ -4,6 +4,7 @@ extension Setting {
         dnsServiceTtlSeconds, dnsServiceTtls, dnsUdpAnswerLimit, dnsEnableTruncate,
         dnsAddressLimit, dnsRecursors, dnsRecursorStrategy, dnsRecursorTimeoutMilliseconds,
         dnsNodeMetaTxt, dnsDisableCompression, dnsAllowStale, dnsMaxStaleSeconds,
+        dnsUseCache, dnsCacheMaxAgeSeconds,
         dnsSoaMinTtlSeconds, dnsSoaRefreshSeconds, dnsSoaRetrySeconds, dnsSoaExpireSeconds,
     ]
 
@@ -48,7 +49,7 @@ extension Setting {
         "dnsOnlyPassing",
         topic: .dns,
         kind: .bool(false),
-        for: .servers,
+        for: .both,
         consul: .key("dns_config.only_passing"),
         help: "true: also omit instances with warning checks."
     )
@@ -57,7 +58,7 @@ extension Setting {
         "dnsNodeTtlSeconds",
         topic: .dns,
         kind: .number(0, in: 0...Int(Int32.max)),
-        for: .servers,
+        for: .both,
         consul: .key("dns_config.node_ttl", as: .seconds),
         help: "TTL of DNS node records."
     )
@@ -66,7 +67,7 @@ extension Setting {
         "dnsServiceTtlSeconds",
         topic: .dns,
         kind: .number(0, in: 0...Int(Int32.max)),
-        for: .servers,
+        for: .both,
         consul: .key("dns_config.service_ttl", as: .combined),
         help: "TTL of DNS service records."
     )
@@ -75,7 +76,7 @@ extension Setting {
         "dnsServiceTtls",
         topic: .dns,
         kind: .text(""),
-        for: .servers,
+        for: .both,
         consul: .key("dns_config.service_ttl", as: .combined),
         help: "TTL of some services, NAME=SECONDS,...; a NAME may end in * as a prefix."
     )
@@ -84,7 +85,7 @@ extension Setting {
         "dnsUdpAnswerLimit",
         topic: .dns,
         kind: .number(3, in: 1...8),
-        for: .servers,
+        for: .both,
         consul: .key("dns_config.udp_answer_limit", as: .combined),
         help: "Maximum records in a UDP response to a client without EDNS."
     )
@@ -93,7 +94,7 @@ extension Setting {
         "dnsEnableTruncate",
         topic: .dns,
         kind: .bool(false),
-        for: .servers,
+        for: .both,
         consul: .key("dns_config.enable_truncate"),
         help: "true: set the TC flag on truncated UDP responses."
     )
@@ -102,7 +103,7 @@ extension Setting {
         "dnsAddressLimit",
         topic: .dns,
         kind: .number(0, in: 0...65_535),
-        for: .servers,
+        for: .both,
         consul: .key("dns_config.a_record_limit"),
         help: "Maximum addresses in a response; 0: no limit."
     )
@@ -139,7 +140,7 @@ extension Setting {
         "dnsNodeMetaTxt",
         topic: .dns,
         kind: .bool(true),
-        for: .servers,
+        for: .both,
         consul: .key("dns_config.enable_additional_node_meta_txt"),
         help: "false: node metadata only in responses to TXT and ANY queries."
     )
@@ -148,7 +149,7 @@ extension Setting {
         "dnsDisableCompression",
         topic: .dns,
         kind: .bool(false),
-        for: .servers,
+        for: .both,
         consul: .key("dns_config.disable_compression"),
         help: "true: write names in DNS responses in full."
     )
@@ -157,7 +158,7 @@ extension Setting {
         "dnsAllowStale",
         topic: .dns,
         kind: .bool(true),
-        for: .servers,
+        for: .both,
         consul: .key("dns_config.allow_stale"),
         help: "false: answer only with the leader's confirmation, and SERVFAIL without a leader."
     )
@@ -166,16 +167,34 @@ extension Setting {
         "dnsMaxStaleSeconds",
         topic: .dns,
         kind: .number(0, in: 0...Int(Int32.max)),
-        for: .servers,
+        for: .both,
         consul: .key("dns_config.max_stale", as: .seconds),
         help: "Answer SERVFAIL once no leader was heard for this long; 0: never."
+    )
+
+    package static let dnsUseCache = Setting(
+        "dnsUseCache",
+        topic: .dns,
+        kind: .bool(false),
+        for: .agents,
+        consul: .key("dns_config.use_cache"),
+        help: "true: answer from the cache also while no server answers."
+    )
+
+    package static let dnsCacheMaxAgeSeconds = Setting(
+        "dnsCacheMaxAgeSeconds",
+        topic: .dns,
+        kind: .number(0, in: 0...Int(Int32.max)),
+        for: .agents,
+        consul: .key("dns_config.cache_max_age", as: .seconds),
+        help: "How long --dns-use-cache answers without a server; 0: three days."
     )
 
     package static let dnsSoaMinTtlSeconds = Setting(
         "dnsSoaMinTtlSeconds",
         topic: .dns,
         kind: .number(0, in: 0...Int(Int32.max)),
-        for: .servers,
+        for: .both,
         consul: .key("dns_config.soa.min_ttl"),
         help: "How long caches may keep that a name does not exist."
     )
@@ -184,7 +203,7 @@ extension Setting {
         "dnsSoaRefreshSeconds",
         topic: .dns,
         kind: .number(3600, in: 0...Int(Int32.max)),
-        for: .servers,
+        for: .both,
         consul: .key("dns_config.soa.refresh"),
         help: "Refresh time of the SOA record."
     )
@@ -193,7 +212,7 @@ extension Setting {
         "dnsSoaRetrySeconds",
         topic: .dns,
         kind: .number(600, in: 0...Int(Int32.max)),
-        for: .servers,
+        for: .both,
         consul: .key("dns_config.soa.retry"),
         help: "Retry time of the SOA record."
     )
@@ -202,7 +221,7 @@ extension Setting {
         "dnsSoaExpireSeconds",
         topic: .dns,
         kind: .number(86_400, in: 0...Int(Int32.max)),
-        for: .servers,
+        for: .both,
         consul: .key("dns_config.soa.expire"),
         help: "Expiry time of the SOA record."
     )

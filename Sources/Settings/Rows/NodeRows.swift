@@ -54,9 +54,9 @@ extension Setting {
         "peerPort",
         topic: .node,
         kind: .number(8300, in: 0...65_535),
-        for: .servers,
+        for: .both,
         consul: .key("ports.server"),
-        help: "Port for the other nodes; 0: any free port."
+        help: "A server's port for other nodes and agents; 0: any free port."
     )
 
     package static let cluster = Setting(

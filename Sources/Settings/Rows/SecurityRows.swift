@@ -2,7 +2,7 @@ extension Setting {
     static let securityRows: [Setting] = [
         httpsBind, tlsCert, tlsKey, tlsCa, tlsMinVersion, tlsCipherSuites, tlsVerifyOutgoing,
         tlsVerifyServerHostname, httpsPort, httpsClientAuth, zookeeperSecurePort,
-        zookeeperClientAuth, peerTls, peerKey, peerKeyFile, peerKeyVerifyIncoming,
+        zookeeperClientAuth, peerTls, peerAgents, peerKey, peerKeyFile, peerKeyVerifyIncoming,
         peerKeyVerifyOutgoing, enableAgentTlsForChecks,
     ]
 
@@ -123,21 +123,30 @@ extension Setting {
         help: "Mutual TLS between nodes: off, accept, dial or require."
     )
 
+    package static let peerAgents = Setting(
+        "peerAgents",
+        topic: .security,
+        kind: .choice(["on", "uncertified", "off"]),
+        for: .servers,
+        consul: .key("auto_encrypt.allow_tls", as: .combined),
+        help: "Agents on the peer port: on, off, or uncertified: they need no certificate."
+    )
+
     package static let peerKey = Setting(
         "peerKey",
         topic: .security,
         kind: .text(""),
-        for: .servers,
+        for: .both,
         trait: .secret,
         consul: .key("encrypt", as: .combined),
-        help: "Secret that nodes must prove to each other, in base64; several: comma-separated."
+        help: "Secret that nodes and agents must prove, in base64; several: comma-separated."
     )
 
     package static let peerKeyFile = Setting(
         "peerKeyFile",
         topic: .security,
         kind: .text(""),
-        for: .servers,
+        for: .both,
         help: "File with such keys, one a line; wins over --peer-key."
     )
 
@@ -154,7 +163,7 @@ extension Setting {
         "peerKeyVerifyOutgoing",
         topic: .security,
         kind: .bool(true),
-        for: .servers,
+        for: .both,
         consul: .key("encrypt_verify_outgoing"),
         help: "false: also connect to nodes that lack the key."
     )

@@ -230,7 +230,7 @@ public struct ReferenceCheck: ~Escapable {
             let text = "\(all) \(name), \(listed) of them listed by service"
             guard flaw(StateFlaw("catalog", text)) else { return false }
         }
-        return true
+        return try view.catalogIndexFlaws().allSatisfy(flaw)
     }
 
     private func checkLeases() throws(StateError) -> Bool {
