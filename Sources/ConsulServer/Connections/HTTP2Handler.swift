@@ -118,7 +118,8 @@ final class HTTP2Handler: ChannelInboundHandler, LoopClient {
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
         // The library has reset the stream of any other error of its own.
-        guard failure.hasFailed || !(error is any NIOHTTP2Error) else { return }
+        let isOfHTTP2 = error is any NIOHTTP2Error || error is NIOHTTP2Errors.StreamError
+        guard failure.hasFailed || !isOfHTTP2 else { return }
         state = .closing
         context.close(promise: nil)
     }
@@ -200,7 +201,7 @@ final class HTTP2Handler: ChannelInboundHandler, LoopClient {
         let frames = outbox
         outbox = []
         for (frame, promise) in frames {
-            guard frame.streamID == .rootStream || streams[frame.streamID] != nil else {
+            guard isDue(frame) else {
                 promise?.fail(ChannelError.ioOnClosedChannel)
                 continue
             }
@@ -208,6 +209,13 @@ final class HTTP2Handler: ChannelInboundHandler, LoopClient {
         }
         context.flush()
         if state == .draining, streams.isEmpty { closeAfterWriting() }
+    }
+
+    /// Not if its stream has closed meanwhile, or needs no more window.
+    private func isDue(_ frame: HTTP2Frame) -> Bool {
+        guard let stream = streams[frame.streamID] else { return frame.streamID == .rootStream }
+        if case .windowUpdate = frame.payload { return !stream.isRequestComplete }
+        return true
     }
 
     func completed(tag: UInt32, _ completion: Completion) {}

@@ -17,14 +17,15 @@ package struct SettingChanges: Sendable {
     private func reloaded(in new: ResolvedSettings) -> [Setting] {
         switch started.role {
         case .server:
-            [.logLevel, .peerKey, .peerKeyFile, .peerKeyVerifyIncoming, .peerKeyVerifyOutgoing]
+            [.logLevel, .peerKeyVerifyIncoming] + Self.keys
         case .agent:
             // An agent takes other files, but does not turn TLS on or off.
-            [.logLevel, .aclDefaultToken, .aclAgentToken, .nodeMeta]
+            [.logLevel, .aclDefaultToken, .aclAgentToken, .nodeMeta] + Self.keys
                 + (Self.usesTLS(started) == Self.usesTLS(new) ? Self.tlsFiles : [])
         }
     }
 
+    private static let keys: [Setting] = [.peerKey, .peerKeyFile, .peerKeyVerifyOutgoing]
     private static let tlsFiles: [Setting] = [.tlsCa, .tlsCert, .tlsKey]
 
     private static func usesTLS(_ settings: ResolvedSettings) -> Bool {
