@@ -36,7 +36,8 @@ def rows(value: object, is_hidden) -> object:
         return value
     members = {name: rows(member, is_hidden) for name, member in value.items()
                if (name in MEMBERS or not name[:1].isupper()) and not is_hidden(name)}
-    return {name: member for name, member in members.items() if member or not name[:1].isupper()}
+    return {name: member for name, member in members.items()
+            if member or not name[:1].isupper() or (name, member) == ("Services", {})}
 
 
 def sort_key(row: object) -> str:
