@@ -5,13 +5,8 @@ import Replica
 
 /// Checks in registrations: which of them a server takes, and what the catalog keeps.
 enum AgentCheckDefinition {
-    /// The response to checks that this server cannot run, or not yet; nil: it can.
+    /// The response to checks that this server cannot run yet; nil: it can.
     static func refusal(of checks: [CheckBody], on loop: ConsulLoop) -> HandlerAction? {
-        for check in checks {
-            if let text = check.probe.refusal(allowsScripts: loop.settings.allowsScripts) {
-                return .respond(.text(500, text))
-            }
-        }
         guard checks.contains(where: \.probe.isRun), loop.replica.status.level < .two else {
             return nil
         }
@@ -68,38 +63,7 @@ extension CheckDefinition {
 
     var hasCommand: Bool { decodedProbe?.arguments.isEmpty == false }
 
-    fileprivate var decodedProbe: CheckProbe? {
+    var decodedProbe: CheckProbe? {
         probe.flatMap { try? CheckProbe(definition: $0.bytes) }
-    }
-}
-
-extension JSONWriter {
-    /// A check in /v1/agent/checks, with how it is run.
-    mutating func localCheck(_ record: CheckRecord) {
-        let check = record.definition
-        guard let probe = check.decodedProbe?.withoutSecrets else { return agentCheck(record) }
-        beginObject()
-        member("Node", check.node)
-        member("CheckID", check.id)
-        member("Name", check.name)
-        member("Status", check.status.text)
-        member("Notes", check.notes)
-        member("Output", check.output)
-        member("ServiceID", check.serviceID)
-        member("ServiceName", check.serviceName)
-        name("ServiceTags")
-        texts(check.serviceTags ?? [])
-        member("Type", check.type)
-        for (name, duration) in [("Interval", probe.interval), ("Timeout", probe.timeout)] {
-            let isGiven = duration.nanoseconds != 0
-            member(name, isGiven ? ByteString(duration.description) : "")
-        }
-        member("ExposedPort", UInt64(0))
-        name("Definition")
-        let definition = probe.definitionJSON()
-        raw(definition.isEmpty ? Array("{}".utf8) : definition)
-        member("CreateIndex", UInt64(0))
-        member("ModifyIndex", UInt64(0))
-        endObject()
     }
 }

@@ -1,168 +1,139 @@
+import AgentAPI
 import Bytes
 import Commands
 import ConsulACL
 import ConsulProtocol
+import NIOCore
 import Replica
 import StateMachine
 
-/// /v1/agent/: services and checks of this node's programs.
-///
-/// Consul's agent keeps them in files and copies them to the catalog. Here the catalog's entries of
-/// this node are the only copy, so nothing has to be synchronized. The server's own service and
-/// check are not listed. A call for one ID can also mean what another server's node has, see
-/// `AgentPlacement`.
+/// /v1/agent/ at a server: serves the routes of `AgentAPI` from `AgentCatalog`.
 enum AgentHandler {
     /// The server's own service and check in the catalog.
-    static let ownService: ByteString = "consul"
-    static let ownCheck: ByteString = "serfHealth"
+    static let ownService = ServiceDefinition.ofServers
+    static let ownCheck = CheckDefinition.ofAgent
 
-    static func metrics(_ request: Request, on loop: ConsulLoop) -> HandlerAction {
-        .collect(request.accept.wantsPrometheus(request.parameters) ? .prometheus : .json)
+    static let routes: [Route] = AgentRoute.allCases.filter(\.isServedByServers).map(row)
+
+    private typealias Input = (request: AgentRequest, call: AgentCall)
+
+    private static func row(of route: AgentRoute) -> Route {
+        Route(
+            [route.path],
+            methods: route.method == .get ? .get : .put,
+            needs: Need<Input>.decoded(requirement),
+            flags: flags(of: route),
+            metric: metric(of: route),
+            decode: { (request: Request, loop: ConsulLoop) throws(Response) -> Input in
+                try decode(request, of: route, on: loop)
+            },
+            handler: handle
+        )
     }
 
-    static func reload(_ request: Request, on loop: ConsulLoop) -> HandlerAction { .reload }
-
-    static func localServices(_ loop: ConsulLoop) throws(StateError) -> [ServiceRecord] {
-        let node = loop.place.node
-        let all = try loop.replica.read { view throws(StateError) in try view.services(node: node) }
-        return all.filter { $0.definition.id != ownService }
-    }
-
-    /// The checks of this server's node, without that of the server itself.
-    static func localChecks(_ loop: ConsulLoop) throws(StateError) -> [CheckRecord] {
-        let node = loop.place.node
-        let all = try loop.replica.read { view throws(StateError) in try view.checks(node: node) }
-        return all.filter { $0.definition.id != ownCheck }
-    }
-
-    static func nodeChecks(
-        of services: [ByteString],
-        node: ByteString,
-        on loop: ConsulLoop
-    ) throws(StateError) -> NodeChecks {
-        try loop.replica.read { view throws(StateError) in
-            try view.checks(node: node, services: services)
+    private static func flags(of route: AgentRoute) -> Route.Flags {
+        let scope: Route.Flags = route.ignoresNamespace ? .local : .ignoresDatacenter
+        return switch route {
+        case .version, .host, .metrics: [scope, .stateless]
+        case .serviceRegister, .checkRegister, .forceLeave: [scope, .writesDefinitions]
+        default: scope
         }
     }
 
-    static func decodeFilter(
+    private static func metric(of route: AgentRoute) -> Route.Metric? {
+        switch route {
+        case .serviceRegister, .checkRegister: .registrations
+        case .serviceDeregister, .checkDeregister: .deregistrations
+        default: nil
+        }
+    }
+
+    private static func decode(
         _ request: Request,
-        schema: FilterSchema,
+        of route: AgentRoute,
         on loop: ConsulLoop
-    ) throws(Response) -> Filter? {
-        let text = request.parameters.first("filter")
-        if text.isEmpty { return nil }
-        do throws(DecodeError) {
-            return try Filter(text, schema: schema, limits: loop.limits)
+    ) throws(Response) -> Input {
+        let own = AgentRequest(
+            route: route,
+            suffix: request.suffixName,
+            parameters: request.parameters,
+            accept: request.accept
+        )
+        let body = request.body ?? ByteBuffer()
+        do throws(AgentResponse) {
+            return (own, try own.decode(body: body.readableBytesSpan, limits: loop.limits))
         } catch {
-            throw Response.text(500, error.text)
+            throw Response(error)
         }
     }
 
-    static func decodeServiceFilter(
-        _ request: Request,
+    private static func requirement(
+        of input: Input,
+        for request: Request,
         on loop: ConsulLoop
-    ) throws(Response) -> Filter? {
-        try decodeFilter(request, schema: Schemas.agentService, on: loop)
+    ) throws(StateError) -> Requirement {
+        let catalog = AgentCatalog(client: request.client, loop: loop)
+        switch try catalog.requirement(of: input.call, for: input.request) {
+        case .rights(let rights):
+            guard let first = rights.first else { return .nothing }
+            return .right(rights.first { !request.allows($0) } ?? first)
+        case .missing(let right, let response):
+            // A follower may not have yet what another server has just registered.
+            let wait = input.call.isChange ? request.wait(for: .leader, on: loop) : nil
+            return .missing(right, otherwise: wait ?? .respond(Response(response)))
+        }
     }
 
-    static func services(
-        _ filter: Filter?,
+    private static func handle(
+        _ input: Input,
         for request: Request,
         on loop: ConsulLoop
     ) throws(StateError) -> HandlerAction {
-        var json = JSONWriter()
-        var hasHidden = false
-        json.beginObject()
-        for service in try localServices(loop).map(\.definition) {
-            var element = JSONWriter()
-            element.agentService(service, datacenter: ByteString(loop.settings.datacenter))
-            guard admits(filter, json: element.bytes) else { continue }
-            guard request.allows(AccessRight(.service, .read, on: service.name)) else {
-                hasHidden = true
-                continue
+        // Changes compare with the newest state, not a follower's: a check that the leader has just
+        // made critical must become passing again by an entry.
+        if input.call.isChange, let wait = request.wait(for: .leader, on: loop) { return wait }
+        let catalog = AgentCatalog(client: request.client, loop: loop)
+        switch try catalog.outcome(of: input.call, for: request.caller) {
+        case .respond(let response): return .respond(Response(response))
+        case .wait(let service, _, var options):
+            let subject = StateQuery.Subject.agentService(
+                node: service.node,
+                id: service.definition.id
+            )
+            options.index = try loop.replica.read { view throws(StateError) in
+                try view.nodeIndex(service.node)
             }
-            json.name(escaping: service.id)
-            json.raw(element.bytes)
+            return QueryRequest(query: StateQuery(subject: subject), options: options)
+                .action(for: request)
+        case .change(let change): return try AgentChanges.action(change, for: request, on: loop)
+        case .operate(let operation): return try perform(operation, for: request, on: loop)
         }
-        json.endObject()
-        return list(json.bytes, hasHidden: hasHidden, for: request)
     }
 
-    static func decodeCheckFilter(
-        _ request: Request,
-        on loop: ConsulLoop
-    ) throws(Response) -> Filter? {
-        try decodeFilter(request, schema: Schemas.check, on: loop)
-    }
-
-    static func checks(
-        _ filter: Filter?,
+    private static func perform(
+        _ operation: AgentOperation,
         for request: Request,
         on loop: ConsulLoop
     ) throws(StateError) -> HandlerAction {
-        var json = JSONWriter()
-        var hasHidden = false
-        json.beginObject()
-        for check in try localChecks(loop) {
-            var element = JSONWriter()
-            element.localCheck(check)
-            guard admits(filter, json: element.bytes) else { continue }
-            guard request.allows(AccessRight(.read, toCheck: check.definition)) else {
-                hasHidden = true
-                continue
-            }
-            json.name(escaping: check.definition.id)
-            json.raw(element.bytes)
-        }
-        json.endObject()
-        return list(json.bytes, hasHidden: hasHidden, for: request)
-    }
-
-    /// - Parameter hasHidden: whether rows that the client may not read were left out.
-    static func list(_ json: [UInt8], hasHidden: Bool, for request: Request) -> HandlerAction {
-        var response = Response.json(json)
-        response.head.isFiltered = hasHidden && request.reportsFiltering
-        return .respond(response)
-    }
-
-    static func admits(_ filter: Filter?, json: [UInt8]) -> Bool {
-        guard let filter else { return true }
-        guard let value = try? JSONParser.parse(json.rawSpan, depthMax: 64) else { return false }
-        return filter.matches(value)
-    }
-
-    static func notFound(service id: ByteString) -> Response {
-        .text(404, "unknown service ID: \(id)")
-    }
-
-    static func decodeWait(
-        _ request: Request,
-        on loop: ConsulLoop
-    ) throws(Response) -> ReadOptions {
-        do throws(DecodeError) {
-            return try ReadOptions(waiting: request.parameters, limits: loop.limits)
-        } catch {
-            throw Response.text(400, error.text)
+        switch operation {
+        case .metrics(let asPrometheus): .collect(asPrometheus ? .prometheus : .json)
+        case .reload: .reload
+        case .leave: .respond(AgentMembership.leave(loop))
+        case .join(let address): AgentMembership.join(address, on: loop)
+        case .forceLeave: try AgentMembership.forceLeave(request, on: loop)
+        case .members(let isWAN, let filter):
+            .respond(try AgentMembers.list(isWAN: isWAN, filter: filter, for: request, on: loop))
+        case .setToken: preconditionFailure("a server has no row for it")
         }
     }
+}
 
-    /// One service. `?hash=` waits until its contents change.
-    static func service(
-        _ options: ReadOptions,
-        for request: Request,
-        on loop: ConsulLoop
-    ) throws(StateError) -> HandlerAction {
-        var options = options
-        let id = request.suffixName
-        let node = try AgentPlacement.service(id, for: request, on: loop)?.node ?? loop.place.node
-        let query = StateQuery(subject: .agentService(node: node, id: id))
-        options.index = 0
-        let wanted = request.parameters.isEmpty ? "" : request.parameters.first("hash")
-        if !wanted.isEmpty {
-            let evaluation = Evaluator.evaluate(query, on: loop)
-            if evaluation.response.head.contentHash == wanted { options.index = evaluation.index }
-        }
-        return .ask(query, options)
+extension Request {
+    var caller: AgentCaller {
+        authorizer.map { AgentCaller(accessor: $0.accessor, rights: $0.rights) } ?? .unrestricted
     }
+}
+
+extension Response {
+    init(_ response: AgentResponse) { self.init(head: response.head, body: response.body) }
 }

@@ -1,107 +1,57 @@
+import AgentAPI
 import Bytes
 import Commands
-import ConsulACL
 import ConsulProtocol
 import Replica
 import StateMachine
 
 /// /v1/agent/members: servers and agents, and whether they are alive.
 enum AgentMembers {
-    private struct Member {
-        var name: ByteString
-        var address: ByteString
-        var port = 0
-        var id: ByteString = ""
-        var status = Status.alive
-        var isServer = false
-    }
-
-    /// Serf's numbers.
-    private enum Status: Int {
-        case alive = 1
-        case left = 3
-        case failed = 4
-    }
-
-    struct Input {
-        var isWAN: Bool
-        var filter: Filter?
-    }
-
-    static func decode(_ request: Request, on loop: ConsulLoop) throws(Response) -> Input {
-        // `consul members` sends "_all".
-        let segment = request.parameters.first("segment")
-        let isWAN = !request.parameters.first("wan").isEmpty
-        if !segment.isEmpty && segment != "_all" {
-            if isWAN { throw Response.text(400, "Cannot provide a segment with wan=true") }
-            throw Response.text(500, "Network segments are not supported in this version of Consul")
-        }
-        let filter = try AgentHandler.decodeFilter(request, schema: Schemas.member, on: loop)
-        return Input(isWAN: isWAN, filter: filter)
-    }
-
     /// Lists Raft's members, not the instances of the service "consul", which anybody may register.
-    static func handle(
-        _ input: Input,
+    static func list(
+        isWAN: Bool,
+        filter: Filter?,
         for request: Request,
         on loop: ConsulLoop
-    ) throws(StateError) -> HandlerAction {
+    ) throws(StateError) -> Response {
         let servers = try servers(loop)
-        let members = input.isWAN ? servers : servers + (try agents(loop))
-        var json = JSONWriter()
-        var hasHidden = false
-        json.beginArray()
-        // As `consul members` shows them.
-        for var member in members.sorted(by: { $0.name < $1.name }) {
-            let isReadable = request.allows(AccessRight(.node, .read, on: member.name))
-            if input.isWAN {
-                member.name = ByteString("\(member.name.text).\(loop.settings.datacenter)")
-            }
-            var element = JSONWriter()
-            write(member, isOnly: servers.count == 1, settings: loop.settings, to: &element)
-            guard AgentHandler.admits(input.filter, json: element.bytes) else { continue }
-            if isReadable { json.raw(element.bytes) } else { hasHidden = true }
-        }
-        json.endArray()
-        return AgentHandler.list(json.bytes, hasHidden: hasHidden, for: request)
-    }
-
-    /// This node.
-    static func own(_ loop: ConsulLoop, to json: inout JSONWriter) {
-        let settings = loop.settings
-        let member = Member(
-            name: ByteString(settings.nodeName),
-            address: ByteString(settings.address),
-            port: settings.peerPort,
-            id: settings.catalogNodeID,
-            isServer: true
-        )
-        write(member, isOnly: loop.status.isAlone, settings: loop.settings, to: &json)
+        let members = isWAN ? servers : servers + (try agents(loop))
+        let response = tags(loop.settings, hasOneServer: servers.count == 1)
+            .list(members, isWAN: isWAN, filter: filter, for: request.caller, limits: loop.limits)
+        return Response(response)
     }
 
     /// The JSON of servers that have no cluster yet.
     static func list(_ servers: [ReplicaStatus.Server], _ settings: ConsulSettings) -> [UInt8] {
-        var json = JSONWriter()
-        json.beginArray()
-        for server in servers {
-            write(member(server), isOnly: false, settings: settings, to: &json)
-        }
-        json.endArray()
-        return json.bytes
+        tags(settings, hasOneServer: false).list(
+            servers.map(member),
+            isWAN: false,
+            filter: nil,
+            for: .unrestricted,
+            limits: settings.limits
+        ).body
     }
 
-    private static func member(_ server: ReplicaStatus.Server) -> Member {
-        let address = HostPort(server.address)
-        return Member(
-            name: ByteString(server.name),
-            address: ByteString(address?.host ?? server.address),
-            port: address?.port ?? 0,
-            isServer: true
+    private static func tags(_ settings: ConsulSettings, hasOneServer: Bool) -> MemberTags {
+        MemberTags(
+            datacenter: ByteString(settings.datacenter),
+            hasACLs: settings.tokens.isEnabled,
+            hasOneServer: hasOneServer
         )
     }
 
-    private static func servers(_ loop: ConsulLoop) throws(StateError) -> [Member] {
-        var members: [Member] = []
+    private static func member(_ server: ReplicaStatus.Server) -> AgentMember {
+        let address = HostPort(server.address)
+        return AgentMember(
+            name: ByteString(server.name),
+            address: ByteString(address?.host ?? server.address),
+            id: "",
+            peerPort: address?.port ?? 0
+        )
+    }
+
+    private static func servers(_ loop: ConsulLoop) throws(StateError) -> [AgentMember] {
+        var members: [AgentMember] = []
         for server in loop.status.servers {
             let name = ByteString(server.name)
             let (node, check) = try loop.replica.read { view throws(StateError) in
@@ -121,68 +71,30 @@ enum AgentMembers {
     }
 
     /// Agents, and those that left lately.
-    private static func agents(_ loop: ConsulLoop) throws(StateError) -> [Member] {
+    private static func agents(_ loop: ConsulLoop) throws(StateError) -> [AgentMember] {
         let servers = [loop.place] + loop.otherPlaces
-        return try loop.replica.read { view throws(StateError) -> [Member] in
-            var members: [Member] = []
+        return try loop.replica.read { view throws(StateError) -> [AgentMember] in
+            var members: [AgentMember] = []
             for record in try view.nodes() {
                 let name = record.definition.name
                 guard !servers.contains(where: { $0.node == name }),
                     let (node, check) = try AgentMembership.agent(name, in: view)
                 else { continue }
-                var member = Member(name: name, address: node.address, id: node.id)
+                var member = AgentMember(name: name, address: node.address, id: node.id)
                 if check.status == .critical { member.status = .failed }
                 members.append(member)
             }
+            var names = Set(members.map(\.name))
             for server in servers {
                 let own = try view.service(node: server.node, id: AgentHandler.ownService)
-                for departure in own?.definition.departures ?? []
-                where !members.contains(where: { $0.name == departure.name }) {
-                    members.append(
-                        Member(
-                            name: departure.name,
-                            address: departure.address,
-                            id: departure.id,
-                            status: .left
-                        )
-                    )
+                for gone in own?.definition.departures ?? [] where names.insert(gone.name).inserted
+                {
+                    var member = AgentMember(name: gone.name, address: gone.address, id: gone.id)
+                    member.status = .left
+                    members.append(member)
                 }
             }
             return members
         }
-    }
-
-    private static func write(
-        _ member: Member,
-        isOnly: Bool,
-        settings: ConsulSettings,
-        to json: inout JSONWriter
-    ) {
-        json.beginObject()
-        json.member("Name", member.name)
-        json.member("Addr", member.address)
-        json.member("Port", member.port)
-        AgentIdentity.table("Tags", to: &json) { json in
-            let acls = settings.tokens.isEnabled ? "1" : "0"
-            let ofServers = ["bootstrap", "ft_fs", "port", "raft_vsn"]
-            for (name, value) in [
-                ("acls", acls), ("bootstrap", "1"), ("build", "\(settings.version):"),
-                ("dc", settings.datacenter), ("ft_fs", "1"), ("id", member.id.text),
-                ("port", "\(member.port)"), ("raft_vsn", "3"),
-                ("role", member.isServer ? "consul" : "node"), ("segment", ""), ("vsn", "2"),
-                ("vsn_max", "3"), ("vsn_min", "2"),
-            ] where member.isServer || !ofServers.contains(name) {
-                if name != "bootstrap" || isOnly {
-                    AgentIdentity.text(name, value: value, to: &json)
-                }
-            }
-        }
-        for (name, value) in [
-            ("Status", member.status.rawValue), ("ProtocolMin", 1), ("ProtocolMax", 5),
-            ("ProtocolCur", 2), ("DelegateMin", 2), ("DelegateMax", 5), ("DelegateCur", 4),
-        ] {
-            json.member(name, value)
-        }
-        json.endObject()
     }
 }

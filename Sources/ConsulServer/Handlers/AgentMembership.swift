@@ -1,5 +1,7 @@
+import AgentAPI
 import Bytes
 import Commands
+import ConsulACL
 import ConsulProtocol
 import Replica
 import StateMachine
@@ -9,6 +11,11 @@ import StateMachine
 /// An agent's node is alive as long as its check serfHealth is renewed. The leader makes the check
 /// critical when heartbeats stop, and later deregisters the node (`LeaseLoader`).
 enum AgentMembership {
+    /// An agent renews its own node, not this server's.
+    static func renewalRequirement(_ request: Request, on loop: ConsulLoop) -> Requirement {
+        .right(AccessRight(.node, .write, on: ByteString(request.parameters.first("node"))))
+    }
+
     /// /v1/roost/agents/alive: an agent's heartbeat. No log entry, unless the agent was taken for
     /// dead. An unknown agent registers its node anew. One with another ID renews nothing.
     static func renew(
@@ -128,13 +135,12 @@ enum AgentMembership {
         return isKnown ? operations : nil
     }
 
-    static let noOtherDatacenters = "there are no other datacenters to join"
+    static let noOtherDatacenters = AgentCall.noOtherDatacenters
     private static let gossipPort = 8301
 
     /// /v1/agent/join: a server that has no cluster joins this one when it hears of it.
-    static func join(_ request: Request, on loop: ConsulLoop) -> HandlerAction {
-        if request.parameters.has("wan") { return .respond(.text(500, noOtherDatacenters)) }
-        let address = peer(String(decoding: request.suffix, as: UTF8.self), loop.settings)
+    static func join(_ text: String, on loop: ConsulLoop) -> HandlerAction {
+        let address = peer(text, loop.settings)
         let isMember = loop.status.servers.contains { server in
             let known = HostPort(server.address)
             return server.name == address.host
@@ -157,7 +163,7 @@ enum AgentMembership {
 
     /// /v1/agent/leave, at a server. Its data directory could not return to the cluster, so only
     /// `roost raft remove` removes it.
-    static func leave(_ request: Request, on loop: ConsulLoop) -> Response {
+    static func leave(_ loop: ConsulLoop) -> Response {
         let name = loop.settings.nodeName
         let text = "\(name) is a server: SIGTERM stops it, and roost raft remove \(name) removes it"
         return .text(409, "\(text) from the cluster")

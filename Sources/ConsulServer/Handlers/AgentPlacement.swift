@@ -1,5 +1,6 @@
 package import Bytes
 import Commands
+import ConsulProtocol
 package import Replica
 import StateMachine
 
@@ -16,10 +17,10 @@ enum AgentPlacement {
     /// The service that a call means; nil: none.
     static func service(
         _ id: ByteString,
-        for request: Request,
+        for client: ClientAddress,
         on loop: ConsulLoop
     ) throws(StateError) -> ServiceRecord? {
-        try resolve(request, on: loop) { node throws(StateError) -> ServiceRecord? in
+        try resolve(for: client, on: loop) { node throws(StateError) -> ServiceRecord? in
             try loop.replica.read { view throws(StateError) in try service(id, on: node, in: view) }
         }
     }
@@ -39,23 +40,23 @@ enum AgentPlacement {
     /// The check that a call means; nil: none.
     static func check(
         _ id: ByteString,
-        for request: Request,
+        for client: ClientAddress,
         on loop: ConsulLoop
     ) throws(StateError) -> CheckRecord? {
-        try resolve(request, on: loop) { node throws(StateError) -> CheckRecord? in
+        try resolve(for: client, on: loop) { node throws(StateError) -> CheckRecord? in
             try loop.replica.read { view throws(StateError) in try view.check(node: node, id: id) }
         }
     }
 
     /// - Parameter record: what a node has under the ID.
     private static func resolve<Record: HasMachine>(
-        _ request: Request,
+        for client: ClientAddress,
         on loop: ConsulLoop,
         record: (_ node: ByteString) throws(StateError) -> Record?
     ) throws(StateError) -> Record? {
         let here = try record(loop.place.node)
         guard loop.status.servers.count > 1 else { return here }
-        let machine = loop.machine(of: request.client)
+        let machine = loop.machine(of: client)
         if let here, here.machine == loop.place.storedMachine(machine) { return here }
         for server in loop.otherPlaces {
             guard let there = try record(server.node),
@@ -85,17 +86,17 @@ enum AgentPlacement {
 
     /// A service stays where its machine has registered it, unless that server is not alive, or the
     /// program is on the machine of the asked one.
-    /// - Parameter isMachineLocal: its checks look at the machine of the asked server.
     static func target(
-        for service: ServiceDefinition,
-        isMachineLocal: Bool,
-        request: Request,
+        for body: ServiceBody,
+        client: ClientAddress,
         on loop: ConsulLoop
     ) throws(StateError) -> Target {
         let own = loop.place
-        let machine = loop.machine(of: request.client)
+        let machine = loop.machine(of: client)
         let here = Target(server: own, machine: machine, oldNode: own.node)
         guard loop.status.servers.count > 1 else { return here }
+        let service = body.definition()
+        let isMachineLocal = body.checks.contains { $0.probe.looksAtMachine }
         let others = loop.otherPlaces
         return try loop.replica.read { view throws(StateError) -> Target in
             let taken = try view.service(node: own.node, id: service.id)?.definition

@@ -1,11 +1,13 @@
+import AgentAPI
 import Bytes
 import ConsulProtocol
 
 /// Who answers a client's request.
 enum Destination {
     case server
-    case agent(AgentRequest)
-    /// The router, for a path that is not complete.
+    /// - Parameter token: the secret that the client showed; "": none.
+    case agent(AgentRequest, token: ByteString)
+    /// The router, for a request that reaches no route.
     case router(AgentResponse)
 
     private static let word = Array("agent".utf8)
@@ -24,15 +26,17 @@ enum Destination {
             return
         }
         switch AgentRoute.match(path) {
-        case .found(let route, _) where route.isPassedOn: self = .server
+        case .found(let route, _) where !route.isServedByAgents: self = .server
         case .found(let route, let suffix):
-            var own = AgentRequest(route: route, method: head.method, suffix: suffix)
-            own.parameters = QueryParameters(query.rawSpan)
-            own.accept = head.accept
-            own.content = request.content
+            let own = AgentRequest(
+                route: route,
+                suffix: ByteString(suffix),
+                parameters: QueryParameters(query.rawSpan),
+                accept: head.accept
+            )
             let named = own.parameters.first("token")
-            own.token = ByteString(named.isEmpty ? head.token : named)
-            self = .agent(own)
+            let token = ByteString(named.isEmpty ? head.token : named)
+            self = own.refusal(method: head.method).map { .router($0) } ?? .agent(own, token: token)
         case .needsSlash:
             let location = RequestTarget.location(path + [UInt8(ascii: "/")], query.rawSpan)
             self = .router(Self.moved(to: location, method: head.method))

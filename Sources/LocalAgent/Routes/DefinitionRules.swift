@@ -45,12 +45,4 @@ enum DefinitionRules {
         check.adoptTimes(limits)
         return check
     }
-
-    /// `check_output_max_size`
-    static func cut(_ output: String, _ bytesMax: Int) -> ByteString {
-        let bytes = Array(output.utf8)
-        guard bytes.count > bytesMax else { return ByteString(bytes) }
-        let note = " ... (captured \(bytesMax) of \(bytes.count) bytes)"
-        return ByteString(Array(bytes.prefix(bytesMax)) + Array(note.utf8))
-    }
 }

@@ -1,22 +1,19 @@
-import ConsulProtocol
-
 /// Fields that a filter may use, as named in the responses. Those that Roost never sets (such as
 /// `PeerName`) can be named too, and are empty.
-enum Schemas {
-    static let node = FilterSchema.record(
+package enum Schemas {
+    package static let node = FilterSchema.record(
         nodeFields("Meta").merging(["Partition": .text]) { $1 }
     )
-    static let service = FilterSchema.record(serviceFields)
-    static let check = FilterSchema.record(checkFields)
-    static let serviceHealth = FilterSchema.record([
+    package static let service = FilterSchema.record(serviceFields)
+    package static let check = FilterSchema.record(checkFields)
+    package static let serviceHealth = FilterSchema.record([
         "Node": node, "Service": service, "Checks": .list(check),
     ])
-    static let agentService = service
-    static let member = FilterSchema.record([
+    package static let member = FilterSchema.record([
         "Name": .text, "Addr": .text, "Port": .integer, "Tags": .map(.text), "Status": .integer,
     ])
 
-    static let catalogService: FilterSchema = {
+    package static let catalogService: FilterSchema = {
         var fields = nodeFields("NodeMeta")
         for (name, schema) in [
             ("ServiceKind", FilterSchema.text), ("ServiceID", .text), ("ServiceName", .text),

@@ -1,0 +1,250 @@
+package import Bytes
+package import Commands
+package import ConsulProtocol
+
+/// A valid request. No store has been asked yet.
+package enum AgentCall {
+    case identity
+    case version
+    case host
+    case services(Filter?)
+    case checks(Filter?)
+    /// - Parameter hash: waits while the service has it; "": does not wait.
+    case service(id: ByteString, hash: String, options: ReadOptions)
+    case healthByID(ByteString, asText: Bool)
+    case healthByName(ByteString, asText: Bool)
+    /// - Parameter token: the body's field; "": none.
+    case registerService(ServiceBody, replacesChecks: Bool, token: ByteString)
+    case registerCheck(CheckBody, token: ByteString)
+    case deregisterService(ByteString)
+    case deregisterCheck(ByteString)
+    case updateCheck(ByteString, status: CheckStatus, output: ByteString)
+    /// - Parameter service: its ID; nil: the node.
+    case maintenance(service: ByteString?, isEnabled: Bool, reason: ByteString)
+    case operate(AgentOperation)
+    /// An error that Consul reports only to a client with the route's right.
+    case refuse(AgentResponse)
+
+    package static let noOtherDatacenters = "there are no other datacenters to join"
+
+    /// Whether it may change services or checks.
+    package var isChange: Bool {
+        switch self {
+        case .registerService, .registerCheck, .deregisterService, .deregisterCheck, .updateCheck,
+            .maintenance:
+            true
+        default: false
+        }
+    }
+}
+
+/// A call about the process or the cluster, which servers and agents perform in their own ways.
+package enum AgentOperation {
+    case metrics(asPrometheus: Bool)
+    case reload
+    case leave
+    case join(address: String)
+    /// - Parameter kind: as in the path, such as "agent".
+    case setToken(kind: String, secret: ByteString)
+    case members(isWAN: Bool, filter: Filter?)
+    /// - Parameter isClaimed: whether the node's own agent asks, with its `?node-id=`.
+    case forceLeave(isClaimed: Bool)
+}
+
+extension AgentRequest {
+    package func decode(body: RawSpan, limits: ConsulLimits) throws(AgentResponse) -> AgentCall {
+        switch route {
+        case .identity: return .identity
+        case .version: return .version
+        case .host: return .host
+        case .metrics: return .operate(.metrics(asPrometheus: accept.wantsPrometheus(parameters)))
+        case .reload: return .operate(.reload)
+        case .leave: return .operate(.leave)
+        case .join: return join()
+        case .token: return token(body: body, limits: limits)
+        case .members: return try members(limits: limits)
+        case .forceLeave:
+            return .operate(.forceLeave(isClaimed: !parameters.first("node-id").isEmpty))
+        case .services: return .services(try filter(for: Schemas.service, limits: limits))
+        case .checks: return .checks(try filter(for: Schemas.check, limits: limits))
+        case .service: return try service(limits: limits)
+        case .healthByID:
+            let id = try name(orElse: .text(500, "Bad request: Missing serviceID"))
+            return .healthByID(id, asText: accept.wantsText(parameters))
+        case .healthByName:
+            let service = try name(orElse: .text(500, "Bad request: Missing service Name"))
+            return .healthByName(service, asText: accept.wantsText(parameters))
+        case .serviceRegister: return try serviceRegistration(body: body, limits: limits)
+        case .checkRegister: return try checkRegistration(body: body, limits: limits)
+        case .serviceDeregister:
+            return .deregisterService(try name(orElse: .text(500, "ServiceID missing")))
+        case .checkDeregister:
+            return .deregisterCheck(try name(orElse: .text(500, "CheckID missing")))
+        case .serviceMaintenance:
+            return try maintenance(of: try name(orElse: .text(400, "Missing service ID")))
+        case .maintenance: return try maintenance(of: nil)
+        case .checkPass: return update(to: .passing, output: note, limits: limits)
+        case .checkWarn: return update(to: .warning, output: note, limits: limits)
+        case .checkFail: return update(to: .critical, output: note, limits: limits)
+        case .checkUpdate: return try update(body: body, limits: limits)
+        }
+    }
+
+    private func name(orElse error: @autoclosure () -> AgentResponse) throws(AgentResponse)
+        -> ByteString
+    {
+        if suffix.bytes.isEmpty { throw error() }
+        return suffix
+    }
+
+    /// Errors are worded as in Go.
+    private static func parse<Value>(
+        _ body: RawSpan,
+        limits: ConsulLimits,
+        with decode: (JSONValue) throws(DecodeError) -> Value
+    ) throws(AgentResponse) -> Value {
+        do throws(DecodeError) {
+            guard body.byteCount > 0 else { throw DecodeError("EOF") }
+            return try decode(try JSONParser.parse(body, depthMax: limits.jsonDepthMax))
+        } catch {
+            throw .text(400, "Request decode failed: \(error.text)")
+        }
+    }
+
+    /// The field `Token`, in any case; "": none.
+    private static func secret(in json: JSONValue) -> ByteString {
+        guard case .object(let members) = json,
+            case .string(let text)? = members.last(where: { $0.name.lowercased() == "token" })?
+                .value
+        else { return "" }
+        return text
+    }
+
+    // MARK: Reads
+
+    private func filter(for schema: FilterSchema, limits: ConsulLimits) throws(AgentResponse)
+        -> Filter?
+    {
+        let text = parameters.first("filter")
+        if text.isEmpty { return nil }
+        do throws(DecodeError) { return try Filter(text, schema: schema, limits: limits) } catch {
+            throw .text(500, error.text)
+        }
+    }
+
+    private func service(limits: ConsulLimits) throws(AgentResponse) -> AgentCall {
+        do throws(DecodeError) {
+            let options = try ReadOptions(waiting: parameters, limits: limits)
+            return .service(id: suffix, hash: parameters.first("hash"), options: options)
+        } catch {
+            throw .text(400, error.text)
+        }
+    }
+
+    private func members(limits: ConsulLimits) throws(AgentResponse) -> AgentCall {
+        // `consul members` sends "_all".
+        let segment = parameters.first("segment")
+        let isWAN = !parameters.first("wan").isEmpty
+        if !segment.isEmpty && segment != "_all" {
+            if isWAN { throw .text(400, "Cannot provide a segment with wan=true") }
+            throw .text(500, "Network segments are not supported in this version of Consul")
+        }
+        return .operate(
+            .members(isWAN: isWAN, filter: try filter(for: Schemas.member, limits: limits))
+        )
+    }
+
+    // MARK: Registrations
+
+    private func serviceRegistration(body: RawSpan, limits: ConsulLimits) throws(AgentResponse)
+        -> AgentCall
+    {
+        let (service, token) = try Self.parse(body, limits: limits) { json throws(DecodeError) in
+            (try ServiceBody(json: json, form: .agent), Self.secret(in: json))
+        }
+        if let error = service.validationError { throw .text(400, error) }
+        let id = service.id.bytes.isEmpty ? service.name : service.id
+        // The catalog compares IDs without regard to case.
+        if id.equalsIgnoringCase(ServiceDefinition.ofServers) {
+            throw .text(400, "service ID \"consul\" is that of the servers")
+        }
+        for check in service.checks { try Self.validate(checkID: check.id) }
+        let replaces = ["", "true"].contains(parameters.first("replace-existing-checks"))
+        return .registerService(
+            service,
+            replacesChecks: replaces && parameters.has("replace-existing-checks"),
+            token: token
+        )
+    }
+
+    private func checkRegistration(body: RawSpan, limits: ConsulLimits) throws(AgentResponse)
+        -> AgentCall
+    {
+        let (given, token) = try Self.parse(body, limits: limits) { json throws(DecodeError) in
+            (try CheckBody(json: json, form: .agent), Self.secret(in: json))
+        }
+        if let error = given.validationError { throw .text(400, error) }
+        var check = given
+        if check.id.bytes.isEmpty { check.id = check.name }
+        try Self.validate(checkID: check.id)
+        return .registerCheck(check, token: token)
+    }
+
+    private static func validate(checkID id: ByteString) throws(AgentResponse) {
+        guard id.equalsIgnoringCase(CheckDefinition.ofAgent) else { return }
+        throw .text(400, "check ID \"serfHealth\" is the agent's own")
+    }
+
+    private func maintenance(of service: ByteString?) throws(AgentResponse) -> AgentCall {
+        guard parameters.has("enable") else { throw .text(400, "Missing value for enable") }
+        let text = parameters.first("enable")
+        guard let isEnabled = try? Strconv.parseBool(text) else {
+            throw .text(400, "Invalid value for enable: \(Strconv.quoted(text))")
+        }
+        let reason = ByteString(parameters.first("reason"))
+        return .maintenance(service: service, isEnabled: isEnabled, reason: reason)
+    }
+
+    // MARK: TTL checks
+
+    private var note: ByteString { ByteString(parameters.first("note")) }
+
+    private func update(body: RawSpan, limits: ConsulLimits) throws(AgentResponse) -> AgentCall {
+        let given = try Self.parse(body, limits: limits, with: CheckUpdateBody.init(json:))
+        guard CheckStatus.isName(given.status) else {
+            throw .text(400, "Invalid check status: '\(given.status)'")
+        }
+        return update(to: CheckStatus(given.status), output: given.output, limits: limits)
+    }
+
+    /// Cuts the output to `check_output_max_size`.
+    private func update(to status: CheckStatus, output: ByteString, limits: ConsulLimits)
+        -> AgentCall
+    {
+        var bytes = output.bytes
+        let max = limits.checkOutputBytesMax
+        if bytes.count > max {
+            let remark = " ... (captured \(max) of \(bytes.count) bytes)"
+            bytes = Array(bytes.prefix(max)) + Array(remark.utf8)
+        }
+        return .updateCheck(suffix, status: status, output: ByteString(bytes))
+    }
+
+    // MARK: Servers and tokens
+
+    private func join() -> AgentCall {
+        if parameters.has("wan") { return .refuse(.text(500, AgentCall.noOtherDatacenters)) }
+        return .operate(.join(address: suffix.text))
+    }
+
+    private func token(body: RawSpan, limits: ConsulLimits) -> AgentCall {
+        do throws(AgentResponse) {
+            let secret = try Self.parse(body, limits: limits) { json throws(DecodeError) in
+                Self.secret(in: json)
+            }
+            return .operate(.setToken(kind: suffix.text, secret: secret))
+        } catch {
+            return .refuse(error)
+        }
+    }
+}

@@ -1,0 +1,117 @@
+package import Bytes
+import Commands
+package import ConsulACL
+import ConsulProtocol
+
+/// What a client needs for one call, as Consul's agent decides it (agent/acl.go).
+package enum AgentRequirement: Equatable {
+    /// All of them; none for a list, whose rows are filtered.
+    case rights([AccessRight])
+    /// The call names what does not exist, so there is no name to decide on. A client without the
+    /// right to the whole resource gets `otherwise`.
+    case missing(AccessRight, otherwise: AgentResponse)
+
+    /// The response to a client that may not make the call; nil: it may.
+    package func denial(of caller: AgentCaller) -> AgentResponse? {
+        switch self {
+        case .rights(let rights):
+            guard let lacking = rights.first(where: { !caller.rights.allows($0) }) else {
+                return nil
+            }
+            return .text(403, ErrorTexts.denied(caller.accessor, lacks: lacking))
+        case .missing(let right, let otherwise):
+            return caller.rights.allows(right) ? nil : otherwise
+        }
+    }
+}
+
+/// Who makes a call.
+package struct AgentCaller: Equatable, Sendable {
+    /// The accessor ID of its token; nil: it has none.
+    package let accessor: ByteString?
+    package let rights: Rights
+
+    package init(accessor: ByteString?, rights: Rights) {
+        self.accessor = accessor
+        self.rights = rights
+    }
+
+    /// Any client while ACLs are disabled.
+    package static let unrestricted = AgentCaller(accessor: nil, rights: .all)
+
+    /// Whether it is told that rows were hidden. An anonymous one would learn that there are any.
+    var reportsFiltering: Bool { accessor != nil && accessor != TokenDefinition.anonymous }
+}
+
+extension AgentStore {
+    package func requirement(
+        of call: AgentCall,
+        for request: AgentRequest
+    ) throws(Failure) -> AgentRequirement {
+        let name = request.suffix
+        switch request.route.right {
+        case .agent(let access): return .rights([AccessRight(.agent, access, on: node)])
+        case .node(let access): return .rights([AccessRight(.node, access, on: node)])
+        case .operator(let access): return .rights([AccessRight(.operator, access)])
+        case .rows: return .rights([])
+        case .serviceName: return .rights([AccessRight(.service, .read, on: name)])
+        case .service(let access):
+            guard let found = try service(name) else {
+                let response = Self.response(to: call, withoutService: name)
+                return .missing(AccessRight(.service, access), otherwise: response)
+            }
+            return .rights([AccessRight(.service, access, on: found.definition.name)])
+        case .check:
+            guard let found = try check(name) else {
+                return .missing(AccessRight(.node, .write), otherwise: .unknownCheck(name))
+            }
+            return .rights([found.right(to: .write)])
+        case .registration: return try requirement(ofRegistration: call)
+        case .departure:
+            guard case .operate(.forceLeave(isClaimed: true)) = call else {
+                return .rights([AccessRight(.operator, .write)])
+            }
+            return .rights([AccessRight(.node, .write, on: name)])
+        }
+    }
+
+    private static func response(to call: AgentCall, withoutService id: ByteString) -> AgentResponse
+    {
+        switch call {
+        case .service: ServiceDescription.notFound(id)
+        case .healthByID(_, let asText): ServiceHealth.notFound(id, asText: asText)
+        default: .unknownService(id)
+        }
+    }
+
+    /// Unlike in Consul, the checks within a service replace no others without the right to those.
+    private func requirement(ofRegistration call: AgentCall) throws(Failure) -> AgentRequirement {
+        switch call {
+        case .registerService(let body, _, _):
+            let old = try replaced(by: body)
+            let names = [body.name] + old.services.map(\.name)
+            let rights = names.map { AccessRight(.service, .write, on: $0) }
+            return .rights(rights + old.checks.map { $0.right(to: .write) })
+        case .registerCheck(let body, _):
+            var own = AccessRight(.node, .write, on: node)
+            if !body.serviceID.bytes.isEmpty {
+                guard let found = try service(body.serviceID) else {
+                    let response = AgentResponse.withoutService(body.serviceID)
+                    return .missing(AccessRight(.service, .write), otherwise: response)
+                }
+                own = AccessRight(.service, .write, on: found.definition.name)
+            }
+            let old = try replaced(by: body)
+            return .rights([own] + old.map { $0.right(to: .write) })
+        default: preconditionFailure("a route of registrations decodes to one")
+        }
+    }
+}
+
+extension CheckDefinition {
+    /// A check belongs to its service, or else to its node.
+    func right(to access: AccessRight.Access) -> AccessRight {
+        serviceID.bytes.isEmpty
+            ? AccessRight(.node, access, on: node) : AccessRight(.service, access, on: serviceName)
+    }
+}

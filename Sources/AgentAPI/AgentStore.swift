@@ -1,0 +1,71 @@
+package import Bytes
+package import Commands
+package import ConsulProtocol
+
+/// Consul's `/v1/agent/`, for servers and agents alike.
+///
+/// A request of an `AgentRoute` is decoded to an `AgentCall`. The route's row and the store give
+/// its `AgentRequirement`. An allowed call has an `AgentOutcome`: the response, or what the owner
+/// of the store has to do. There are two stores: a server's entries in the catalog, and the state
+/// of an agent.
+///
+/// It must never change a store, resolve a token, or read a clock.
+///
+/// Map: `AgentRoute` (one row per route), `AgentRequest` and `AgentResponse`, `AgentCall` (parsing
+/// and validation), `AgentRequirement` (rights), `AgentOutcome` (what a call leads to), `Responses`
+/// (lists, health, members and `self`).
+package protocol AgentStore {
+    associatedtype Failure: Error
+
+    /// The catalog node of the server or agent.
+    var node: ByteString { get }
+    var datacenter: ByteString { get }
+    var limits: ConsulLimits { get }
+    /// Whether clients may register checks that run commands.
+    var allowsScripts: Bool { get }
+    /// Milliseconds since 1970.
+    var wallTime: Int64 { get }
+
+    func identity() throws(Failure) -> AgentIdentity
+
+    /// What the node's programs and files registered, in any order.
+    func services() throws(Failure) -> [ServiceDefinition]
+    func services(named name: ByteString) throws(Failure) -> [ServiceDefinition]
+    func checks() throws(Failure) -> [ListedCheck]
+
+    /// What the client means by an ID. At a server, another server's node may have it.
+    func service(_ id: ByteString) throws(Failure) -> ServiceRecord?
+    func check(_ id: ByteString) throws(Failure) -> CheckDefinition?
+
+    /// The checks of a node itself, and those of some of its services, in any order.
+    func checks(on node: ByteString, of services: [ByteString]) throws(Failure) -> [CheckDefinition]
+
+    /// What a registration would overwrite.
+    func replaced(by service: ServiceBody) throws(Failure) -> ReplacedEntries
+    func replaced(by check: CheckBody) throws(Failure) -> [CheckDefinition]
+}
+
+/// A check, and how it is run.
+package struct ListedCheck {
+    let definition: CheckDefinition
+    let probe: CheckProbe?
+
+    /// - Parameter probe: may be nil for a check that is not run.
+    package init(_ definition: CheckDefinition, probe: CheckProbe?) {
+        self.definition = definition
+        self.probe = probe
+    }
+}
+
+/// Services and checks whose IDs a service's registration has too.
+package struct ReplacedEntries {
+    package var services: [ServiceDefinition] = []
+    package var checks: [CheckDefinition] = []
+
+    package init() {}
+}
+
+extension ServiceDefinition {
+    /// The ID and the name of the service that each server has in the catalog.
+    package static let ofServers: ByteString = "consul"
+}

@@ -1,0 +1,165 @@
+import Bytes
+package import Commands
+import ConsulProtocol
+
+/// What /v1/agent/self says of a server or an agent.
+package struct AgentIdentity {
+    let node: NodeDefinition
+    /// A server's; nil for an agent.
+    package var peerPort: Int?
+    package var hasACLs = false
+    package var hasOneServer = false
+    /// -1: off.
+    package var httpPort = -1
+    package var httpsPort = -1
+    /// Where the DNS port listens, HOST:PORT with commas; "": it is off.
+    package var dnsAddresses = ""
+    /// Further tables of `Stats`. Numbers are texts there, as in Consul.
+    package var statistics: [String: [String: String]] = [:]
+
+    /// - Parameter node: its entry in the catalog.
+    package init(node: NodeDefinition) { self.node = node }
+
+    /// That of a Consul without one.
+    fileprivate static let buildDate: ByteString = "1970-01-01T00:00:01Z"
+
+    /// /v1/agent/version, as since Consul 1.11.
+    static var version: AgentResponse {
+        var json = JSONWriter()
+        json.beginObject()
+        json.member("SHA", "" as ByteString)
+        json.member("BuildDate", buildDate)
+        json.member("HumanVersion", ByteString(ConsulVersion.reported))
+        json.member("FIPS", "" as ByteString)
+        json.endObject()
+        return .json(json.bytes)
+    }
+
+    /// - Parameter time: milliseconds since 1970.
+    static func host(name: ByteString, time: Int64) -> AgentResponse {
+        var json = JSONWriter()
+        json.beginObject()
+        json.table("Host", of: ["hostname": name.text])
+        json.member("CollectionTime", Int(time) * 1_000_000)
+        json.name("Errors")
+        json.null()
+        json.endObject()
+        return .json(json.bytes)
+    }
+}
+
+extension AgentStore {
+    func identityResponse() throws(Failure) -> AgentResponse {
+        let own = try identity()
+        let tables = try statistics(of: own)
+        var json = JSONWriter(reserving: 4_096)
+        json.beginObject()
+        json.object("Config") { json in
+            json.member("Datacenter", datacenter)
+            json.member("PrimaryDatacenter", datacenter)
+            json.member("NodeName", node)
+            json.member("NodeID", own.node.id)
+            json.member("Revision", "roost" as ByteString)
+            json.member("Server", own.peerPort != nil)
+            json.member("Version", ByteString(ConsulVersion.reported))
+            json.member("BuildDate", AgentIdentity.buildDate)
+        }
+        json.object("DebugConfig") { writeSettings(of: own, to: &$0) }
+        json.name("Coord")
+        let place = #"{"Vec":[0,0,0,0,0,0,0,0],"Error":1.5,"Adjustment":0,"Height":0.00001}"#
+        json.raw(Array(place.utf8))
+        json.name("Member")
+        let member = AgentMember(
+            name: node,
+            address: own.node.address,
+            id: own.node.id,
+            peerPort: own.peerPort
+        )
+        MemberTags(datacenter: datacenter, hasACLs: own.hasACLs, hasOneServer: own.hasOneServer)
+            .write(member, to: &json)
+        json.object("Stats") { json in
+            for name in tables.keys.sorted() { json.table(name, of: tables[name] ?? [:]) }
+        }
+        json.object("Meta") { json in
+            for pair in own.node.metadata ?? [] {
+                json.name(escaping: pair.key)
+                json.string(pair.value)
+            }
+        }
+        json.endObject()
+        return .json(json.bytes)
+    }
+
+    /// Nomad's fingerprint reads those about the service mesh, gRPC and DNS.
+    private func writeSettings(of own: AgentIdentity, to json: inout JSONWriter) {
+        let dns = own.dnsAddresses.split(separator: ",")
+        json.member("ACLsEnabled", own.hasACLs)
+        json.member("AdvertiseAddrLAN", own.node.address)
+        json.member("BindAddr", own.node.address)
+        json.member("CheckOutputMaxSize", limits.checkOutputBytesMax)
+        json.member("ConnectEnabled", false)
+        json.name("DNSAddrs")
+        json.texts(
+            ["tcp", "udp"].flatMap { scheme in dns.map { ByteString("\(scheme)://\($0)") } }
+        )
+        json.member("DNSPort", dns.first.flatMap { HostPort($0) }?.port ?? -1)
+        json.member("Datacenter", datacenter)
+        json.member("DefaultQueryTime", "5m0s" as ByteString)
+        json.member("EnableRemoteScriptChecks", allowsScripts)
+        json.member("GRPCPort", -1)
+        json.member("GRPCTLSPort", -1)
+        json.member("HTTPPort", own.httpPort)
+        json.member("HTTPSPort", own.httpsPort)
+        json.member("KVMaxValueSize", limits.valueBytesMax)
+        json.member("MaxQueryTime", "10m0s" as ByteString)
+        json.member("NodeID", own.node.id)
+        json.member("NodeName", node)
+        json.member("PrimaryDatacenter", datacenter)
+        json.member("ServerMode", own.peerPort != nil)
+        if let port = own.peerPort { json.member("ServerPort", port) }
+        json.object("TaggedAddresses") { json in
+            for tagged in own.node.taggedAddresses ?? [] {
+                json.name(escaping: tagged.name)
+                json.string(tagged.address)
+            }
+        }
+        json.member("TxnMaxReqLen", limits.transactionBytesMax)
+        json.member("Version", ByteString(ConsulVersion.reported))
+    }
+
+    private func statistics(of own: AgentIdentity) throws(Failure) -> [String: [String: String]] {
+        let all = try checks().map(\.definition)
+        let serviceCount = try services().count
+        let scripts = all.count { $0.type == "script" }
+        let ttls = all.count { $0.ttlMilliseconds > 0 }
+        var tables = own.statistics
+        tables["agent"] = [
+            "check_monitors": "\(scripts)", "check_ttls": "\(ttls)", "checks": "\(all.count)",
+            "services": "\(serviceCount)",
+        ]
+        tables["build"] = [
+            "prerelease": "", "revision": "roost", "version": ConsulVersion.reported,
+        ]
+        tables["consul", default: [:]]["acl"] = own.hasACLs ? "enabled" : "disabled"
+        tables["consul", default: [:]]["server"] = "\(own.peerPort != nil)"
+        return tables
+    }
+}
+
+extension JSONWriter {
+    mutating func object(_ title: String, write: (inout JSONWriter) -> Void) {
+        name(title)
+        beginObject()
+        write(&self)
+        endObject()
+    }
+
+    /// A `map[string]string`, sorted as by Go. Its keys need no escaping.
+    mutating func table(_ title: String, of texts: [String: String]) {
+        object(title) { json in
+            for (key, text) in texts.sorted(by: { $0.key < $1.key }) {
+                json.member(key, ByteString(text))
+            }
+        }
+    }
+}

@@ -1,0 +1,103 @@
+import Bytes
+import Commands
+import ConsulACL
+import ConsulProtocol
+
+/// Selects the rows of a list. Rights come before `?filter=`, as since Consul 1.20: otherwise the
+/// header about hidden rows would tell what they contain.
+struct RowList {
+    private let filter: Filter?
+    private let caller: AgentCaller
+    private let depthMax: Int
+    private var hasHidden = false
+
+    init(filter: Filter?, for caller: AgentCaller, limits: ConsulLimits) {
+        self.filter = filter
+        self.caller = caller
+        depthMax = limits.jsonDepthMax
+    }
+
+    /// The JSON of a row; nil if it is left out.
+    mutating func row(needing right: AccessRight, write: (inout JSONWriter) -> Void) -> [UInt8]? {
+        guard caller.rights.allows(right) else {
+            hasHidden = true
+            return nil
+        }
+        var json = JSONWriter()
+        write(&json)
+        let bytes = json.bytes
+        guard let filter else { return bytes }
+        guard let value = try? JSONParser.parse(bytes.rawSpan, depthMax: depthMax) else {
+            return nil
+        }
+        return filter.matches(value) ? bytes : nil
+    }
+
+    func response(_ json: JSONWriter) -> AgentResponse {
+        var response = AgentResponse.json(json.bytes)
+        response.head.isFiltered = hasHidden && caller.reportsFiltering
+        return response
+    }
+}
+
+extension AgentStore {
+    func serviceList(filter: Filter?, for caller: AgentCaller) throws(Failure) -> AgentResponse {
+        var list = RowList(filter: filter, for: caller, limits: limits)
+        var json = JSONWriter()
+        json.beginObject()
+        for service in try services().sorted(by: { $0.id < $1.id }) {
+            let row = list.row(needing: AccessRight(.service, .read, on: service.name)) {
+                $0.agentService(service, datacenter: datacenter)
+            }
+            guard let row else { continue }
+            json.name(escaping: service.id)
+            json.raw(row)
+        }
+        json.endObject()
+        return list.response(json)
+    }
+
+    func checkList(filter: Filter?, for caller: AgentCaller) throws(Failure) -> AgentResponse {
+        var list = RowList(filter: filter, for: caller, limits: limits)
+        var json = JSONWriter()
+        json.beginObject()
+        for check in try checks().sorted(by: { $0.definition.id < $1.definition.id }) {
+            let row = list.row(needing: check.definition.right(to: .read)) { $0.listedCheck(check) }
+            guard let row else { continue }
+            json.name(escaping: check.definition.id)
+            json.raw(row)
+        }
+        json.endObject()
+        return list.response(json)
+    }
+}
+
+extension JSONWriter {
+    fileprivate mutating func listedCheck(_ listed: ListedCheck) {
+        let check = listed.definition
+        guard let probe = listed.probe?.withoutSecrets, !["ttl", ""].contains(probe.type) else {
+            return agentCheck(CheckRecord(definition: check, createIndex: 0, modifyIndex: 0))
+        }
+        beginObject()
+        for (name, text) in [
+            ("Node", check.node), ("CheckID", check.id), ("Name", check.name),
+            ("Status", check.status.text), ("Notes", check.notes), ("Output", check.output),
+            ("ServiceID", check.serviceID), ("ServiceName", check.serviceName),
+        ] {
+            member(name, text)
+        }
+        name("ServiceTags")
+        texts(check.serviceTags ?? [])
+        member("Type", check.type)
+        for (name, duration) in [("Interval", probe.interval), ("Timeout", probe.timeout)] {
+            member(name, duration.nanoseconds == 0 ? "" : ByteString(duration.description))
+        }
+        member("ExposedPort", 0)
+        name("Definition")
+        let definition = probe.definitionJSON()
+        raw(definition.isEmpty ? Array("{}".utf8) : definition)
+        member("CreateIndex", 0)
+        member("ModifyIndex", 0)
+        endObject()
+    }
+}

@@ -1,0 +1,177 @@
+import AgentAPI
+import Bytes
+import Commands
+import ConsulProtocol
+import Replica
+import StateMachine
+
+/// Makes commands for the log of what programs register, update and deregister at this server.
+struct AgentChanges {
+    private let request: Request
+    private let loop: ConsulLoop
+
+    private var catalog: AgentCatalog { AgentCatalog(client: request.client, loop: loop) }
+
+    /// Call it with the newest state open.
+    static func action(
+        _ change: AgentChange,
+        for request: Request,
+        on loop: ConsulLoop
+    ) throws(StateError) -> HandlerAction {
+        let changes = AgentChanges(request: request, loop: loop)
+        switch change {
+        case .registerService(let body, let replacesChecks, _):
+            return try changes.register(body, replacesChecks: replacesChecks)
+        case .registerCheck(let body, let service?, _): return try changes.add(body, to: service)
+        case .registerCheck(let body, nil, _): return try changes.addToNode(body)
+        case .deregisterService(let service):
+            let command = Deregister(node: service.node, serviceID: service.definition.id)
+            return .propose([command.encode(request.commandHeader)], .agentWrite)
+        case .deregisterCheck(let check): return .propose([changes.removal(of: check)], .agentWrite)
+        case .updateCheck(let check, let status, let output):
+            return try changes.update(check, status: status, output: output)
+        case .maintenance(let check, let isEnabled):
+            return try changes.setMaintenance(check, isEnabled: isEnabled)
+        }
+    }
+
+    // MARK: Services
+
+    private func register(_ body: ServiceBody, replacesChecks: Bool) throws(StateError)
+        -> HandlerAction
+    {
+        if let refusal = AgentCheckDefinition.refusal(of: body.checks, on: loop) { return refusal }
+        if try AgentPlacement.lacksServers(for: body.definition().id, on: loop),
+            loop.mayAwaitStart()
+        {
+            return .wait(request, .consistent)
+        }
+        return .propose(try registration(of: body, replacesChecks: replacesChecks), .agentWrite)
+    }
+
+    private func registration(of body: ServiceBody, replacesChecks: Bool) throws(StateError)
+        -> [[UInt8]]
+    {
+        let target = try AgentPlacement.target(for: body, client: request.client, on: loop)
+        let node = target.server.node
+        var service = body.definition().withTaggedAddresses
+        service.machine = target.storedMachine
+        var checks: [CheckDefinition] = []
+        for named in body.namedChecks(of: service.id) {
+            let old = try catalog.storedCheck(named.id, on: target.oldNode)
+            checks.append(definition(of: named, on: node, old: old, machine: target.storedMachine))
+        }
+        if node == loop.place.node, checks.contains(where: { $0.probe != nil }) {
+            loop.settings.runChecks()
+        }
+        var removed: [ByteString] = []
+        if replacesChecks {
+            let kept = Set(checks.map(\.id))
+            removed = try catalog.checks(on: target.oldNode, of: [service.id])
+                .filter { $0.serviceID == service.id && !kept.contains($0.id) }.map(\.id)
+        }
+        guard target.moves.isEmpty else {
+            var operations = target.moves
+            operations.append(.service(.set, node: node, service, index: 0))
+            for id in removed {
+                operations.append(.check(.delete, CheckDefinition(node: node, id: id), index: 0))
+            }
+            for check in checks { operations.append(.check(.set, check, index: 0)) }
+            return [Transaction(operations).encode(request.definitionHeader(loop))]
+        }
+        var command = Register(node: try entry(of: node), skipNodeUpdate: true)
+        command.service = service
+        command.checks = checks
+        let removals = removed.map { removal(of: CheckDefinition(node: node, id: $0)) }
+        return removals + [command.encode(request.definitionHeader(loop))]
+    }
+
+    /// The entry of a server's node, which identifies the node and is not updated.
+    private func entry(of node: ByteString) throws(StateError) -> NodeDefinition {
+        if node == loop.place.node { return ConsulAgent.node(loop.settings) }
+        let record = try loop.replica.read { view throws(StateError) in try view.node(node) }
+        return record?.definition ?? NodeDefinition(name: node)
+    }
+
+    // MARK: Checks
+
+    private func add(_ body: CheckBody, to service: ServiceRecord) throws(StateError)
+        -> HandlerAction
+    {
+        if let refusal = AgentCheckDefinition.refusal(of: [body], on: loop) { return refusal }
+        let node = service.node
+        guard
+            body.probe.arguments.isEmpty
+                || AgentCheckDefinition.mayPlaceCommands(onNode: node, on: loop)
+        else {
+            let text = "Until all servers are upgraded, register a command at its service's server"
+            return .respond(.text(500, "\(text), \(node)"))
+        }
+        let old = try catalog.storedCheck(body.id, on: node)
+        let check = definition(of: body, on: node, old: old, machine: service.definition.machine)
+        return .propose([registration(of: check)], .agentWrite)
+    }
+
+    /// A check without a service goes with the server that is asked.
+    private func addToNode(_ body: CheckBody) throws(StateError) -> HandlerAction {
+        if let refusal = AgentCheckDefinition.refusal(of: [body], on: loop) { return refusal }
+        let node = loop.place.node
+        let old = try catalog.check(body.id)
+        let machine = loop.place.storedMachine(loop.machine(of: request.client))
+        var payloads = [
+            registration(of: definition(of: body, on: node, old: old, machine: machine))
+        ]
+        if let old, old.node != node { payloads.insert(removal(of: old), at: 0) }
+        return .propose(payloads, .agentWrite)
+    }
+
+    /// An update that changes nothing is a heartbeat to the leader, and no log entry.
+    private func update(
+        _ old: CheckDefinition,
+        status: CheckStatus,
+        output: ByteString
+    ) throws(StateError) -> HandlerAction {
+        loop.replica.touch(check: CheckKey(node: old.node, check: old.id))
+        if old.node != loop.place.node {
+            var check = old
+            (check.status, check.output) = (status, output)
+            if let move = try AgentPlacement.rescue(check, on: loop) {
+                if ServiceMove.haveProbes(move.operations) { loop.settings.runChecks() }
+                return .propose([move.encode(request.definitionHeader(loop))], .agentWrite)
+            }
+        }
+        if old.status == status, old.output == output { return .respond(.empty(200)) }
+        let command = UpdateCheck(node: old.node, checkID: old.id, status: status, output: output)
+        return .propose([command.encode(request.commandHeader)], .agentWrite)
+    }
+
+    private func setMaintenance(_ check: CheckDefinition, isEnabled: Bool) throws(StateError)
+        -> HandlerAction
+    {
+        let exists = try catalog.storedCheck(check.id, on: check.node) != nil
+        guard isEnabled != exists else { return .respond(.empty(200)) }
+        return .propose([isEnabled ? registration(of: check) : removal(of: check)], .agentWrite)
+    }
+
+    private func definition(
+        of body: CheckBody,
+        on node: ByteString,
+        old: CheckDefinition?,
+        machine: ByteString?
+    ) -> CheckDefinition {
+        var check = AgentCheckDefinition.make(body, on: node, old: old, limits: loop.limits)
+        check.machine = machine
+        return check
+    }
+
+    private func registration(of check: CheckDefinition) -> [UInt8] {
+        if check.probe != nil, check.node == loop.place.node { loop.settings.runChecks() }
+        var command = Register(node: ConsulAgent.node(loop.settings), skipNodeUpdate: true)
+        command.checks = [check]
+        return command.encode(request.definitionHeader(loop))
+    }
+
+    private func removal(of check: CheckDefinition) -> [UInt8] {
+        Deregister(node: check.node, checkID: check.id).encode(request.commandHeader)
+    }
+}

@@ -1,0 +1,194 @@
+import AgentAPI
+import Bytes
+import Commands
+import ConsulProtocol
+import NIOCore
+import ServerMetrics
+
+/// A request that the agent answers itself. In Consul's order it is decoded, its token is resolved,
+/// its right is checked, and it is performed.
+final class LocalExchange {
+    private let request: AgentRequest
+    /// The secret that the client showed; "": none.
+    private let token: ByteString
+    private let agent: AgentLoop
+    /// Nil once the response is given, or no longer wanted.
+    private var respond: ((AgentResponse) -> Void)?
+    /// Ends the wait for the token's rights, or for a change of a service.
+    private var stopWaiting: (() -> Void)?
+
+    private var store: LocalStore { LocalStore(agent: agent) }
+
+    init(_ request: AgentRequest, token: ByteString, agent: AgentLoop) {
+        self.request = request
+        self.token = token
+        self.agent = agent
+    }
+
+    /// - Returns: the response if it needs no wait; otherwise `later` gets it, unless the exchange
+    ///   is cancelled.
+    func start(content: ByteBuffer, later: @escaping (AgentResponse) -> Void) -> AgentResponse? {
+        let call: AgentCall
+        do throws(AgentResponse) {
+            call = try request.decode(body: content.readableBytesSpan, limits: store.limits)
+        } catch {
+            // An unknown token is reported before the other errors.
+            if error.head.status == 400 { return error }
+            return run(later: later) { resolveToken { [self] _ in finish(error) } }
+        }
+        return run(later: later) { authorize(call) }
+    }
+
+    private func run(later: @escaping (AgentResponse) -> Void, _ work: () -> Void) -> AgentResponse?
+    {
+        var immediate: AgentResponse?
+        respond = { immediate = $0 }
+        work()
+        if immediate == nil { respond = later }
+        return immediate
+    }
+
+    /// A change that has begun is completed all the same.
+    func cancel() {
+        respond = nil
+        stopWaiting.take()?()
+    }
+
+    private func finish(_ response: AgentResponse) { respond.take()?(response) }
+
+    // MARK: Rights
+
+    private func resolveToken(then proceed: @escaping (AgentCaller) -> Void) {
+        guard agent.configuration.checksTokens else { return proceed(.unrestricted) }
+        let secret = token.bytes.isEmpty ? agent.configuration.tokens.fallback : token
+        let stop = agent.tokenWatches.resolve(secret) { [self] decision in
+            stopWaiting = nil
+            switch decision {
+            case .granted(let caller): proceed(caller)
+            case .refused(let response): finish(response)
+            }
+        }
+        if let stop { stopWaiting = stop }
+    }
+
+    private func authorize(_ call: AgentCall) {
+        resolveToken { [self] caller in
+            if let denial = store.requirement(of: call, for: request).denial(of: caller) {
+                return finish(denial)
+            }
+            switch store.outcome(of: call, for: caller) {
+            case .respond(let response): finish(response)
+            case .wait(let service, let hash, let options):
+                wait(for: service.definition.id, hash: hash, options: options)
+            case .change(let change): perform(localChange(change))
+            case .operate(let operation): perform(operation)
+            }
+        }
+    }
+
+    // MARK: Services and checks
+
+    /// The right is checked again afterwards: the token or the service's name may have changed.
+    private func wait(for service: ByteString, hash: String, options: ReadOptions) {
+        let resume = { [self] in
+            guard let stop = stopWaiting.take() else { return }
+            stop()
+            authorize(.service(id: service, hash: "", options: options))
+        }
+        let number = agent.wait(for: service, hash: hash, resume: resume)
+        let timeout = agent.pool.after(options.waitMilliseconds, resume)
+        stopWaiting = { [agent] in
+            agent.stopWaiting(number)
+            timeout.cancel()
+        }
+    }
+
+    /// Entries are written with the request's token, as in Consul, or else with the body's.
+    private func localChange(_ change: AgentChange) -> LocalChange {
+        func writer(_ ofBody: ByteString) -> ByteString { token.bytes.isEmpty ? ofBody : token }
+        switch change {
+        case .registerService(let body, let replacesChecks, let ofBody):
+            return .registerService(body, token: writer(ofBody), replacesChecks: replacesChecks)
+        case .registerCheck(let body, _, let ofBody):
+            return .registerCheck(body, token: writer(ofBody))
+        case .deregisterService(let service): return .deregisterService(service.definition.id)
+        case .deregisterCheck(let check): return .deregisterCheck(check.id)
+        case .updateCheck(let check, let status, let output):
+            return .updateCheck(check.id, status: status, output: output)
+        case .maintenance(let check, let isEnabled):
+            let service: ByteString? = check.serviceID.bytes.isEmpty ? nil : check.serviceID
+            guard isEnabled else { return .endMaintenance(service: service) }
+            return .beginMaintenance(service: service, reason: check.notes, token: token)
+        }
+    }
+
+    private func perform(_ change: LocalChange) {
+        agent.change(change) { [self] failure in
+            switch failure {
+            case nil: finish(.empty(200))
+            case .unknownService(let id): finish(.unknownService(id))
+            case .unknownCheck(let id): finish(.unknownCheck(id))
+            case .notTTL(let id): finish(.withoutTTL(check: id))
+            case .invalid(let text): finish(.text(400, text))
+            case .refused(let status, let text): finish(.text(status, text))
+            case .notStored(let text): finish(.text(500, text))
+            }
+        }
+    }
+
+    // MARK: The process
+
+    private func perform(_ operation: AgentOperation) {
+        switch operation {
+        case .metrics(let asPrometheus): finish(metrics(asPrometheus: asPrometheus))
+        case .reload: reload()
+        case .leave:
+            finish(.empty(200))
+            agent.control(.leave)
+        case .join(let address): join(address)
+        case .setToken(let name, let secret):
+            guard let kind = AgentTokens.Kind(route: name) else {
+                return finish(.text(404, "Token \(Strconv.quoted(name)) is unknown"))
+            }
+            perform(LocalChange.setToken(kind, secret: secret))
+        case .members, .forceLeave: preconditionFailure("it is passed on to a server")
+        }
+    }
+
+    private func metrics(asPrometheus: Bool) -> AgentResponse {
+        let metrics = agent.counts.metrics(agent)
+        if asPrometheus {
+            let text = PrometheusText.text(metrics)
+            return AgentResponse(head: ResponseHead(content: .prometheus), body: Array(text.utf8))
+        }
+        let json = MetricsBody.json(
+            began: agent.began / 1_000,
+            seconds: Double(agent.now().wall - agent.began) / 1_000,
+            gauges: metrics,
+            changes: metrics
+        )
+        return .json(json)
+    }
+
+    private func reload() {
+        let exchange = NIOLoopBound(self, eventLoop: agent.eventLoop)
+        agent.control(
+            .reload { failure in
+                exchange.eventLoop.execute {
+                    exchange.value.finish(failure.map { .text(500, $0) } ?? .empty(200))
+                }
+            }
+        )
+    }
+
+    private func join(_ text: String) {
+        let isPlain = agent.configuration.security == nil
+        let port = isPlain ? ServerAddresses.plainPort : ServerAddresses.securePort
+        guard let address = ServerAddresses.parse(text, port: port) else {
+            return finish(.text(500, "invalid address \(Strconv.quoted(text))"))
+        }
+        agent.pool.join(address) { [self] hasResponded in
+            finish(hasResponded ? .empty(200) : .text(500, "no response from \(address.text)"))
+        }
+    }
+}

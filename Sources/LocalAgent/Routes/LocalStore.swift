@@ -1,0 +1,63 @@
+import AgentAPI
+import Bytes
+import Commands
+import ConsulProtocol
+
+/// An agent's store of /v1/agent/: its state, and its configuration.
+struct LocalStore: AgentStore {
+    typealias Failure = Never
+
+    let agent: AgentLoop
+
+    var node: ByteString { agent.state.node }
+    var datacenter: ByteString { ByteString(agent.configuration.datacenter) }
+    var limits: ConsulLimits { agent.configuration.limits.http }
+    var allowsScripts: Bool { agent.configuration.enableScriptChecks }
+    var wallTime: Int64 { agent.now().wall }
+
+    func identity() -> AgentIdentity {
+        var identity = AgentIdentity(node: agent.node)
+        identity.hasACLs = agent.configuration.checksTokens
+        identity.httpPort = agent.httpPort
+        identity.dnsAddresses = agent.dnsAddresses
+        identity.statistics["consul"] = ["known_servers": "\(agent.pool.list.addresses.count)"]
+        return identity
+    }
+
+    func services() -> [ServiceDefinition] { agent.state.services.all.values.map(\.definition) }
+
+    func services(named name: ByteString) -> [ServiceDefinition] {
+        services().filter { $0.name == name }
+    }
+
+    func checks() -> [ListedCheck] {
+        agent.state.checks.all.values.map { ListedCheck($0.definition, probe: $0.probe) }
+    }
+
+    func service(_ id: ByteString) -> ServiceRecord? {
+        agent.state.services[id].map {
+            ServiceRecord(node: node, definition: $0.definition, createIndex: 0, modifyIndex: 0)
+        }
+    }
+
+    func check(_ id: ByteString) -> CheckDefinition? { agent.state.checks[id]?.definition }
+
+    func checks(on node: ByteString, of services: [ByteString]) -> [CheckDefinition] {
+        ([""] + services).flatMap { agent.state.checks.of(service: $0) }.map(\.definition)
+    }
+
+    func replaced(by body: ServiceBody) -> ReplacedEntries {
+        let id = body.definition().id
+        var replaced = ReplacedEntries()
+        if let old = service(id) { replaced.services = [old.definition] }
+        replaced.checks = body.namedChecks(of: id).compactMap { check($0.id) }
+        return replaced
+    }
+
+    func replaced(by body: CheckBody) -> [CheckDefinition] { check(body.id).map { [$0] } ?? [] }
+}
+
+extension LocalService {
+    /// Changes with each change of the service.
+    var contentHash: String { ServiceDescription.hash(of: definition) }
+}

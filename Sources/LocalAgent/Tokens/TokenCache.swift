@@ -1,0 +1,187 @@
+import AgentAPI
+import Bytes
+import ConsulACL
+import ConsulProtocol
+
+/// `acl.down_policy`: what tokens allow at an agent while no server answers.
+package enum DownPolicy: String, Sendable {
+    /// Everything, to everybody.
+    case allow
+    case deny
+    /// What they allowed last; nothing if the agent does not know them.
+    case extendCache = "extend-cache"
+    /// The same, and no request with a token that the agent knows waits for a server.
+    case asyncCache = "async-cache"
+}
+
+/// What the servers said of the tokens that clients use. A pure state machine; `TokenWatches` makes
+/// its queries.
+///
+/// A token in use is watched by a blocking query, and its rights hold until that ends. Unknown
+/// tokens are not kept: they take no room, and one that is created works at once.
+struct TokenCache {
+    enum Decision: Equatable {
+        case granted(AgentCaller)
+        case refused(AgentResponse)
+    }
+
+    /// How a query about a token ended.
+    enum Reply {
+        /// - Parameters:
+        ///   - expiresAt: milliseconds since 1970.
+        ///   - index: to wait for a change; 0: the server cannot.
+        case rights(AgentCaller, expiresAt: Int64?, index: UInt64)
+        /// The servers have no ACLs, or know no other rights than all and none.
+        case unrestricted
+        /// The token does not exist, or the server will not say.
+        case refused(AgentResponse)
+        /// No server answered, or none has a leader.
+        case down
+    }
+
+    struct Lookup: Equatable {
+        /// Nil: the request waits for the reply.
+        var decision: Decision?
+        /// Whether the servers are to be asked, unless a query is on its way.
+        var asks = false
+    }
+
+    struct Lesson: Equatable {
+        /// For the requests that waited.
+        var decision: Decision
+        /// The index of the blocking query to make now; nil: none.
+        var watchIndex: UInt64?
+        /// A token that had to make room; its blocking query is to be ended.
+        var evicted: ByteString?
+    }
+
+    /// Times are monotonic.
+    private enum Standing {
+        case watched(index: UInt64, since: Int64)
+        case confirmed(at: Int64)
+        case down(at: Int64)
+    }
+
+    private struct Entry {
+        var caller: AgentCaller
+        /// Milliseconds since 1970.
+        var expiresAt: Int64?
+        var usedAt: Int64
+        var standing: Standing
+    }
+
+    private let limits: AgentLimits
+    private let downPolicy: DownPolicy
+    private let defaultPolicy: DefaultPolicy
+    private var entries: [ByteString: Entry] = [:]
+
+    private static let unknown = Decision.refused(.text(403, ErrorTexts.unknownToken))
+    private static let unanswered = Decision.refused(
+        .text(403, "\(ErrorTexts.permissionDenied): no server can be asked about the token")
+    )
+
+    /// - Parameter defaultPolicy: the agent's own. It can deny what the servers' allows, but not
+    ///   the reverse.
+    init(limits: AgentLimits, downPolicy: DownPolicy, defaultPolicy: DefaultPolicy) {
+        self.limits = limits
+        self.downPolicy = downPolicy
+        self.defaultPolicy = defaultPolicy
+    }
+
+    var count: Int { entries.count }
+
+    func knows(_ secret: ByteString) -> Bool { entries[secret] != nil }
+
+    /// - Parameter isReachable: false if the last attempt at each server has failed.
+    mutating func lookUp(_ secret: ByteString, isReachable: Bool, now: Moment) -> Lookup {
+        // A server might drop the connection, which must not bring the down policy about.
+        guard secret.bytes.count <= limits.tokenBytesMax else {
+            return Lookup(decision: Self.unknown)
+        }
+        entries[secret]?.usedAt = now.monotonic
+        guard let entry = entries[secret] else { return Lookup(asks: true) }
+        switch entry.standing {
+        case .watched: return Lookup(decision: decision(by: entry, now: now))
+        case .confirmed(let time) where now.monotonic - time < limits.tokenMilliseconds:
+            return Lookup(decision: decision(by: entry, now: now))
+        case .down(let time) where now.monotonic - time < limits.tokenMilliseconds:
+            return Lookup(decision: decisionWhileDown(by: entry, now: now))
+        case .confirmed, .down:
+            if isReachable, downPolicy != .asyncCache { return Lookup(asks: true) }
+            return Lookup(decision: decisionWhileDown(by: entry, now: now), asks: true)
+        }
+    }
+
+    mutating func learn(_ reply: Reply, of secret: ByteString, now: Moment) -> Lesson {
+        switch reply {
+        case .rights(let token, let expiresAt, let index):
+            let caller = AgentCaller(accessor: token.accessor, rights: narrowed(token.rights))
+            return keep(caller, expiresAt: expiresAt, index: index, of: secret, now: now)
+        case .unrestricted:
+            return keep(.unrestricted, expiresAt: nil, index: 0, of: secret, now: now)
+        case .refused(let response):
+            entries[secret] = nil
+            return Lesson(decision: .refused(response))
+        case .down:
+            entries[secret]?.standing = .down(at: now.monotonic)
+            return Lesson(decision: decisionWhileDown(by: entries[secret], now: now))
+        }
+    }
+
+    private func narrowed(_ rights: Rights) -> Rights {
+        guard rights.allowsByDefault, defaultPolicy == .deny else { return rights }
+        return Rights(rights.rules, allowsByDefault: false)
+    }
+
+    private mutating func keep(
+        _ caller: AgentCaller,
+        expiresAt: Int64?,
+        index: UInt64,
+        of secret: ByteString,
+        now: Moment
+    ) -> Lesson {
+        let time = now.monotonic
+        let old = entries[secret]
+        let usedAt = old?.usedAt ?? time
+        var watches = index > 0 && time - usedAt < limits.tokenIdleMilliseconds
+        // A server that is stopping ends each blocking query at once.
+        if case .watched(index, let since)? = old?.standing, time - since < limits.tokenMilliseconds
+        {
+            watches = false
+        }
+        let evicted = old == nil ? makeRoom() : nil
+        let entry = Entry(
+            caller: caller,
+            expiresAt: expiresAt,
+            usedAt: usedAt,
+            standing: watches ? .watched(index: index, since: time) : .confirmed(at: time)
+        )
+        entries[secret] = entry
+        return Lesson(
+            decision: decision(by: entry, now: now),
+            watchIndex: watches ? index : nil,
+            evicted: evicted
+        )
+    }
+
+    /// Drops the token that was not used for the longest time, if there are too many.
+    private mutating func makeRoom() -> ByteString? {
+        guard entries.count >= limits.tokensMax,
+            let oldest = entries.min(by: { $0.value.usedAt < $1.value.usedAt })?.key
+        else { return nil }
+        entries[oldest] = nil
+        return oldest
+    }
+
+    private func decision(by entry: Entry, now: Moment) -> Decision {
+        now.wall < entry.expiresAt ?? .max ? .granted(entry.caller) : Self.unknown
+    }
+
+    private func decisionWhileDown(by entry: Entry?, now: Moment) -> Decision {
+        switch downPolicy {
+        case .allow: .granted(.unrestricted)
+        case .deny: Self.unanswered
+        case .extendCache, .asyncCache: entry.map { decision(by: $0, now: now) } ?? Self.unanswered
+        }
+    }
+}

@@ -1,0 +1,124 @@
+import AgentAPI
+import Bytes
+import Commands
+import ConsulACL
+import ConsulProtocol
+
+/// Finds out what clients' tokens allow: asks the servers as `TokenCache` says, with at most one
+/// query for each token.
+final class TokenWatches {
+    private unowned let agent: AgentLoop
+    private var cache: TokenCache
+    private var queries: [ByteString: Query] = [:]
+    private var waiterCount = 0
+
+    private final class Query {
+        var exchange: ServerExchange?
+        var waiters: [Int: (TokenCache.Decision) -> Void] = [:]
+    }
+
+    init(_ agent: AgentLoop) {
+        self.agent = agent
+        cache = TokenCache(
+            limits: agent.configuration.limits,
+            downPolicy: agent.configuration.downPolicy,
+            defaultPolicy: agent.configuration.defaultPolicy
+        )
+    }
+
+    /// - Parameters:
+    ///   - secret: "": the client has no token.
+    ///   - done: called once, perhaps before this returns.
+    /// - Returns: what ends the wait; nil if it is over.
+    func resolve(
+        _ secret: ByteString,
+        done: @escaping (TokenCache.Decision) -> Void
+    ) -> (() -> Void)? {
+        let lookup = cache.lookUp(secret, isReachable: agent.pool.isReachable, now: agent.now())
+        if let decision = lookup.decision {
+            if lookup.asks, queries[secret] == nil { ask(secret, index: 0, as: Query()) }
+            done(decision)
+            return nil
+        }
+        waiterCount += 1
+        let number = waiterCount
+        let query = queries[secret] ?? Query()
+        query.waiters[number] = done
+        if queries[secret] == nil { ask(secret, index: 0, as: query) }
+        guard query.waiters[number] != nil else { return nil }
+        return { [weak self] in
+            query.waiters[number] = nil
+            self?.endUnusedQuery(of: secret)
+        }
+    }
+
+    func stop() {
+        for query in queries.values { query.exchange.take()?.cancel() }
+        queries = [:]
+    }
+
+    /// Hence there are no more queries than cached tokens and waiting clients.
+    private func endUnusedQuery(of secret: ByteString) {
+        guard let query = queries[secret], query.waiters.isEmpty, !cache.knows(secret) else {
+            return
+        }
+        queries[secret] = nil
+        query.exchange.take()?.cancel()
+    }
+
+    // MARK: Queries
+
+    /// - Parameter index: 0: the query does not block.
+    private func ask(_ secret: ByteString, index: UInt64, as query: Query) {
+        queries[secret] = query
+        probe(secret, as: query)
+    }
+
+    /// Servers of 0.6.0 and earlier cannot name a token's rights. In their clusters a token that
+    /// may read /v1/agent/self may use all of /v1/agent/, and another may use none of it. May go
+    /// when `ClusterLevel.oldest` is 3.
+    private func probe(_ secret: ByteString, as query: Query) {
+        send(agent.request("GET", "/v1/agent/self"), of: secret, as: query) { response in
+            if response.status == 200 { return .unrestricted }
+            guard let accessor = ErrorTexts.deniedAccessor(in: response.text) else {
+                return Self.failure(response)
+            }
+            return .rights(AgentCaller(accessor: accessor, rights: .none), expiresAt: nil, index: 0)
+        }
+    }
+
+    /// What a client can bring about, such as 429, does not count as servers that are down.
+    private static func failure(_ response: OwnResponse) -> TokenCache.Reply {
+        response.status >= 500 ? .down : .refused(.text(response.status, response.text))
+    }
+
+    /// - Parameter read: returns nil if it has sent another request.
+    private func send(
+        _ request: OwnRequest,
+        of secret: ByteString,
+        as query: Query,
+        read: @escaping (OwnResponse) -> TokenCache.Reply?
+    ) {
+        var request = request
+        request.token = secret
+        var hasEnded = false
+        let exchange = agent.ask(request) { [weak self] result in
+            hasEnded = true
+            query.exchange = nil
+            guard let self, queries[secret] === query else { return }
+            guard case .success(let response) = result else { return learn(.down, of: secret) }
+            if let reply = read(response) { learn(reply, of: secret) }
+        }
+        if !hasEnded { query.exchange = exchange }
+    }
+
+    private func learn(_ reply: TokenCache.Reply, of secret: ByteString) {
+        guard let query = queries.removeValue(forKey: secret) else { return }
+        let lesson = cache.learn(reply, of: secret, now: agent.now())
+        if let evicted = lesson.evicted { endUnusedQuery(of: evicted) }
+        if let index = lesson.watchIndex { ask(secret, index: index, as: Query()) }
+        for number in query.waiters.keys.sorted() {
+            query.waiters.removeValue(forKey: number)?(lesson.decision)
+        }
+    }
+}
