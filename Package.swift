@@ -212,6 +212,7 @@ let package = Package(
         ),
         module("ZooKeeperProtocol", ["Commands", "Bytes", "ServerMetrics"]),
         module("ConsulProtocol", ["Commands", "Bytes", "ServerMetrics", "ConsulACL"]),
+        module("AgentAPI", ["ConsulProtocol", "ConsulACL", "Commands", "Bytes"]),
         module("DNSProtocol", ["Bytes"]),
         module("Settings"),
         module(
@@ -240,8 +241,8 @@ let package = Package(
             "ConsulServer",
             [
                 "ConsulProtocol", "Replica", "StateMachine", "Watches", "Commands", "Bytes",
-                "ServerMetrics", "ConsulACL", "DNSProtocol", "Multiplexing", crypto, deque, logging,
-                nioCore, nioHPACK, nioHTTP2,
+                "ServerMetrics", "ConsulACL", "DNSProtocol", "Multiplexing", "AgentAPI", crypto,
+                deque, logging, nioCore, nioHPACK, nioHTTP2,
             ]
         ),
         module(
@@ -319,8 +320,8 @@ let package = Package(
             [
                 "HealthChecks", "ConsulProtocol", "Commands", "Bytes", "Disk", "Console",
                 "DNSServer", "ServerMetrics", "UnixSockets", "AcceptControl", "TransportSecurity",
-                "ClientPorts", "Daemon", "ConsulACL", "DNSProtocol", logging, nioCore, nioPosix,
-                nioSSL, nioTLS,
+                "ClientPorts", "Daemon", "ConsulACL", "DNSProtocol", "AgentAPI", logging, nioCore,
+                nioPosix, nioSSL, nioTLS,
             ]
         ),
         module("Console", ["CSpawn", "Disk"]),
@@ -544,7 +545,7 @@ let package = Package(
             "LocalAgentTests",
             [
                 "LocalAgent", "ConsulProtocol", "Commands", "Bytes", "Disk", "SeededRandom",
-                logging, nioCore, nioEmbedded, nioPosix,
+                "AgentAPI", "ConsulACL", logging, nioCore, nioEmbedded, nioPosix,
             ]
         ),
         tests(

@@ -43,6 +43,8 @@ package struct ConsulSettings: Sendable {
     package var httpPort: Int
     /// -1: off.
     package var httpsPort = -1
+    /// Where the DNS port listens, HOST:PORT with commas; "": it is off.
+    package var dnsAddresses = ""
     /// The version of Consul that is imitated; clients read it.
     package var version = ConsulVersion.reported
     package var limits = ConsulLimits()

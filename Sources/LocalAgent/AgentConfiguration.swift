@@ -47,6 +47,7 @@ package struct AgentConfiguration: Sendable {
     package var environment: [String: String] = [:]
     /// Whether clients need tokens; the servers must have ACLs enabled then.
     package var checksTokens = false
+    package var downPolicy = DownPolicy.extendCache
     /// Whether programs may register checks that run commands.
     package var enableScriptChecks = false
     /// Whether the configuration may have checks that run commands.

@@ -58,9 +58,17 @@ package struct AgentLimits: Sendable {
     /// A request that is held until it is complete, so that it can go to another server. A longer
     /// one is passed on as it arrives.
     package var heldRequestBytesMax = 1 << 20
-    /// How long a client's token is known without asking again; `token_ttl`.
-    package var tokenMilliseconds: Int64 = 30_000
+
+    // MARK: Clients' tokens
+
+    /// How long the servers' word, or their silence, counts for a token that is not watched.
+    package var tokenMilliseconds: Int64 = 500
+    /// The wait of the blocking query that watches a token.
+    package var tokenWaitMilliseconds: Int64 = 60_000
+    /// A token that is not used for so long is no longer watched.
+    package var tokenIdleMilliseconds: Int64 = 300_000
     package var tokensMax = 1_000
+    package var tokenBytesMax = 4_096
 
     // MARK: Clients
 

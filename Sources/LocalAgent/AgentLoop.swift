@@ -17,11 +17,11 @@ final class AgentLoop {
     let now: () -> Moment
     let poller: ResponsePoller
     let pool: ServerPool
-    var rights: TokenRights
     var state: LocalState
     var tenure = NodeTenure()
     private(set) lazy var sync = CatalogSync(self)
     private(set) lazy var dns = configuration.dns.map { AgentDNS(self, settings: $0) }
+    private(set) lazy var tokenWatches = TokenWatches(self)
     private lazy var heartbeat = Heartbeat(self)
     private lazy var aliases = AliasWatches(self)
     private let files: FileThread
@@ -34,13 +34,16 @@ final class AgentLoop {
     private var clients: [ObjectIdentifier: ClientConnection] = [:]
     private var waiting: [Int: WaitingRead] = [:]
     private var waitingCount = 0
-    private let began: Int64
+    /// Milliseconds since 1970.
+    let began: Int64
     private var isStopped = false
     /// Requests to stop, to leave and to read the configuration again.
     let control: @Sendable (AgentControl) -> Void
     var counts = AgentCounts()
     /// Of the port that was bound.
     var httpPort: Int
+    /// Where the DNS port listens, HOST:PORT with commas; "": it is off.
+    var dnsAddresses = ""
     private var dateSecond: Int64 = -1
     private var dateText: [UInt8] = []
 
@@ -76,7 +79,6 @@ final class AgentLoop {
             PollingPolicy(microsecondsMax: polled),
             microseconds: bootMicroseconds
         )
-        rights = TokenRights(configuration.limits)
         state = LocalState(
             node: ByteString(configuration.name),
             limits: configuration.limits,
@@ -117,6 +119,7 @@ final class AgentLoop {
         deadline?.timer.cancel()
         sweep?.cancel()
         for client in Array(clients.values) { client.close() }
+        tokenWatches.stop()
         pool.stop()
     }
 
@@ -369,18 +372,6 @@ final class AgentLoop {
         )
     }
 
-    func facts(for route: AgentRoute) -> AgentFacts {
-        var facts = AgentFacts(node: node, limits: configuration.limits, now: now())
-        facts.httpPort = httpPort
-        facts.enablesScripts = configuration.enableScriptChecks
-        facts.serverPort =
-            configuration.security == nil ? ServerAddresses.plainPort : ServerAddresses.securePort
-        facts.servers = pool.list.addresses
-        facts.began = began
-        if route == .metrics { facts.metrics = counts.metrics(self) }
-        return facts
-    }
-
     /// Takes in the servers that the catalog lists.
     /// - Parameter records: the response of /v1/catalog/service/consul.
     func learn(_ records: [JSONValue]) {
@@ -452,7 +443,6 @@ final class AgentLoop {
             let time = now().monotonic
             for client in Array(clients.values) { client.checkProgress(now: time) }
             pool.sweep()
-            rights.sweep(now: time)
             sweepLater()
         }
     }

@@ -127,6 +127,7 @@ package struct MachineAgent: Sendable {
         let ports = try await AgentPorts.open(configuration, for: agent, logger: logger)
         try await loop.submit {
             agent.value.httpPort = ports.httpPort
+            agent.value.dnsAddresses = ports.addresses["dns"] ?? ""
             agent.value.start(stored, runner)
         }.get()
         try await ports.accept()

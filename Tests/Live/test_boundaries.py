@@ -45,13 +45,12 @@ SECONDS = 30
 
 
 def test_every_route_gets_values():
-    served = set(re.findall(r'"(/[^"]*)"', source("ConsulServer/Routing/Routes.swift")))
-    of_agent = re.findall(r'case \.\w+: "([a-z/-]+)"', source("LocalAgent/Routes/AgentRoute.swift"))
-    assert served | {f"/v1/agent/{path}" for path in of_agent} == {route[1] for route in boundary_http.ROUTES}
+    rows = source("ConsulServer/Routing/Routes.swift", "AgentAPI/AgentRoute.swift")
+    assert set(re.findall(r'"(/[^"]*)"', rows)) - {"/v1/agent/"} == {route[1] for route in boundary_http.ROUTES}
 
 
 def test_every_parameter_and_header_gets_values():
-    code = source("Consul[SP]*/**/*.swift", "LocalAgent/**/*.swift")
+    code = source("Consul[SP]*/**/*.swift", "LocalAgent/**/*.swift", "AgentAPI/**/*.swift")
     sent = set(" ".join([boundary_http.ANY, *(route[3] for route in boundary_http.ROUTES)]).split())
     read = set(re.findall(r'\.(?:first|has|all)\("([a-z-]+)"\)', code))
     assert len(read) > 30 and read - sent == set()

@@ -65,17 +65,4 @@ import Testing
     func `other texts are no addresses`(_ text: String) {
         #expect(ServerAddresses.parse(text, port: 8_500) == nil)
     }
-
-    @Test func `tokens are asked about once in a while`() {
-        var rights = TokenRights(AgentLimits())
-        #expect(rights.decision(for: "a", now: 0) == .unknown)
-        let refusal = OwnResponse(status: 403, body: Array("ACL not found".utf8))
-        #expect(rights.learn("a", .success(refusal), now: 0) == .refused("ACL not found"))
-        #expect(rights.decision(for: "a", now: 29_999) == .refused("ACL not found"))
-        #expect(rights.decision(for: "a", now: 30_000) == .unknown)
-        #expect(rights.learn("b", .success(OwnResponse(status: 200)), now: 0) == .allowed)
-        // No server can be asked: what was known holds.
-        #expect(rights.learn("b", .failure(.noServer), now: 60_000) == .allowed)
-        #expect(rights.learn("c", .failure(.noServer), now: 0) == .refused("Permission denied"))
-    }
 }

@@ -1,3 +1,4 @@
+import AgentAPI
 import Bytes
 import Commands
 import ConsulACL
@@ -203,23 +204,14 @@ enum CatalogEvaluation {
         let index = try view.nodeIndex(node)
         guard let service = try AgentPlacement.service(id, on: node, in: view) else {
             return QueryResult(
-                response: AgentHandler.notFound(service: id),
+                response: Response(ServiceDescription.notFound(id)),
                 index: index,
                 isMissing: true
             )
         }
-        var contents = JSONWriter()
-        contents.agentService(service.definition)
-        let hash = Hexadecimal.text(XXH64.hash(contents.bytes))
-        var json = JSONWriter()
-        json.agentService(
-            service.definition,
-            contentHash: hash,
-            datacenter: try view.node(node)?.definition.datacenter
-        )
-        var response = Response.json(json.bytes)
-        response.head.extra = .contentHash(hash)
-        return QueryResult(response: response, index: index)
+        let datacenter = try view.node(node)?.definition.datacenter
+        let response = ServiceDescription.response(service.definition, datacenter: datacenter)
+        return QueryResult(response: Response(response), index: index)
     }
 
     /// /v1/operator/usage, as since Consul 1.14. Its counts of mesh services are those of services

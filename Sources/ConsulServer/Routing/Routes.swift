@@ -4,11 +4,11 @@ import Replica
 
 // swift-format-ignore
 /// The endpoints of the HTTP API, one row each: paths and methods, the right that a client needs,
-/// flags, and the functions that serve it. See `Route`.
+/// flags, and the functions that serve it. See `Route`. Those below /v1/agent/ are `AgentRoute`'s.
 enum Routes {
     /// The root comes first, as `Endpoint.root` expects.
     static let all: [Route] = [
-        root, keys, sessions, catalog, health, agent, agentServices, agentChecks, membership,
+        root, keys, sessions, catalog, health, AgentHandler.routes, membership,
         status, admin, tokens, policies,
     ].flatMap { $0 }
 
@@ -86,85 +86,9 @@ enum Routes {
             flags: .catalogRead, query: HealthHandler.state),
     ]
 
-    private static let agent: [Route] = [
-        Route(["/v1/agent/self"], methods: .get, needs: .read(.agent, on: .ownNode),
-            flags: .local, respond: AgentIdentity.own),
-        Route(["/v1/agent/version"], methods: .get, needs: .read(.agent, on: .ownNode),
-            flags: [.local, .stateless], respond: AgentIdentity.version),
-        Route(["/v1/agent/host"], methods: .get, needs: .read(.operator),
-            flags: [.local, .stateless], respond: AgentIdentity.host),
-        Route(["/v1/agent/metrics"], methods: .get, needs: .read(.agent, on: .ownNode),
-            flags: [.local, .stateless], handler: AgentHandler.metrics),
-        Route(["/v1/agent/reload"], methods: .put, needs: .write(.agent, on: .ownNode),
-            flags: .local, handler: AgentHandler.reload),
-        Route(["/v1/agent/maintenance"], methods: .put, needs: .write(.node, on: .ownNode),
-            flags: .local,
-            decode: AgentMaintenance.decodeEnable, handler: AgentMaintenance.node),
-    ]
-
-    private static let agentServices: [Route] = [
-        Route(["/v1/agent/services"], methods: .get, needs: .rows(of: .service),
-            flags: .ignoresDatacenter,
-            decode: AgentHandler.decodeServiceFilter, handler: AgentHandler.services),
-        Route(["/v1/agent/service/"], methods: .get,
-            needs: .lookedUp(AgentRequirements.readService), flags: .ignoresDatacenter,
-            decode: AgentHandler.decodeWait, handler: AgentHandler.service),
-        Route(["/v1/agent/health/service/id/"], methods: .get,
-            needs: .lookedUp(AgentRequirements.readHealth), flags: .ignoresDatacenter,
-            respond: AgentHealth.byID),
-        Route(["/v1/agent/health/service/name/"], methods: .get,
-            needs: .read(.service, on: .suffix), flags: .ignoresDatacenter,
-            decode: AgentHealth.decodeName, handler: AgentHealth.byName),
-        Route(["/v1/agent/service/register"], methods: .put,
-            needs: .decoded(AgentRequirements.registerService),
-            flags: [.ignoresDatacenter, .writesDefinitions], metric: .registrations,
-            decode: AgentRegistration.decodeService, handler: AgentRegistration.service),
-        Route(["/v1/agent/service/deregister/"], methods: .put,
-            needs: .lookedUp(AgentRequirements.writeService),
-            flags: .ignoresDatacenter, metric: .deregistrations,
-            decode: AgentRegistration.decodeServiceID,
-            handler: AgentRegistration.deregisterService),
-        Route(["/v1/agent/service/maintenance/"], methods: .put,
-            needs: .lookedUp(AgentRequirements.writeService), flags: .ignoresDatacenter,
-            decode: AgentMaintenance.decodeService, handler: AgentMaintenance.service),
-    ]
-
-    private static let agentChecks: [Route] = [
-        Route(["/v1/agent/checks"], methods: .get, needs: .rows(of: .node),
-            flags: .ignoresDatacenter,
-            decode: AgentHandler.decodeCheckFilter, handler: AgentHandler.checks),
-        Route(["/v1/agent/check/register"], methods: .put,
-            needs: .decoded(AgentRequirements.registerCheck),
-            flags: [.ignoresDatacenter, .writesDefinitions], metric: .registrations,
-            decode: AgentRegistration.decodeCheck, handler: AgentRegistration.check),
-        Route(["/v1/agent/check/deregister/"], methods: .put,
-            needs: .lookedUp(AgentRequirements.writeCheck),
-            flags: .ignoresDatacenter, metric: .deregistrations,
-            handler: AgentRegistration.deregisterCheck),
-        Route(["/v1/agent/check/pass/"], methods: .put,
-            needs: .lookedUp(AgentRequirements.writeCheck), flags: .ignoresDatacenter,
-            handler: AgentChecks.pass),
-        Route(["/v1/agent/check/warn/"], methods: .put,
-            needs: .lookedUp(AgentRequirements.writeCheck), flags: .ignoresDatacenter,
-            handler: AgentChecks.warn),
-        Route(["/v1/agent/check/fail/"], methods: .put,
-            needs: .lookedUp(AgentRequirements.writeCheck), flags: .ignoresDatacenter,
-            handler: AgentChecks.fail),
-        Route(["/v1/agent/check/update/"], methods: .put,
-            needs: .lookedUp(AgentRequirements.writeCheck), flags: .ignoresDatacenter,
-            decode: AgentChecks.decodeUpdate, handler: AgentChecks.update),
-    ]
-
     private static let membership: [Route] = [
-        Route(["/v1/agent/members"], methods: .get, needs: .rows(of: .node), flags: .local,
-            decode: AgentMembers.decode, handler: AgentMembers.handle),
-        Route(["/v1/agent/leave"], methods: .put, needs: .write(.agent, on: .ownNode),
-            flags: .local, respond: AgentMembership.leave),
-        Route(["/v1/agent/force-leave/"], methods: .put, needs: .write(.operator),
-            flags: [.local, .writesDefinitions], handler: AgentMembership.forceLeave),
-        Route(["/v1/agent/join/"], methods: .put, needs: .write(.agent, on: .ownNode),
-            flags: .local, handler: AgentMembership.join),
-        Route(["/v1/roost/agents/alive"], methods: .put, needs: .write(.node, on: .ownNode),
+        Route(["/v1/roost/agents/alive"], methods: .put,
+            needs: .lookedUp(AgentMembership.renewalRequirement),
             flags: .local, handler: AgentMembership.renew),
         Route(["/v1/roost/agents/servers"], methods: .get, needs: .nothing,
             flags: [.local, .stateless], respond: ServerAddresses.list),

@@ -1,3 +1,4 @@
+import AgentAPI
 import Bytes
 import Commands
 import ConsulProtocol
@@ -33,7 +34,7 @@ final class ClientConnection: ChannelInboundHandler {
     /// When the request that is being received began, or the client stopped to read; monotonic.
     private var receivingSince: Int64?
     private var stalledSince: Int64?
-    private var waitingRead: (number: Int, timeout: Scheduled<Void>)?
+    private var local: LocalExchange?
 
     init(_ agent: AgentLoop) {
         self.agent = agent
@@ -62,7 +63,7 @@ final class ClientConnection: ChannelInboundHandler {
 
     private func end() {
         agent.remove(self)
-        stopWaiting()
+        local.take()?.cancel()
         if case .passing(let exchange) = phase { exchange.cancel() }
         phase = .closing
         intake = ByteBuffer()
@@ -167,109 +168,21 @@ final class ClientConnection: ChannelInboundHandler {
         case .router(let response): respond(response, closes: !request.isWhole)
         case .agent where !request.isWhole:
             respond(.text(413, "Request body too large"), closes: true)
-        case .agent(let own):
-            agent.counts.local += 1
-            isPretty = own.parameters.has("pretty")
-            phase = .working
-            authorize(own)
+        case .agent(let own, let token): serve(own, token: token, content: request.content)
         }
     }
 
-    // MARK: The agent's own routes
-
-    private func authorize(_ request: AgentRequest) {
-        guard agent.configuration.checksTokens else { return perform(request) }
-        let token =
-            request.token.bytes.isEmpty ? agent.configuration.tokens.fallback : request.token
-        let decision = agent.rights.decision(for: token, now: agent.now().monotonic)
-        guard decision == .unknown else { return perform(request, if: decision) }
-        var inquiry = agent.request("GET", "/v1/agent/self")
-        inquiry.token = token
-        agent.ask(inquiry) { [weak self] result in
-            guard let self else { return }
-            let now = agent.now().monotonic
-            perform(request, if: agent.rights.learn(token, result, now: now))
-            process()
+    private func serve(_ request: AgentRequest, token: ByteString, content: ByteBuffer) {
+        agent.counts.local += 1
+        isPretty = request.parameters.has("pretty")
+        phase = .working
+        let exchange = LocalExchange(request, token: token, agent: agent)
+        let response = exchange.start(content: content) { [weak self] response in
+            self?.local = nil
+            self?.respond(response)
+            self?.process()
         }
-    }
-
-    private func perform(_ request: AgentRequest, if decision: TokenRights.Decision) {
-        switch decision {
-        case .allowed: perform(request)
-        case .refused(let text): respond(RouteRights.refusal(of: request, text, agent.state))
-        case .unknown: respond(.text(403, ErrorTexts.permissionDenied))
-        }
-    }
-
-    private func perform(_ request: AgentRequest) {
-        let facts = agent.facts(for: request.route)
-        switch AgentRoutes.perform(request, &agent.state, facts) {
-        case .respond(let response): respond(response)
-        case .store(let changes, let response): store(changes, response: response)
-        case .wait(let service, let hash, let milliseconds):
-            wait(for: service, hash: hash, milliseconds: milliseconds)
-        case .join(let address): join(address)
-        case .leave:
-            respond(.empty(200))
-            agent.control(.leave)
-        case .reload: reload()
-        case .setToken(let secret, let isAgents):
-            agent.setToken(secret, isAgents: isAgents)
-            respond(.empty(200))
-        }
-    }
-
-    private func store(_ changes: [FileChange], response: AgentResponse) {
-        guard changes.contains(where: \.isDurable) else {
-            agent.apply(changes)
-            return respond(response)
-        }
-        agent.apply(changes) { [weak self] error in
-            guard let self else { return }
-            if let error {
-                respond(.text(500, "registered, but not stored: \(error)"))
-            } else {
-                respond(response)
-            }
-            process()
-        }
-    }
-
-    private func wait(for service: ByteString, hash: String, milliseconds: Int64) {
-        let resume = { [weak self] in
-            guard let self else { return }
-            stopWaiting()
-            respond(AgentRoutes.describe(service, agent.state, agent.facts(for: .service)))
-            process()
-        }
-        let number = agent.wait(for: service, hash: hash, resume: resume)
-        waitingRead = (number, agent.pool.after(milliseconds, resume))
-    }
-
-    private func stopWaiting() {
-        guard let (number, timeout) = waitingRead.take() else { return }
-        agent.stopWaiting(number)
-        timeout.cancel()
-    }
-
-    private func reload() {
-        let connection = NIOLoopBound(self, eventLoop: agent.eventLoop)
-        agent.control(
-            .reload { failure in
-                connection.eventLoop.execute {
-                    connection.value.respond(failure.map { .text(500, $0) } ?? .empty(200))
-                    connection.value.process()
-                }
-            }
-        )
-    }
-
-    private func join(_ address: HostPort) {
-        agent.pool.join(address) { [weak self] isReached in
-            guard let self else { return }
-            respond(isReached ? .empty(200) : .text(500, "no response from \(address.text)"))
-            process()
-        }
+        if let response { respond(response) } else { local = exchange }
     }
 
     // MARK: Requests for servers

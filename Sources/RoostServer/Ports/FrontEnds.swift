@@ -77,7 +77,7 @@ struct FrontEnds {
             datacenter: configuration.datacenter,
             logger: logger
         )
-        let settings = consulSettings(
+        var own = consulSettings(
             engine,
             configuration,
             collector,
@@ -85,6 +85,8 @@ struct FrontEnds {
             listener: consulListener,
             logger
         )
+        own.dnsAddresses = dns?.addresses["dns"] ?? ""
+        let settings = own
         for context in engine.loops.contexts {
             try await context.loop.submit {
                 let replica = engine.loops.replica(on: context.loop)
