@@ -31,8 +31,9 @@ package struct AgentConfiguration: Sendable {
     package var datacenter = "dc1"
     /// Whether servers of another datacenter are refused: true if one was given.
     package var requiresDatacenter = false
-    /// HTTP addresses of servers, see `ServerAddresses`. Others are learned from the catalog.
+    /// See `ServerAddresses`. Others are learned from the catalog.
     package var servers: [HostPort]
+    package var serverPeerPort = ServerAddresses.peerPort
     /// Only warned of: agents of 0.6.0 passed DNS queries to them.
     package var dnsServers: [HostPort] = []
     /// The address of this machine in the catalog; "": the one that it has towards the servers.
@@ -41,6 +42,8 @@ package struct AgentConfiguration: Sendable {
     package var tokens = AgentTokens()
     /// Nil: the servers are asked without TLS.
     package var security: ServerSecurity?
+    /// TLS and the cluster's key at the servers' peer ports; nil: neither.
+    package var peerSecurity: PeerPortDialler?
     /// Nil unless health checks use the agent's certificates.
     package var checkTLS: ClientTLS?
     /// The process's variables; checks read their proxies and CAs there.
@@ -129,14 +132,15 @@ package struct AgentTokens: Sendable {
 
 /// Addresses of servers as operators write them: HOST or HOST:PORT, with or without http://.
 ///
-/// Consul's `retry_join` has addresses of its gossip, which does not exist here: the agent speaks
-/// HTTP with the servers. Their ports (8300 to 8302) therefore stand for the HTTP port, so that a
-/// list that was made for Consul's agents, or for `roost server --join`, can be used as it is.
+/// Consul's `retry_join` has addresses of its gossip, which does not exist here. Its ports (8301
+/// and 8302) stand for the peer port, so that a list that was made for Consul's agents can be used
+/// as it is. `ServerDialler` says which ports are tried for an address.
 package enum ServerAddresses {
     package static let plainPort = 8_500
     package static let securePort = 8_501
     package static let dnsPort = 8_600
-    private static let peerPorts = 8_300...8_302
+    package static let peerPort = 8_300
+    private static let gossipPorts = 8_301...8_302
 
     /// - Parameter port: stands for a missing one.
     /// - Returns: nil if it is no address.
@@ -153,7 +157,7 @@ package enum ServerAddresses {
             return HostPort(host: String(rest.dropFirst().dropLast()), port: port)
         }
         guard var address = HostPort(rest) else { return nil }
-        if peerPorts.contains(address.port) { address.port = port }
+        if gossipPorts.contains(address.port) { address.port = peerPort }
         return address
     }
 }

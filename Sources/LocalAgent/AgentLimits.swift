@@ -34,17 +34,32 @@ package struct AgentLimits: Sendable {
 
     // MARK: Servers
 
+    /// For a connection, and again for the server's first word, before another server is asked.
     package var connectMilliseconds: Int64 = 1_000
+    /// For that first word, if there is no other server.
+    package var openingMilliseconds: Int64 = 15_000
+    /// How often a server that speaks HTTP/1 is asked for HTTP/2.
+    package var probeMilliseconds: Int64 = 60_000
+    /// How often an agent that uses another server than its own asks that one.
+    package var returnMilliseconds: Int64 = 10_000
+    /// Open streams of a connection from which on urgent requests get another.
+    package var streamsBeforeUrgentMax = 16
+    /// A connection on which requests wait gets a PING after so many ticks of silence, which is
+    /// longer than between two heartbeats, and has so many for the answer.
+    package var silenceTickMilliseconds: Int64 = 1_000
+    package var pingTicks = 5
+    package var pingAnswerTicks = 2
+    /// How long a server has for a session's renewal, and how often all are asked. It doubles.
+    package var renewalMilliseconds: Int64 = 2_000
+    package var renewalRounds = 4
     /// A server that failed is asked last for so long.
     package var failureMilliseconds: Int64 = 5_000
-    /// How often the cluster of a server that gets DNS queries is checked.
-    package var clusterCheckMilliseconds: Int64 = 5_000
     /// Timeout of the agent's own requests.
     package var requestMilliseconds: Int64 = 3_000
     /// Time without an acknowledgment by a server's machine before a connection is given up.
     package var unacknowledgedMilliseconds: Int32 = 5_000
-    /// Connections to one server on behalf of clients. A server accepts 200 from one address; the
-    /// rest is for the agent itself.
+    /// Connections to one server for requests without a timeout. A server accepts 200 from one
+    /// address; the rest is for heartbeats and renewals.
     package var connectionsPerServerMax = 180
     /// Unused connections to one server, and how long they are kept; further ones are kept for
     /// `surplusMilliseconds`.
@@ -70,9 +85,19 @@ package struct AgentLimits: Sendable {
     package var tokensMax = 1_000
     package var tokenBytesMax = 4_096
 
+    // MARK: Shared and cached reads
+
+    /// A response that several clients get, or that is cached. A longer one is fetched for each
+    /// client, as fast as that reads it.
+    package var sharedResponseBytesMax = 4 << 20
+    package var cacheEntriesMax = 4_096
+    package var cacheBytesMax = 32 << 20
+    /// How long an entry stays that no client asks for.
+    package var cacheUnusedMilliseconds: Int64 = 3_600_000
+
     // MARK: Clients
 
-    package var connectionsMax = 10_000
+    package var connectionsMax = 20_000
     /// How long clients may wait for their responses when the agent stops.
     package var drainMilliseconds: Int64 = 1_000
     /// Pipelined bytes that a client may send while it waits for a response.

@@ -20,7 +20,7 @@ struct AgentPorts: Sendable {
     private typealias Initializer = @Sendable (any Channel) throws -> Void
 
     /// Connections waiting to be accepted; the kernel caps it at net.core.somaxconn.
-    private static let backlog: Int32 = 1_024
+    private static let backlog: Int32 = 4_096
 
     private init(loop: any EventLoop, logger: Logger) {
         self.loop = loop

@@ -7,6 +7,8 @@ package struct ServerSecurity: Sendable {
     private let context: NIOSSLContext
     private let identity: ServerIdentity
     private let verifies: Bool
+    /// The same for their peer ports.
+    package let atPeerPort: PeerPortDialler.TLS
 
     /// Reads the files.
     /// - Parameter verifies: false: any certificate is accepted.
@@ -21,6 +23,12 @@ package struct ServerSecurity: Sendable {
         } catch { throw .security(path: error.path, reason: error.reason) }
         self.identity = identity
         self.verifies = verifies
+        atPeerPort = PeerPortDialler.TLS(
+            credentials: credentials,
+            options: options,
+            identity: identity,
+            verifies: verifies
+        )
     }
 
     /// Call it on the channel's event loop, before it connects.

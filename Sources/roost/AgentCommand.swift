@@ -21,7 +21,7 @@ struct AgentCommand: AsyncParsableCommand, SettingCommand {
 
             EXAMPLES
               roost agent --servers 10.0.0.1,10.0.0.2,10.0.0.3
-              roost agent --name web1 --data-dir /var/lib/roost --servers consul.example
+              roost agent --name web1 --data-dir /var/lib/roost-agent --servers consul.example
               roost agent --config /etc/roost/agent.json
               roost agent -config-dir /etc/consul.d
               roost agent -dev
@@ -33,11 +33,25 @@ struct AgentCommand: AsyncParsableCommand, SettingCommand {
 
     func validate() throws { _ = try options.consulFlags() }
 
+    /// The options of TLS say how to reach servers, which a server does by its own settings.
+    var serverWarnings: [String] {
+        [
+            (tls.caFile, "--ca-file", "; set \(Setting.tlsCa.flag)"),
+            (tls.clientCert, "--client-cert", "; set \(Setting.tlsCert.flag)"),
+            (tls.clientKey, "--client-key", "; set \(Setting.tlsKey.flag)"),
+            (tls.tlsServerName, "--tls-server-name", ""),
+        ].compactMap { value, flag, advice in
+            value == nil ? nil : "ignored \(flag), which only an agent uses\(advice)"
+        }
+    }
+
     func run() async throws {
         await ServiceProcess.fitToLimits()
         let sources = try options.sources()
         let settings = try sources.loadOrExit()
-        guard settings.role == .agent else { return try await ServerCommand.serve(settings) }
+        guard settings.role == .agent else {
+            return try await ServerCommand.serve(settings, warnings: serverWarnings)
+        }
         do {
             let security = try tls.resolved(ProcessInfo.processInfo.environment)
             let configuration = try AgentConfiguration.complete(settings, security: security)

@@ -6,6 +6,7 @@ import Foundation
 import LocalAgent
 import RoostServer
 import Settings
+import TransportSecurity
 
 extension AgentConfiguration {
     static let missingServers =
@@ -19,14 +20,20 @@ extension AgentConfiguration {
         }
         let settings = common.settings
         let tls = try ServerSecurity.make(for: common, options: security)
-        let port = tls == nil ? ServerAddresses.plainPort : ServerAddresses.securePort
-        let named = [Setting.servers, .retryJoin, .join].map(settings.text).first { !$0.isEmpty }
+        let named = [Setting.servers, .retryJoin, .join].first { !settings.text($0).isEmpty }
+        let peerPort = Int(settings.number(.peerPort))
+        let usualPort = tls == nil ? ServerAddresses.plainPort : ServerAddresses.securePort
         self.init(
             name: common.name,
             dataDirectory: settings.isGiven(.dataDir) ? common.dataDirectory : "./roost-agent",
-            servers: try Self.addresses(named ?? "", port: port)
+            servers: try Self.addresses(
+                named.map(settings.text) ?? "",
+                port: named == .servers ? usualPort : peerPort
+            )
         )
+        serverPeerPort = peerPort
         self.security = tls
+        peerSecurity = try PeerPortDialler.make(for: common, tls: tls)
         checkTLS = common.security.ofChecks
         environment = ProcessInfo.processInfo.environment
         addPorts(of: common)

@@ -46,3 +46,15 @@ extension ServerSecurity {
         return .configuration("\(place): \(key): needs ca_file or ca_path to verify servers")
     }
 }
+
+extension PeerPortDialler {
+    /// With the keys of the settings.
+    static func make(
+        for common: ServerConfiguration,
+        tls: ServerSecurity?
+    ) throws(AgentError) -> PeerPortDialler {
+        do throws(CredentialError) {
+            return try PeerPortDialler(keys: common.security.keyPolicy(), tls: tls?.atPeerPort)
+        } catch { throw .security(path: error.path, reason: error.reason) }
+    }
+}

@@ -36,10 +36,10 @@ import Testing
         func expected(_ tag: String) -> String {
             "PUT / HTTP/1.1\r\nX-Roost-Cluster: \(tag)\r\nHost: x\r\n\r\n1"
         }
-        #expect(text(request.bytes(adding: binding.headerLine)) == expected("none"))
+        #expect(text(request.bytes(adding: binding.headerLine, at: 0)) == expected("none"))
         let own = tag(founding: 1, id: 1)
         #expect(refuse(by: first, as: own, in: "DC1") == .resend(isNews: true))
-        #expect(text(request.bytes(adding: binding.headerLine)) == expected(own.text))
+        #expect(text(request.bytes(adding: binding.headerLine, at: 0)) == expected(own.text))
         // A request that was sent before the tag was known.
         #expect(refuse(by: second, as: own) == .resend(isNews: false))
     }
@@ -75,19 +75,11 @@ import Testing
         #expect(binding.cluster == after)
     }
 
-    @Test mutating func `DNS queries avoid a host until its server accepts a request`() {
-        func hosts(_ binding: ClusterBinding, _ servers: [HostPort]) -> [String] {
-            ["a", "b", "unlisted"].filter { binding.allowsDNS(to: $0, servers: servers) }
-        }
-        let servers = [first, second]
-        refuse(by: first, as: nil)
-        #expect(hosts(binding, servers) == ["b", "unlisted"])
-        refuse(by: second, as: nil)
-        #expect(hosts(binding, servers) == [])
+    @Test mutating func `a refusal is news again after the server has accepted a request`() {
+        #expect(refuse(by: first, as: nil) == .avoid(.noCluster, isNews: true))
+        #expect(refuse(by: first, as: nil) == .avoid(.noCluster, isNews: false))
         binding.accepted(by: first)
-        #expect(hosts(binding, servers) == ["a", "unlisted"])
-        binding.keep(only: [first])
-        #expect(hosts(binding, [first]) == ["a", "b", "unlisted"])
+        #expect(refuse(by: first, as: nil) == .avoid(.noCluster, isNews: true))
     }
 
     @Test func `only hexadecimal IDs are a tag`() {

@@ -1,13 +1,15 @@
 import Bytes
 import Logging
 import NIOCore
+import NIOHPACK
+import NIOHTTP2
 import NIOPosix
 import Synchronization
 import Testing
 
 @testable import LocalAgent
 
-/// A server that gives each request the same response; nil: it closes the connection instead.
+/// A server that treats each request alike.
 private final class MockServer: Sendable {
     let address: HostPort
     let requests = Atomic<Int>(0)
@@ -18,13 +20,29 @@ private final class MockServer: Sendable {
         address = HostPort(host: "127.0.0.1", port: channel.localAddress?.port ?? 0)
     }
 
+    /// One of HTTP/1; nil: it closes the connection instead of responding.
     static func start(_ response: String?, on loop: any EventLoop) async throws -> MockServer {
+        try await start(on: loop) { [Responder(response, $0)] }
+    }
+
+    static func start(
+        _ behavior: StreamResponder.Behavior,
+        on loop: any EventLoop
+    ) async throws -> MockServer {
+        try await start(on: loop) {
+            [NIOHTTP2Handler(mode: .server), StreamResponder(behavior, $0)]
+        }
+    }
+
+    private static func start(
+        on loop: any EventLoop,
+        handlers: @escaping @Sendable (EventLoopFuture<MockServer>) -> [any ChannelHandler]
+    ) async throws -> MockServer {
         let promise = loop.makePromise(of: MockServer.self)
         let channel = try await ServerBootstrap(group: loop)
             .childChannelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
-                    let handler = Responder(response, promise.futureResult)
-                    try channel.pipeline.syncOperations.addHandler(handler)
+                    try channel.pipeline.syncOperations.addHandlers(handlers(promise.futureResult))
                 }
             }
             .bind(host: "127.0.0.1", port: 0).get()
@@ -48,9 +66,58 @@ private final class MockServer: Sendable {
         }
 
         func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+            if unwrapInboundIn(data).readableBytesView.starts(with: "PRI ".utf8) {
+                let refusal = ByteBuffer(string: "HTTP/1.1 400 Bad Request\r\n\r\n")
+                return context.writeAndFlush(wrapOutboundOut(refusal), promise: nil)
+            }
             server.whenSuccess { $0.requests.wrappingAdd(1, ordering: .relaxed) }
             guard let response else { return context.close(promise: nil) }
             context.writeAndFlush(wrapOutboundOut(ByteBuffer(string: response)), promise: nil)
+        }
+    }
+}
+
+private final class StreamResponder: ChannelInboundHandler {
+    typealias InboundIn = HTTP2Frame
+    typealias OutboundOut = HTTP2Frame
+
+    enum Behavior {
+        /// With a body of unknown length, as a proxy may.
+        case responds
+        case refusesStream
+        case goesAway
+        case resetsStream
+        case closes
+        case saysNothing
+    }
+
+    private let behavior: Behavior
+    private let server: EventLoopFuture<MockServer>
+
+    init(_ behavior: Behavior, _ server: EventLoopFuture<MockServer>) {
+        self.behavior = behavior
+        self.server = server
+    }
+
+    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        let frame = unwrapInboundIn(data)
+        guard case .headers = frame.payload else { return }
+        server.whenSuccess { $0.requests.wrappingAdd(1, ordering: .relaxed) }
+        func send(_ payload: HTTP2Frame.FramePayload, on id: HTTP2StreamID) {
+            let frame = HTTP2Frame(streamID: id, payload: payload)
+            context.writeAndFlush(wrapOutboundOut(frame), promise: nil)
+        }
+        switch behavior {
+        case .responds:
+            send(.headers(.init(headers: [":status": "200"])), on: frame.streamID)
+            let body = IOData.byteBuffer(ByteBuffer(string: "true"))
+            send(.data(.init(data: body, endStream: true)), on: frame.streamID)
+        case .refusesStream: send(.rstStream(.refusedStream), on: frame.streamID)
+        case .goesAway:
+            send(.goAway(lastStreamID: 0, errorCode: .noError, opaqueData: nil), on: .rootStream)
+        case .resetsStream: send(.rstStream(.internalError), on: frame.streamID)
+        case .closes: context.close(promise: nil)
+        case .saysNothing: break
         }
     }
 }
@@ -63,11 +130,14 @@ private final class MockServer: Sendable {
     }
 
     /// The response as a client gets it, or the error.
-    private func ask(_ servers: [HostPort], isRead: Bool, isWhole: Bool = true) async throws
-        -> String
-    {
+    private func ask(
+        _ servers: [HostPort],
+        isRead: Bool,
+        isWhole: Bool = true,
+        timeoutMilliseconds: Int64? = nil
+    ) async throws -> String {
         var configuration = AgentConfiguration(name: "m1", dataDirectory: "", servers: servers)
-        configuration.limits.connectMilliseconds = 5_000
+        configuration.limits.connectMilliseconds = 15_000
         let (loop, settings) = (self.loop, configuration)
         let done = loop.makePromise(of: String.self)
         loop.execute {
@@ -79,7 +149,8 @@ private final class MockServer: Sendable {
                 logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
             )
             let bytes = ByteBuffer(string: "GET / HTTP/1.1\r\nHost: x\r\n\r\n")
-            let request = ServerRequest(head: bytes, isRepeatable: isRead, isWhole: isWhole)
+            var request = ServerRequest(head: bytes, isRepeatable: isRead, isWhole: isWhole)
+            (request.timeoutMilliseconds, request.rounds) = (timeoutMilliseconds, 10)
             var received = ""
             ServerExchange(request, pool: pool) { event in
                 switch event {
@@ -144,37 +215,83 @@ private final class MockServer: Sendable {
 
     /// All but 16 were closed after each response, so a busy agent connected for most requests.
     @Test func `connections are kept while many are needed`() async throws {
-        let server = try await MockServer.start(nil, on: loop)
-        let configuration = AgentConfiguration(name: "m1", dataDirectory: "", servers: [])
-        let loop = self.loop
+        let server = try await MockServer.start(response("200 OK", ""), on: loop)
+        var configuration = AgentConfiguration(
+            name: "m1",
+            dataDirectory: "",
+            servers: [server.address]
+        )
+        configuration.limits.connectMilliseconds = 15_000
+        configuration.limits.connectionsPerServerMax = 40
+        configuration.limits.probeMilliseconds = .max
+        let (loop, settings) = (self.loop, configuration)
         let counts = loop.makePromise(of: [Int].self)
         loop.execute {
             var now: Int64 = 0
             let pool = ServerPool(
-                configuration,
+                settings,
                 on: loop,
                 clock: { .after(now) },
                 random: { 0 },
                 logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
             )
-            var opened: [Result<ServerConnection, AgentError>] = []
-            for _ in 0..<40 {
-                pool.open(server.address) { result in
-                    opened.append(result)
-                    guard opened.count == 40 else { return }
-                    let connections = opened.compactMap { try? $0.get() }
-                    connections.forEach(pool.release)
-                    let found = [500, 5_000, 61_000].map { (time: Int64) in
-                        now = time
-                        pool.sweep()
-                        return connections.count(where: \.isActive)
-                    }
-                    counts.succeed(found)
+            var (found, ended, failed): ([Int], Int, Int) = ([], 0, 0)
+            func sweep(at times: ArraySlice<Int64>) {
+                guard let time = times.first else { return counts.succeed([failed] + found) }
+                now = time
+                pool.sweep()
+                // A connection counts until the loop has closed it.
+                pool.after(1) {
+                    found.append(pool.connectionCount)
+                    sweep(at: times.dropFirst())
+                }
+            }
+            for _ in 0..<45 {
+                pool.ask(OwnRequest(target: "/"), bytesMax: 0) { result in
+                    if case .failure = result { failed += 1 }
+                    ended += 1
+                    if ended == 45 { sweep(at: [500, 5_000, 61_000]) }
                 }
             }
         }
-        #expect(try await counts.futureResult.get() == [40, 16, 0])
+        #expect(try await counts.futureResult.get() == [5, 40, 16, 0])
         try await server.stop()
+    }
+
+    private let chunked =
+        "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n4\r\ntrue\r\n0\r\n\r\n"
+
+    @Test func `a write that HTTP/2 calls not executed goes to another server`() async throws {
+        let healthy = try await MockServer.start(.responds, on: loop)
+        for behavior in [StreamResponder.Behavior.refusesStream, .goesAway] {
+            let refusing = try await MockServer.start(behavior, on: loop)
+            #expect(try await ask([refusing.address, healthy.address], isRead: false) == chunked)
+            try await refusing.stop()
+        }
+        try await healthy.stop()
+    }
+
+    @Test func `after a stream is lost only a read is repeated`() async throws {
+        let healthy = try await MockServer.start(.responds, on: loop)
+        for behavior in [StreamResponder.Behavior.resetsStream, .closes] {
+            let failing = try await MockServer.start(behavior, on: loop)
+            let servers = [failing.address, healthy.address]
+            #expect(try await ask(servers, isRead: true) == chunked)
+            #expect(try await ask(servers, isRead: false).contains("may have been executed"))
+            #expect(failing.requests.load(ordering: .relaxed) == 2)
+            try await failing.stop()
+        }
+        #expect(healthy.requests.load(ordering: .relaxed) == 2)
+        try await healthy.stop()
+    }
+
+    @Test func `a request with a timeout leaves a server that says nothing`() async throws {
+        let silent = try await MockServer.start(.saysNothing, on: loop)
+        let healthy = try await MockServer.start(.responds, on: loop)
+        let servers = [silent.address, healthy.address]
+        #expect(try await ask(servers, isRead: true, timeoutMilliseconds: 50) == chunked)
+        try await silent.stop()
+        try await healthy.stop()
     }
 
     @Test func `a read that fails for lack of a leader goes to another server`() async throws {

@@ -40,6 +40,46 @@ import Testing
         #expect(list.addresses.count == 4)
     }
 
+    @Test func `agents spread over the servers, also while one is away`() {
+        var lists = (0..<60).map { ServerList(Self.hosts, pause: 5_000, random: $0) }
+        func load(_ server: (ServerList) -> HostPort?) -> [Int] {
+            Self.hosts.map { host in lists.count { server($0) == host } }
+        }
+        #expect(load(\.current) == [20, 20, 20])
+        for place in lists.indices { lists[place].failed(Self.hosts[0], now: 0) }
+        #expect(load(\.current) == [0, 30, 30])
+        #expect(load(\.home) == [20, 20, 20])
+    }
+
+    @Test func `agents that know one server spread over those that they learn`() {
+        let homes = (0..<3).map { (random: UInt64) in
+            var list = ServerList([Self.hosts[0]], pause: 5_000, random: random)
+            list.learn(Self.hosts)
+            return list.home
+        }
+        #expect(homes == Self.hosts)
+    }
+
+    @Test func `a server is tried at the port that its address names, then at the other`() {
+        let dialler = ServerDialler(AgentConfiguration(name: "m1", dataDirectory: "", servers: []))
+        func ports(_ host: String, _ port: Int) -> [ServerPort] {
+            dialler.ports(of: HostPort(host: host, port: port))
+        }
+        #expect(ports("a", 8_300) == [.peer(8_300), .http(8_500)])
+        #expect(ports("a", 8_500) == [.http(8_500), .peer(8_300)])
+        #expect(ports("a", 9_000) == [.http(9_000), .peer(9_000)])
+        // The other one is the agent's own.
+        #expect(ports("127.0.0.1", 8_300) == [.peer(8_300)])
+    }
+
+    @Test func `a silent server gets one PING, and is suspected until it says something`() {
+        var watch = SilenceWatch(AgentLimits())
+        let actions = (1...9).map { _ in watch.tick() }
+        #expect(actions == [.none, .none, .none, .none, .ping, .none, .suspect, .none, .suspect])
+        watch.heard()
+        #expect(watch.tick() == .none)
+    }
+
     @Test func `a request is repeated only where that does no harm`() {
         let read = RepeatRule(isRepeatable: true, isWhole: true)
         let write = RepeatRule(isRepeatable: false, isWhole: true)
@@ -52,7 +92,7 @@ import Testing
 
     @Test(arguments: [
         ("10.0.0.1", "10.0.0.1:8500"), ("10.0.0.1:9500", "10.0.0.1:9500"),
-        ("10.0.0.1:8301", "10.0.0.1:8500"), ("consul.example:8300", "consul.example:8500"),
+        ("10.0.0.1:8301", "10.0.0.1:8300"), ("consul.example:8300", "consul.example:8300"),
         ("http://10.0.0.1:8500/", "10.0.0.1:8500"), ("fd00::1", "[fd00::1]:8500"),
         ("[fd00::1]", "[fd00::1]:8500"), ("[fd00::1]:9500", "[fd00::1]:9500"),
     ])

@@ -15,7 +15,7 @@ final class ClientConnection: ChannelInboundHandler {
         case receiving
         /// The agent works on its response.
         case working
-        case passing(ServerExchange)
+        case passing(PassedRequest)
         case closing
     }
 
@@ -27,6 +27,9 @@ final class ClientConnection: ChannelInboundHandler {
     /// The head of the current request.
     private var head: RequestHead?
     private var isReading = true
+    private var isProcessing = false
+    /// Of the response that is being passed on.
+    private var style = ResponseStyle()
     /// Whether no further request follows: the client has closed its side, or the agent stops.
     private var isLast = false
     private var isPretty = false
@@ -103,6 +106,7 @@ final class ClientConnection: ChannelInboundHandler {
         let isWritable = context.channel.isWritable
         stalledSince = isWritable ? nil : agent.now().monotonic
         if case .passing(let exchange) = phase { exchange.setReading(isWritable) }
+        if isWritable, isIdle { process() }
         context.fireChannelWritabilityChanged()
     }
 
@@ -117,8 +121,12 @@ final class ClientConnection: ChannelInboundHandler {
 
     // MARK: Requests
 
+    /// A response that is there at once calls it again, and leaves the next request to the loop.
     private func process() {
-        while case .receiving = phase {
+        guard !isProcessing else { return }
+        isProcessing = true
+        defer { isProcessing = false }
+        while takesRequests {
             do {
                 switch try reader.next(&intake) {
                 case .none: return awaitMore()
@@ -139,6 +147,9 @@ final class ClientConnection: ChannelInboundHandler {
         limitReading()
     }
 
+    /// Not while the client leaves responses unread.
+    private var takesRequests: Bool { isIdle && context?.channel.isWritable == true }
+
     private func awaitMore() {
         let isPartial = reader.isReceiving || intake.readableBytes > 0
         if !isPartial { intake = ByteBuffer() }
@@ -150,7 +161,7 @@ final class ClientConnection: ChannelInboundHandler {
     /// Pipelined requests wait in the socket when there are too many.
     private func limitReading() {
         let limit = agent.configuration.limits.pipelinedBytesMax
-        let wanted = isIdle || intake.readableBytes <= limit
+        let wanted = takesRequests || intake.readableBytes <= limit
         guard wanted != isReading, let context else { return }
         isReading = wanted
         // It fails only if the channel is closed.
@@ -196,27 +207,24 @@ final class ClientConnection: ChannelInboundHandler {
             if let reason = agent.tenure.refusal { return respond(.text(409, reason)) }
             forwarded.claim = agent.claim
         }
-        let message = forwarded.message(of: request)
-        let sent = ServerRequest(
-            head: message.head,
-            body: message.body,
-            isRepeatable: request.isRead,
-            isWhole: request.isWhole,
-            isOfHead: request.head.method == "HEAD"
-        )
-        let exchange = ServerExchange(sent, pool: agent.pool) { [weak self] event in
+        let limits = agent.pool.limits
+        let sent = forwarded.serverRequest(of: request, limits: limits)
+        let exchange = PassedRequest(sent, pool: agent.pool) { [weak self] event in
             self?.received(event)
         }
         phase = .passing(exchange)
+        if let read = SharedRead(request.head, forwarded: sent.head, limits: limits.http) {
+            return exchange.start(as: read)
+        }
         exchange.start()
         if request.isRead { agent.poller.requestSent() }
     }
 
     /// Sends what has come of a long body, as fast as the server takes it.
-    private func sendBody(to exchange: ServerExchange) {
+    private func sendBody(to exchange: PassedRequest) {
         do throws(AgentError) {
             while exchange.isWritable, let piece = try reader.nextPiece(&intake) {
-                exchange.send(piece)
+                exchange.send(piece, isLast: reader.hasEnded)
             }
         } catch {
             exchange.cancel()
@@ -227,12 +235,12 @@ final class ClientConnection: ChannelInboundHandler {
     private func received(_ event: ServerExchange.Event) {
         guard let context, case .passing(let exchange) = phase else { return }
         switch event {
-        case .head(let fields, _, let bytes):
+        case .head(let fields, let framing, let bytes):
             agent.poller.responseBegan()
-            let headers = agent.configuration.responseHeaders
-            let head = headers.isEmpty ? bytes : fields.adding(headers)
-            context.write(wrapOutboundOut(head), promise: nil)
-        case .body(let piece): context.write(wrapOutboundOut(piece.bytes), promise: nil)
+            if let head { begin(fields, framing, bytes: bytes, for: head) }
+        case .body(let piece):
+            guard piece.isContent || !style.dropsChunks else { return }
+            context.write(wrapOutboundOut(piece.bytes), promise: nil)
         case .pause: context.flush()
         case .writable:
             sendBody(to: exchange)
@@ -240,7 +248,7 @@ final class ClientConnection: ChannelInboundHandler {
         case .end(let isKeptAlive):
             agent.counts.passed += 1
             // The rest of a body that the server did not want would look like a request.
-            finish(closes: !isKeptAlive || !reader.hasEnded)
+            finish(closes: !isKeptAlive || !style.isKeptAlive || !reader.hasEnded)
             process()
         case .failed(_, isBegun: true):
             agent.counts.failed += 1
@@ -249,6 +257,31 @@ final class ClientConnection: ChannelInboundHandler {
             agent.counts.failed += 1
             respond(.text(500, "\(error)"), closes: !reader.hasEnded)
             process()
+        }
+    }
+
+    private func begin(
+        _ fields: HeadFields,
+        _ framing: ResponseFraming,
+        bytes: ByteBuffer,
+        for request: RequestHead
+    ) {
+        if request.method != "GET" { forgetResults(after: request.target) }
+        style = ResponseStyle(request, framing, isRequestEnded: reader.hasEnded)
+        let fitted = style.fitting(fields)
+        let headers = agent.configuration.responseHeaders
+        let head =
+            headers.isEmpty
+            ? fitted.map { ByteBuffer(bytes: $0.bytes) } ?? bytes
+            : (fitted ?? fields).adding(headers)
+        context?.write(wrapOutboundOut(head), promise: nil)
+    }
+
+    /// The client may look for the effect of its write at once.
+    private func forgetResults(after target: [UInt8]) {
+        if target.starts(with: "/v1/acl/".utf8) { agent.pool.cache.removeAll() }
+        if target.starts(with: "/v1/catalog/".utf8) || target.starts(with: "/v1/txn".utf8) {
+            agent.dns?.catalogChanged()
         }
     }
 

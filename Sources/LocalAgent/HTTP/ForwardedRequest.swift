@@ -28,17 +28,35 @@ struct ForwardedRequest {
         }
         let head = HeadFields(Array(request.headBytes.readableBytesView))
         var writer = ByteWriter(reserving: head.bytes.count + 128)
-        let line = namesAgent ? requestLine(head) : Array(head.bytes[head.firstLine])
-        writer.append(claim.map { Self.adding($0, to: line) } ?? line)
+        writer.append(namesAgent ? requestLine(head) : Array(head.bytes[head.firstLine]))
         if addsToken { TokenField.append(token, to: &writer) }
         let dropped = session == nil ? Self.agentFields : Self.agentFields + Self.framingFields
-        for field in head.fields where !dropped.contains(where: { head.has(field, named: $0) }) {
-            writer.append(Array(head.bytes[field.line]))
-        }
+        writer.append(head.lines(without: dropped))
         if let session { writer.append("Content-Length: \(session.count)\r\n") }
         writer.append("\r\n")
         let body = session.map { ByteBuffer(bytes: $0) } ?? request.body
-        return (ByteBuffer(bytes: writer.bytes), body)
+        let bytes = ByteBuffer(bytes: writer.bytes)
+        return (claim.map { ServerRequest.adding($0, to: bytes) } ?? bytes, body)
+    }
+
+    func serverRequest(of request: ClientRequest, limits: AgentLimits) -> ServerRequest {
+        let message = message(of: request)
+        var sent = ServerRequest(
+            head: message.head,
+            body: message.body,
+            isRepeatable: request.isRead || request.isRenewal,
+            isWhole: request.isWhole,
+            isOfHead: request.head.method == "HEAD"
+        )
+        if request.head.body == .chunked, sessionBody(request) == nil {
+            sent.content = request.content
+        }
+        if request.isRenewal {
+            sent.isUrgent = true
+            sent.timeoutMilliseconds = limits.renewalMilliseconds
+            sent.rounds = limits.renewalRounds
+        }
+        return sent
     }
 
     private static let agentFields = ["expect", ClusterTag.header.lowercased()]
@@ -69,18 +87,6 @@ struct ForwardedRequest {
             .map { $0 == "near=_agent" ? "near=\(URLEscape.escapedQuery(node.bytes))" : $0 }
         words[1] = "\(words[1][...mark])\(parameters.joined(separator: "&"))"
         return Array(words.joined(separator: " ").utf8)
-    }
-
-    /// The first line with one more parameter, which precedes the client's.
-    private static func adding(_ parameter: String, to line: [UInt8]) -> [UInt8] {
-        guard let end = line.lastIndex(of: UInt8(ascii: " ")) else { return line }
-        var line = line
-        if let mark = line.firstIndex(of: UInt8(ascii: "?")) {
-            line.insert(contentsOf: "\(parameter)&".utf8, at: mark + 1)
-        } else {
-            line.insert(contentsOf: "?\(parameter)".utf8, at: end)
-        }
-        return line
     }
 
     private static func createsSession(_ request: ClientRequest) -> Bool {

@@ -12,7 +12,7 @@ struct HeadFields: Equatable {
         var value: Range<Int>
     }
 
-    let bytes: [UInt8]
+    private(set) var bytes: [UInt8]
     /// With its end.
     private(set) var firstLine = 0..<0
     private(set) var fields: [Field] = []
@@ -36,6 +36,44 @@ struct HeadFields: Equatable {
             }
         }
     }
+
+    /// Begins a head, which `end` completes.
+    /// - Parameter firstLine: with its end.
+    init(firstLine: [UInt8]) {
+        bytes = []
+        bytes.reserveCapacity(512)
+        bytes.append(contentsOf: firstLine)
+        self.firstLine = bytes.indices
+        fields.reserveCapacity(12)
+    }
+
+    /// - Parameter name: in lower case; its words get capitals, as Go writes them.
+    mutating func append(name: String, value: String) {
+        let start = bytes.count
+        var beginsWord = true
+        for byte in name.utf8 {
+            let isLetter = byte >= UInt8(ascii: "a") && byte <= UInt8(ascii: "z")
+            bytes.append(beginsWord && isLetter ? byte - 0x20 : byte)
+            beginsWord = byte == UInt8(ascii: "-")
+        }
+        let colon = bytes.count
+        bytes.append(contentsOf: ": ".utf8)
+        bytes.append(contentsOf: value.utf8)
+        let value = (colon + 2)..<bytes.count
+        end()
+        fields.append(Field(line: start..<bytes.count, name: start..<colon, value: value))
+    }
+
+    mutating func end() { bytes.append(contentsOf: "\r\n".utf8) }
+
+    /// The lines of the fields, except those with these names, which are in lower case.
+    func lines(without names: [String]) -> [UInt8] {
+        fields.filter { field in !names.contains { has(field, named: $0) } }
+            .flatMap { bytes[$0.line] }
+    }
+
+    /// X-Consul-Index.
+    var index: UInt64? { value("x-consul-index").flatMap { UInt64($0) } }
 
     private func field(_ line: Range<Int>) -> Field? {
         guard let colon = bytes[line].firstIndex(of: UInt8(ascii: ":")) else { return nil }

@@ -16,6 +16,13 @@ struct ClientRequest {
 
     /// Whether executing it twice does no harm.
     var isRead: Bool { head.method == "GET" || head.method == "HEAD" || head.method == "OPTIONS" }
+
+    /// It does no harm twice either, and a lock is lost if it comes late.
+    var isRenewal: Bool {
+        head.method == "PUT" && isWhole && head.target.rawSpan.hasPrefix(Self.renewalPath.rawSpan)
+    }
+
+    private static let renewalPath = Array("/v1/session/renew/".utf8)
 }
 
 /// Splits what a client sends into requests. A short body is gathered; a long one is handed on in
@@ -79,8 +86,8 @@ struct RequestReader {
     }
 
     /// The next piece of a long body; nil: more must arrive, or `hasEnded`.
-    mutating func nextPiece(_ buffer: inout ByteBuffer) throws(AgentError) -> ByteBuffer? {
-        try body.readPiece(from: &buffer)?.bytes
+    mutating func nextPiece(_ buffer: inout ByteBuffer) throws(AgentError) -> BodyPiece? {
+        try body.readPiece(from: &buffer)
     }
 
     var hasEnded: Bool { body.isEnded }

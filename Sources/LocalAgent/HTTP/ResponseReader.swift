@@ -9,6 +9,14 @@ struct ResponseFraming: Equatable {
     /// Whether the connection takes another request.
     var isKeptAlive: Bool
 
+    init(status: Int, body: BodyReader.Framing) {
+        self.status = status
+        self.body = body
+        isKeptAlive = true
+    }
+
+    static func hasBody(status: Int) -> Bool { status >= 200 && status != 204 && status != 304 }
+
     /// - Parameter isOfHead: the request was HEAD, so that no body follows.
     init(_ head: HeadFields, isOfHead: Bool) throws(AgentError) {
         let words = head.bytes[head.firstLine].split(separator: UInt8(ascii: " "), maxSplits: 2)
@@ -20,7 +28,7 @@ struct ResponseFraming: Equatable {
         self.status = status
         let connection = head.value("connection")?.lowercased() ?? ""
         isKeptAlive = version == "HTTP/1.1" ? connection != "close" : connection == "keep-alive"
-        if isOfHead || status < 200 || status == 204 || status == 304 {
+        if isOfHead || !Self.hasBody(status: status) {
             body = .length(0)
         } else if head.value("transfer-encoding")?.lowercased() == "chunked" {
             body = .chunked

@@ -34,7 +34,9 @@ struct ClusterBinding {
     /// Nil: any.
     private let datacenter: String?
     private(set) var cluster: ClusterTag?
-    /// For every request, with its end.
+    /// For every request.
+    private(set) var tag = ClusterTag.absent
+    /// The same as a line of HTTP/1, with its end.
     private(set) var headerLine = Self.line(ClusterTag.absent)
     private var mismatches: [HostPort: Mismatch] = [:]
 
@@ -58,7 +60,8 @@ struct ClusterBinding {
             return .resend(isNews: false)
         }
         cluster = offered
-        headerLine = Self.line(offered.text)
+        tag = offered.text
+        headerLine = Self.line(tag)
         return .resend(isNews: true)
     }
 
@@ -81,14 +84,6 @@ struct ClusterBinding {
     /// Forgets the servers that are no longer listed.
     mutating func keep(only servers: [HostPort]) {
         mismatches = mismatches.filter { servers.contains($0.key) }
-    }
-
-    /// Whether DNS queries may go to a host: no server on it has refused, and not all servers have.
-    /// A DNS port does not say which HTTP port it belongs to.
-    func allowsDNS(to host: String, servers: @autoclosure () -> [HostPort]) -> Bool {
-        if mismatches.isEmpty { return true }
-        return !mismatches.keys.contains { $0.host == host }
-            && servers().contains { mismatches[$0] == nil }
     }
 }
 

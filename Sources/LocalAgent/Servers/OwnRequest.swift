@@ -17,6 +17,17 @@ struct OwnRequest {
     /// Whether it must not wait behind other requests.
     var isUrgent = false
 
+    var serverRequest: ServerRequest {
+        ServerRequest(
+            head: head(),
+            body: ByteBuffer(bytes: body),
+            isRepeatable: true,
+            isUrgent: isUrgent,
+            timeoutMilliseconds: timeoutMilliseconds,
+            server: server
+        )
+    }
+
     func head() -> ByteBuffer {
         var writer = ByteWriter(reserving: 192)
         writer.append("\(method) \(target) HTTP/1.1\r\nHost: roost\r\n")
@@ -66,24 +77,16 @@ extension ServerPool {
     ) -> ServerExchange {
         var response = OwnResponse(status: 0)
         var isTooLong = false
-        let sent = ServerRequest(
-            head: request.head(),
-            body: ByteBuffer(bytes: request.body),
-            isRepeatable: true,
-            isOwn: true,
-            timeoutMilliseconds: request.timeoutMilliseconds,
-            server: request.server
-        )
-        let exchange = ServerExchange(sent, pool: self) { event in
+        let exchange = ServerExchange(request.serverRequest, pool: self) { event in
             switch event {
             case .head(let fields, let framing, _):
                 response.status = framing.status
                 response.fields = fields
-                response.index = fields.value("x-consul-index").flatMap { UInt64($0) } ?? 0
+                response.index = fields.index ?? 0
             case .body(let piece):
                 guard piece.isContent else { return }
                 if let consume { return consume(piece.bytes) }
-                isTooLong = response.body.count + piece.bytes.readableBytes > bytesMax
+                isTooLong = isTooLong || response.body.count + piece.bytes.readableBytes > bytesMax
                 if !isTooLong { response.body.append(contentsOf: piece.bytes.readableBytesView) }
             case .pause, .writable: return
             case .end:

@@ -1,47 +1,45 @@
 import Bytes
+import ConsulProtocol
 import HealthChecks
 import Logging
 import NIOCore
 import NIOTLS
 import TransportSecurity
 
-/// A connection to a server. It serves one request at a time, and returns to the pool after each.
+/// A connection of HTTP/1 to a server. It serves one request at a time.
 final class ServerConnection: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
-    let server: HostPort
-    /// When it was last returned to the pool; monotonic milliseconds.
+    /// When it last became unused; monotonic milliseconds.
     var idleSince: Int64 = 0
     private let channel: any Channel
     private let headBytesMax: Int
-    private weak var pool: ServerPool?
+    private let link: ServerLink
     private var context: ChannelHandlerContext?
     /// Told once, when requests can be sent or the connection has failed.
     private var opened: ((Result<ServerConnection, AgentError>) -> Void)?
     private var exchange: ServerExchange?
     private var reader: ResponseReader
     private var isReading = true
+    private var isClosedHere = false
     private var intake = ByteBuffer()
 
     init(
-        to server: HostPort,
-        channel: any Channel,
-        pool: ServerPool,
-        headBytesMax: Int,
+        _ channel: any Channel,
+        of link: ServerLink,
         opened: @escaping (Result<ServerConnection, AgentError>) -> Void
     ) {
-        self.server = server
         self.channel = channel
-        self.pool = pool
-        self.headBytesMax = headBytesMax
+        self.link = link
         self.opened = opened
+        headBytesMax = link.pool.limits.http.headBytesMax
         reader = ResponseReader(isOfHead: false, headBytesMax: headBytesMax)
     }
 
+    private var server: HostPort { link.server }
+
     var isActive: Bool { channel.isActive }
-    /// This machine's address on the connection.
-    var localAddress: String? { channel.localAddress?.ipAddress }
 
     // MARK: Opening
 
@@ -87,6 +85,7 @@ final class ServerConnection: ChannelInboundHandler {
 
     func close() {
         exchange = nil
+        isClosedHere = true
         channel.close(promise: nil)
     }
 
@@ -106,7 +105,7 @@ final class ServerConnection: ChannelInboundHandler {
         }
         guard intake.readableBytes > 0 else { return intake = ByteBuffer() }
         // Bytes without a request are an error of the server.
-        if exchange == nil { channel.close(promise: nil) }
+        if exchange == nil { close() }
     }
 
     func channelReadComplete(context: ChannelHandlerContext) {
@@ -114,14 +113,14 @@ final class ServerConnection: ChannelInboundHandler {
         context.fireChannelReadComplete()
     }
 
-    /// Returns to the pool before the response is delivered, so that the next request finds it.
+    /// Becomes unused before the response is delivered, so that the next request finds it.
     private func end(isKeptAlive: Bool) {
         exchange = nil
         if isKeptAlive, intake.readableBytes == 0, channel.isActive {
             setReading(true)
-            pool?.release(self)
+            link.plain.release(self)
         } else {
-            channel.close(promise: nil)
+            close()
         }
     }
 
@@ -133,12 +132,13 @@ final class ServerConnection: ChannelInboundHandler {
     // MARK: Closing
 
     func channelInactive(context: ChannelHandlerContext) {
+        let isExpected = isClosedHere || reader.endsWithConnection
+        link.plain.closed(self, isByServer: !isExpected)
         if let exchange, reader.endsWithConnection {
             self.exchange = nil
             exchange.received(.end(isKeptAlive: false))
         }
         fail(.lost(server: server.text))
-        pool?.closed(self)
         context.fireChannelInactive()
     }
 
@@ -146,16 +146,21 @@ final class ServerConnection: ChannelInboundHandler {
         let reason = NetworkErrorText.reason(error)
         if opened != nil { return fail(.system("TLS handshake failed: \(reason)")) }
         // In TLS 1.3 a server rejects this agent's certificate after the handshake.
-        if error is TLSFailure { pool?.failed(server, error: error) }
-        pool?.logger.debug(
+        if error is TLSFailure { link.pool.failed(server, reason: reason) }
+        link.pool.logger.debug(
             "connection to server failed",
             metadata: ["server": "\(server.text)", "error": "\(reason)"]
         )
-        fail(.lost(server: server.text))
+        end(with: .lost(server: server.text))
     }
 
     /// Ends the current request, and the connection.
     func fail(_ error: AgentError) {
+        isClosedHere = true
+        end(with: error)
+    }
+
+    private func end(with error: AgentError) {
         opened.take()?(.failure(error))
         let exchange = self.exchange.take()
         channel.close(promise: nil)

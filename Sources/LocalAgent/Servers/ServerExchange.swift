@@ -1,57 +1,8 @@
 import Bytes
 import NIOCore
 
-/// A request as it is sent to a server.
-struct ServerRequest {
-    /// With its empty last line, and without the cluster's tag.
-    var head: ByteBuffer
-    /// The body, or its beginning.
-    var body = ByteBuffer()
-    /// Whether executing it twice does no harm.
-    var isRepeatable: Bool
-    /// Whether `body` is all of it.
-    var isWhole = true
-    /// HEAD, whose response has no body.
-    var isOfHead = false
-    /// Of the agent itself, for which connections are kept free.
-    var isOwn = false
-    /// How long each server has to begin its response; nil: for ever, as blocking queries need.
-    var timeoutMilliseconds: Int64?
-    /// The only server to ask; nil: any.
-    var server: HostPort?
-
-    /// The request in one buffer, with one more header before the others.
-    func bytes(adding headerLine: [UInt8]) -> ByteBuffer {
-        let capacity = head.readableBytes + headerLine.count + body.readableBytes
-        var bytes = ByteBufferAllocator().buffer(capacity: capacity)
-        let lines = head.readableBytesSpan
-        let fieldsStart = (lines.firstOffset(of: UInt8(ascii: "\n")) ?? -1) + 1
-        bytes.writeBytes(lines.extracting(0..<fieldsStart))
-        bytes.writeBytes(headerLine)
-        bytes.writeBytes(lines.extracting(fieldsStart..<lines.byteCount))
-        bytes.writeImmutableBuffer(body)
-        return bytes
-    }
-}
-
-/// Decides when a request goes to another server. A request that may have been executed is repeated
-/// only if that does no harm.
-struct RepeatRule {
-    let isRepeatable: Bool
-    let isWhole: Bool
-
-    /// After a connection that ended without a response.
-    var allowsAfterLoss: Bool { isRepeatable && isWhole }
-
-    /// After a response that another server may not give: 429 says that nothing was executed, and a
-    /// server that lost the others, or its state, answers reads with 500.
-    func allows(afterStatus status: Int) -> Bool {
-        guard isWhole else { return false }
-        return status == 429 || status >= 500 && isRepeatable
-    }
-}
-
-/// A request on its way to a server, and the response on its way back.
+/// A request on its way to a server, and the response on its way back. The response has the form of
+/// HTTP/1, whatever the connection speaks.
 final class ServerExchange {
     enum Event {
         case head(HeadFields, ResponseFraming, ByteBuffer)
@@ -67,103 +18,173 @@ final class ServerExchange {
 
     private enum Progress {
         case unsent
-        case sent
+        case sent(at: Int64)
         case responding
     }
 
+    private enum Carrier {
+        case connection(ServerConnection)
+        case stream(ServerStream)
+    }
+
+    /// A cluster's tag changes twice at most: when it is learned, and when the cluster gets its ID.
+    private static let resendsMax = 2
+
+    let request: ServerRequest
     private let pool: ServerPool
-    private let request: ServerRequest
-    private let rule: RepeatRule
     private var receive: ((Event) -> Void)?
     private var progress = Progress.unsent
-    private var connection: ServerConnection?
-    private var tried: [HostPort] = []
-    /// The server whose response was set aside. It is asked again if no other one can be reached.
-    private var refusing: HostPort?
-    /// Whether the next response counts, whatever it says.
-    private var isFinal: Bool
-    /// A cluster's tag changes twice at most: when it is learned, and when the cluster gets its ID.
-    private var resendsLeft = 2
+    private var carrier: Carrier?
+    /// The last one is being asked.
+    private var tried: [HostPort]
     /// Servers that said nothing in time. They are at fault if another one answers.
-    private var silent: [HostPort] = []
+    private var silent: [HostPort]
+    /// A server that was given up. It is asked again if no other one can be reached.
+    private var lastResort: HostPort?
+    /// Whether the next response counts, whatever it says.
+    private var isFinal = false
+    private var resendsLeft = ServerExchange.resendsMax
+    private var round = 0
     private var timeout: Scheduled<Void>?
-    /// Pieces of the body that came before the connection was there.
-    private var waiting = ByteBuffer()
 
-    init(_ request: ServerRequest, pool: ServerPool, receive: @escaping (Event) -> Void) {
+    /// - Parameter silent: servers that are not asked, and are given up if another one answers.
+    init(
+        _ request: ServerRequest,
+        pool: ServerPool,
+        silent: [HostPort] = [],
+        receive: @escaping (Event) -> Void
+    ) {
         self.request = request
         self.pool = pool
         self.receive = receive
-        isFinal = request.server != nil
-        rule = RepeatRule(isRepeatable: request.isRepeatable, isWhole: request.isWhole)
+        self.silent = silent
+        tried = silent
     }
 
-    // MARK: Request
+    private var rule: RepeatRule {
+        RepeatRule(isRepeatable: request.isRepeatable, isWhole: request.isWhole)
+    }
+
+    // MARK: Choice of a server
 
     func start() { tryNext(after: .noServer) }
 
     private func tryNext(after error: AgentError) {
         guard receive != nil else { return }
-        guard let server = nextServer() else {
-            return finish(.failed(error, isBegun: false))
-        }
+        guard let server = nextServer() else { return finish(.failed(error, isBegun: false)) }
         tried.append(server)
         open(server)
     }
 
-    private func open(_ server: HostPort) {
-        progress = .unsent
-        pool.open(server) { [self] result in
-            switch result {
-            case .success(let connection): begin(on: connection)
-            // Connecting does nothing that could be repeated.
-            case .failure: tryNext(after: .noServer)
-            }
-        }
-    }
-
     private func nextServer() -> HostPort? {
         if let server = request.server { return tried.isEmpty ? server : nil }
-        if let server = pool.server(after: tried, isOwn: request.isOwn) { return server }
+        if let server = pool.server(after: tried, for: request) { return server }
+        if !silent.isEmpty, round + 1 < request.rounds {
+            round += 1
+            (tried, silent) = ([], [])
+            return nextServer()
+        }
         isFinal = true
-        return refusing.take()
+        return lastResort.take()
     }
 
-    private func begin(on connection: ServerConnection) {
-        guard receive != nil else { return pool.release(connection) }
-        self.connection = connection
-        progress = .sent
+    private func open(_ server: HostPort) {
+        progress = .unsent
+        timeout.take()?.cancel()
         if let milliseconds = request.timeoutMilliseconds {
-            timeout = pool.after(milliseconds) { [weak self] in self?.timedOut() }
+            timeout = pool.after(milliseconds << round) { [weak self] in self?.timedOut() }
         }
-        let bytes = request.bytes(adding: pool.binding.headerLine)
-        connection.begin(bytes, isOfHead: request.isOfHead, for: self)
-        if waiting.readableBytes > 0 {
-            connection.send(waiting)
-            waiting = ByteBuffer()
-        }
-        receive?(.writable)
+        pool.serve(self, at: server)
     }
 
-    /// Sends the next piece of a long body.
-    func send(_ piece: ByteBuffer) {
-        if let connection { return connection.send(piece) }
-        waiting.writeImmutableBuffer(piece)
+    /// Whether it waits for a connection to this server.
+    func awaits(_ server: HostPort) -> Bool {
+        guard case .unsent = progress else { return false }
+        return receive != nil && tried.last == server
+    }
+
+    /// The server has no connection for it. Connecting does nothing that could be repeated.
+    func passOver() { tryNext(after: .noServer) }
+
+    /// The server is slow to accept a connection.
+    func passOverIfPossible() {
+        guard request.server == nil, pool.hasHealthyServer(after: tried, for: request) else {
+            return
+        }
+        lastResort = lastResort ?? tried.last
+        passOver()
+    }
+
+    // MARK: Request
+
+    func begin(on connection: ServerConnection) {
+        let now = pool.now
+        (carrier, progress) = (.connection(connection), .sent(at: now))
+        let bytes = request.bytes(adding: pool.binding.headerLine, at: now)
+        connection.begin(bytes, isOfHead: request.isOfHead, for: self)
+        if !request.isWhole { becameWritable() }
+    }
+
+    func begin(on connection: MultiplexedConnection) {
+        let now = pool.now
+        let stream: ServerStream
+        do throws(AgentError) {
+            stream = try connection.stream(for: self, head: request.head(at: now))
+        } catch {
+            return finish(.failed(error, isBegun: false))
+        }
+        (carrier, progress) = (.stream(stream), .sent(at: now))
+        stream.begin(content: request.content ?? request.body, isWhole: request.isWhole)
+        if !request.isWhole { becameWritable() }
+    }
+
+    /// Sends the next piece of a long body, while it `isWritable`.
+    func send(_ piece: BodyPiece, isLast: Bool) {
+        switch carrier {
+        case .connection(let connection): connection.send(piece.bytes)
+        case .stream(let stream):
+            stream.send(piece.isContent ? piece.bytes : ByteBuffer(), isLast: isLast)
+        case nil: break
+        }
     }
 
     /// Whether the server takes more of the body now.
-    var isWritable: Bool { connection?.isWritable ?? false }
+    var isWritable: Bool {
+        switch carrier {
+        case .connection(let connection): connection.isWritable
+        case .stream(let stream): stream.isWritable
+        case nil: false
+        }
+    }
 
     /// Whether the request can go to another server at this moment.
-    var isMovable: Bool { progress == .sent && rule.allowsAfterLoss }
+    var isMovable: Bool { if case .sent = progress { rule.allowsAfterLoss } else { false } }
 
-    func setReading(_ wanted: Bool) { connection?.setReading(wanted) }
+    /// The response waits at the server while its client does not read.
+    func setReading(_ wanted: Bool) {
+        switch carrier {
+        case .connection(let connection): connection.setReading(wanted)
+        case .stream(let stream): stream.setReading(wanted)
+        case nil: break
+        }
+    }
+
+    /// Further events go to another receiver.
+    func redirect(to receive: @escaping (Event) -> Void) { self.receive = receive }
 
     /// Nobody waits for the response any more.
     func cancel() {
         receive = nil
-        timeout?.cancel()
-        connection.take()?.close()
+        timeout.take()?.cancel()
+        abandon()
+    }
+
+    private func abandon() {
+        switch carrier.take() {
+        case .connection(let connection): connection.close()
+        case .stream(let stream): stream.cancel()
+        case nil: break
+        }
     }
 
     // MARK: Response
@@ -171,44 +192,45 @@ final class ServerExchange {
     func received(_ part: ResponseReader.Part) {
         switch part {
         case .head(let fields, let framing, let bytes):
-            timeout?.cancel()
+            timeout.take()?.cancel()
+            guard let server = tried.last else { return }
             if let refusal = ClusterBinding.Refusal(status: framing.status, fields: fields) {
-                return handle(refusal)
+                abandon()
+                return refused(mayReturn: pool.handle(refusal, from: server))
             }
             if isSetAside(framing) { return }
             progress = .responding
-            if let connection { pool.responded(connection.server, unlike: silent) }
+            pool.responded(server, unlike: silent)
             receive?(.head(fields, framing, bytes))
         case .body(let piece): receive?(.body(piece))
         case .end(let isKeptAlive):
-            connection = nil
+            carrier = nil
             finish(.end(isKeptAlive: isKeptAlive))
         }
     }
 
     /// The server has executed nothing, so that a write may be sent again too.
-    private func handle(_ refusal: ClusterBinding.Refusal) {
-        guard let connection = connection.take() else { return }
-        connection.close()
-        let server = connection.server
-        let isOfOwnCluster = pool.handle(refusal, from: server)
-        guard request.isWhole else {
+    /// - Parameter mayReturn: the same server may take it now.
+    func refused(mayReturn: Bool) {
+        carrier = nil
+        guard receive != nil, let server = tried.last else { return }
+        if case .responding = progress { return lost(.lost(server: server.text)) }
+        guard rule.allowsAfterRefusal else {
             return finish(.failed(.misdirected(server: server.text), isBegun: false))
         }
-        guard isOfOwnCluster, resendsLeft > 0 else { return tryNext(after: .noServer) }
+        guard mayReturn, resendsLeft > 0 else { return tryNext(after: .noServer) }
         resendsLeft -= 1
         open(server)
     }
 
     private func isSetAside(_ framing: ResponseFraming) -> Bool {
-        guard !isFinal, rule.allows(afterStatus: framing.status), let connection,
-            pool.hasHealthyServer(after: tried, isOwn: request.isOwn)
+        guard !isFinal, request.server == nil, rule.allows(afterStatus: framing.status),
+            pool.hasHealthyServer(after: tried, for: request)
         else { return false }
-        refusing = connection.server
+        lastResort = tried.last
         // One other opinion is enough: an invalid request is refused by all.
         isFinal = true
-        self.connection = nil
-        connection.close()
+        abandon()
         tryNext(after: .noServer)
         return true
     }
@@ -217,25 +239,34 @@ final class ServerExchange {
 
     func becameWritable() { receive?(.writable) }
 
-    /// The connection ended before the response did.
+    /// The connection or the stream ended before the response did.
     func lost(_ error: AgentError) {
-        timeout?.cancel()
-        connection = nil
+        carrier = nil
         switch progress {
         case .responding: finish(.failed(error, isBegun: true))
-        case .sent where rule.allowsAfterLoss: tryNext(after: error)
+        case .sent(let time) where rule.allowsAfterLoss:
+            // A query that waits for minutes may outlast the failures of all servers in turn.
+            if pool.now - time >= pool.limits.failureMilliseconds {
+                tried = Array(tried.suffix(1))
+                (isFinal, resendsLeft) = (false, Self.resendsMax)
+            }
+            if !isFinal { lastResort = lastResort ?? tried.last }
+            tryNext(after: error)
         case .sent, .unsent: finish(.failed(error, isBegun: false))
         }
     }
 
     private func timedOut() {
-        guard progress == .sent, let connection else { return }
-        silent.append(connection.server)
-        connection.fail(.timedOut(server: connection.server.text))
+        guard let server = tried.last else { return }
+        silent.append(server)
+        abandon()
+        let error = AgentError.timedOut(server: server.text)
+        guard rule.allowsAfterLoss else { return finish(.failed(error, isBegun: false)) }
+        tryNext(after: error)
     }
 
     private func finish(_ event: Event) {
-        timeout?.cancel()
+        timeout.take()?.cancel()
         receive.take()?(event)
     }
 }

@@ -3,8 +3,8 @@ import Bytes
 /// The servers, and which one to ask next.
 ///
 /// One of them is asked as long as it answers: a client that reads with `?stale` would see the past
-/// again if its requests went to several. Each agent begins with another one, so that the servers
-/// share the load.
+/// again if its requests went to several. A random number gives each agent its `home` and the
+/// server that stands in for it, so that the servers share the load also while one is away.
 struct ServerList {
     private struct Server {
         let address: HostPort
@@ -19,16 +19,18 @@ struct ServerList {
     private var servers: [Server]
     private var preferred: Int
     private let pause: Int64
+    private let random: UInt64
 
     /// - Parameters:
     ///   - pause: how long a server that failed is asked last.
-    ///   - random: chooses the first one.
+    ///   - random: chooses among the servers.
     init(_ addresses: [HostPort], pause: Int64, random: UInt64) {
         var seen: Set<HostPort> = []
         servers = addresses.filter { seen.insert($0).inserted }
             .map { Server(address: $0, isLearned: false) }
         preferred = servers.isEmpty ? 0 : Int(random % UInt64(servers.count))
         self.pause = pause
+        self.random = random
     }
 
     var addresses: [HostPort] { servers.map(\.address) }
@@ -38,6 +40,11 @@ struct ServerList {
 
     /// The server that is asked first.
     var current: HostPort? { servers.isEmpty ? nil : servers[preferred].address }
+
+    /// The server that this agent uses when all are well.
+    var home: HostPort? {
+        servers.isEmpty ? nil : servers[Int(random % UInt64(servers.count))].address
+    }
 
     /// The best server that was not tried: from the preferred one on, and those last that failed
     /// lately. Nil: all were tried.
@@ -60,8 +67,12 @@ struct ServerList {
     mutating func failed(_ address: HostPort, now: Int64) {
         guard let place = servers.firstIndex(where: { $0.address == address }) else { return }
         servers[place].failedAt = now
-        guard place == preferred, let next = next(after: [address], now: now) else { return }
-        prefer(next)
+        guard place == preferred else { return }
+        let others = (1..<servers.count).map { (place + $0) % servers.count }
+        let healthy = others.filter { servers[$0].isHealthy(now: now, pause: pause) }
+        let choice = healthy.isEmpty ? others : healthy
+        if choice.isEmpty { return }
+        preferred = choice[Int(random / UInt64(servers.count) % UInt64(choice.count))]
     }
 
     /// A server that answers is preferred to one that does not.
@@ -71,7 +82,7 @@ struct ServerList {
         if servers[preferred].failedAt != nil { preferred = place }
     }
 
-    private mutating func prefer(_ address: HostPort) {
+    mutating func prefer(_ address: HostPort) {
         preferred = servers.firstIndex { $0.address == address } ?? preferred
     }
 

@@ -1,0 +1,246 @@
+import Bytes
+import HealthChecks
+import Logging
+import Multiplexing
+import NIOCore
+import NIOHPACK
+import NIOHTTP2
+
+/// An HTTP/2 connection to a server. It handles frames itself: a channel for each stream would cost
+/// more than the rest of a blocking query.
+final class MultiplexedConnection: ChannelInboundHandler {
+    typealias InboundIn = HTTP2Frame
+    typealias OutboundOut = HTTP2Frame
+
+    let eventLoop: any EventLoop
+    /// Whether only urgent requests use it.
+    var isReserved = false
+    /// When its last stream ended; monotonic milliseconds.
+    private(set) var idleSince: Int64
+    private let link: ServerLink
+    private var context: ChannelHandlerContext?
+    /// Told once, when the server's settings have come or the connection has failed.
+    private var opened: ((Result<MultiplexedConnection, AgentError>) -> Void)?
+    private var streams: [HTTP2StreamID: ServerStream] = [:]
+    private var nextID = 1
+    /// Takes no more streams, and closes after the last.
+    private var isRetired = false
+    private var peer = HTTP2PeerLimits()
+    private var window = ConnectionWindow()
+    /// Streams that got a part of their response in this turn of the event loop.
+    private var unflushed: [ServerStream] = []
+    private var silence: SilenceWatch
+    private var ticker: Scheduled<Void>?
+
+    init(
+        of link: ServerLink,
+        opened: @escaping (Result<MultiplexedConnection, AgentError>) -> Void
+    ) {
+        self.link = link
+        self.opened = opened
+        eventLoop = link.pool.eventLoop
+        idleSince = link.pool.now
+        silence = SilenceWatch(link.pool.limits)
+    }
+
+    var streamCount: Int { streams.count }
+
+    var hasRoom: Bool { !isRetired && streams.count < peer.streamsMax }
+
+    // MARK: Streams
+
+    /// Call it only if it `hasRoom`, and begin the stream at once.
+    func stream(for exchange: ServerExchange, head: ByteBuffer) throws(AgentError) -> ServerStream {
+        let pool = link.pool
+        let headers = try HTTP2Request.headers(of: head, tag: pool.binding.tag, isTLS: pool.usesTLS)
+        guard peer.admits(headers) else { throw .malformed("request headers too large") }
+        let id = HTTP2StreamID(nextID)
+        let stream = ServerStream(id: id, headers: headers, for: exchange, on: self)
+        streams[id] = stream
+        nextID += 2
+        if nextID >= Int(Int32.max) { isRetired = true }
+        if ticker == nil { tickLater() }
+        return stream
+    }
+
+    func has(_ stream: ServerStream) -> Bool { streams[stream.id] != nil }
+
+    func remove(_ stream: ServerStream) {
+        streams[stream.id] = nil
+        guard streams.isEmpty else { return }
+        idleSince = link.pool.now
+        if isRetired { close() }
+    }
+
+    func write(
+        _ payload: HTTP2Frame.FramePayload,
+        on id: HTTP2StreamID,
+        promise: EventLoopPromise<Void>? = nil
+    ) {
+        guard let context else {
+            promise?.fail(ChannelError.ioOnClosedChannel)
+            return
+        }
+        context.write(wrapOutboundOut(HTTP2Frame(streamID: id, payload: payload)), promise: promise)
+    }
+
+    func flush() { context?.flush() }
+
+    // MARK: Frames
+
+    func handlerAdded(context: ChannelHandlerContext) { self.context = context }
+
+    func handlerRemoved(context: ChannelHandlerContext) { self.context = nil }
+
+    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        let frame = unwrapInboundIn(data)
+        silence.heard()
+        switch frame.payload {
+        case .headers(let head):
+            stream(of: frame, isLast: head.endStream)?.received(
+                head.headers,
+                isLast: head.endStream
+            )
+        case .data(let body):
+            guard case .byteBuffer(let bytes) = body.data else { return }
+            stream(of: frame, isLast: body.endStream)?.received(bytes, isLast: body.endStream)
+        case .rstStream(let code): ended(frame.streamID, isRefused: code == .refusedStream)
+        case .goAway(let last, _, _): retire(refusing: streams.keys.filter { $0 > last })
+        case .settings(.settings(let settings)):
+            peer.adopt(settings)
+            guard let opened = opened.take() else { return }
+            context.writeAndFlush(wrapOutboundOut(window.opening), promise: nil)
+            opened(.success(self))
+        default: break
+        }
+    }
+
+    private func stream(of frame: HTTP2Frame, isLast: Bool) -> ServerStream? {
+        guard let stream = streams[frame.streamID] else { return nil }
+        if !isLast, unflushed.last !== stream { unflushed.append(stream) }
+        return stream
+    }
+
+    func channelReadComplete(context: ChannelHandlerContext) {
+        while let stream = unflushed.popLast() { stream.exchange?.turnEnded() }
+    }
+
+    func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+        guard let event = event as? NIOHTTP2WindowUpdatedEvent,
+            let frame = window.update(after: event)
+        else { return }
+        context.writeAndFlush(wrapOutboundOut(frame), promise: nil)
+    }
+
+    private func ended(_ id: HTTP2StreamID, isRefused: Bool) {
+        guard let stream = streams[id] else { return }
+        remove(stream)
+        guard isRefused else {
+            stream.takeExchange()?.lost(.lost(server: link.server.text))
+            return
+        }
+        stream.takeExchange()?.refused(mayReturn: true)
+    }
+
+    /// - Parameter refused: streams that the server will not execute.
+    private func retire(refusing refused: [HTTP2StreamID]) {
+        isRetired = true
+        for id in refused.sorted() {
+            // Drops a request that still waits for the socket.
+            write(.rstStream(.cancel), on: id)
+            ended(id, isRefused: true)
+        }
+        if streams.isEmpty { close() }
+    }
+
+    // MARK: A server that hangs
+
+    private func tickLater() {
+        ticker = link.pool.after(link.pool.limits.silenceTickMilliseconds) { [weak self] in
+            self?.tick()
+        }
+    }
+
+    private func tick() {
+        ticker = nil
+        guard !streams.isEmpty else { return silence.heard() }
+        tickLater()
+        switch silence.tick() {
+        case .none: break
+        case .ping:
+            write(.ping(HTTP2PingData(), ack: false), on: .rootStream)
+            flush()
+        case .suspect:
+            let canMove = streams.values.contains { $0.exchange?.isMovable == true }
+            if canMove || !isRetired { link.pool.suspect(link.server) }
+        }
+    }
+
+    /// Requests that may be repeated go to another server. The others wait for their responses.
+    func drop() {
+        isRetired = true
+        for stream in Array(streams.values) {
+            guard let exchange = stream.exchange, exchange.isMovable else { continue }
+            stream.cancel()
+            exchange.lost(.timedOut(server: link.server.text))
+        }
+        if streams.isEmpty { close() }
+    }
+
+    // MARK: Closing
+
+    func close() { fail(.lost(server: link.server.text)) }
+
+    func channelInactive(context: ChannelHandlerContext) { close() }
+
+    /// Every error ends the connection: requests are made valid before they are sent, so only a
+    /// server that breaks the protocol causes an error of one stream.
+    func errorCaught(context: ChannelHandlerContext, error: any Error) {
+        let reason = NetworkErrorText.reason(error)
+        if opened != nil { return fail(.system(reason)) }
+        link.pool.logger.debug(
+            "connection to server failed",
+            metadata: ["server": "\(link.server.text)", "error": "\(reason)"]
+        )
+        close()
+    }
+
+    private func fail(_ error: AgentError) {
+        isRetired = true
+        ticker.take()?.cancel()
+        let lost = streams.values.sorted { $0.id < $1.id }
+        streams = [:]
+        link.closed(self)
+        context.take()?.close(promise: nil)
+        opened.take()?(.failure(error))
+        for stream in lost { stream.takeExchange()?.lost(error) }
+    }
+}
+
+/// Notices a server that says nothing while requests wait for it. It counts ticks, not time, so
+/// that a pause of the agent itself blames no server.
+struct SilenceWatch {
+    enum Action {
+        case none
+        case ping
+        /// The PING has no answer.
+        case suspect
+    }
+
+    private let pingTicks: Int
+    private let answerTicks: Int
+    private var ticks = 0
+
+    init(_ limits: AgentLimits) {
+        pingTicks = limits.pingTicks
+        answerTicks = limits.pingAnswerTicks
+    }
+
+    mutating func heard() { ticks = 0 }
+
+    mutating func tick() -> Action {
+        ticks += 1
+        if ticks == pingTicks { return .ping }
+        return ticks > pingTicks && (ticks - pingTicks) % answerTicks == 0 ? .suspect : .none
+    }
+}

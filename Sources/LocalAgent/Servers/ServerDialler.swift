@@ -1,0 +1,225 @@
+import Bytes
+import ClientPorts
+import HealthChecks
+import Multiplexing
+import NIOCore
+import NIOHTTP2
+import NIOPosix
+import NIOTLS
+import TransportSecurity
+
+/// A port at which a server may take agents.
+enum ServerPort: Equatable {
+    case http(Int)
+    /// - Parameter showsKey: false: without the cluster's key, though the agent has one.
+    case peer(Int, showsKey: Bool = true)
+
+    var number: Int {
+        switch self {
+        case .http(let number), .peer(let number, _): number
+        }
+    }
+}
+
+/// Knows the ports of servers, and opens sockets to them.
+struct ServerDialler {
+    var security: ServerSecurity?
+    var peerSecurity: PeerPortDialler?
+    private let configuration: AgentConfiguration
+
+    init(_ configuration: AgentConfiguration) {
+        security = configuration.security
+        peerSecurity = configuration.peerSecurity
+        self.configuration = configuration
+    }
+
+    /// In the order in which they are tried. Servers of 0.6.0 take agents at the HTTP port alone,
+    /// and those with Consul's default `client_addr` at the peer port alone.
+    func ports(of server: HostPort) -> [ServerPort] {
+        let usual = security == nil ? ServerAddresses.plainPort : ServerAddresses.securePort
+        let peer = configuration.serverPeerPort
+        let all =
+            switch server.port {
+            case peer, ServerAddresses.peerPort: peerPorts(server.port) + [.http(usual)]
+            case usual: [.http(usual)] + peerPorts(peer)
+            default: [.http(server.port)] + peerPorts(server.port)
+            }
+        return all.filter {
+            !configuration.isOwnAddress(HostPort(host: server.host, port: $0.number))
+        }
+    }
+
+    /// Whether a connection has reached this agent's own port, by another address of its machine.
+    func leadsBack(_ channel: any Channel) -> Bool {
+        guard let remote = channel.remoteAddress, remote.port == configuration.httpPort,
+            remote.ipAddress == channel.localAddress?.ipAddress
+        else { return false }
+        return ListenAddress.hosts(in: configuration.bind).contains {
+            $0 == "0.0.0.0" || $0 == "::"
+        }
+    }
+
+    private func peerPorts(_ number: Int) -> [ServerPort] {
+        [.peer(number)] + (peerSecurity?.withoutKey == nil ? [] : [.peer(number, showsKey: false)])
+    }
+
+    private func peerSecurity(showsKey: Bool) -> PeerPortDialler? {
+        showsKey ? peerSecurity : peerSecurity?.withoutKey
+    }
+
+    func isEncrypted(_ port: ServerPort) -> Bool {
+        switch port {
+        case .http: security != nil
+        case .peer(_, let showsKey): peerSecurity(showsKey: showsKey)?.isEncrypted ?? false
+        }
+    }
+
+    func connect(
+        to host: String,
+        port: ServerPort,
+        on eventLoop: any EventLoop
+    ) -> EventLoopFuture<any Channel> {
+        var (http, peer) = (security, PeerPortDialler?.none)
+        if case .peer(_, let showsKey) = port {
+            (http, peer) = (nil, peerSecurity(showsKey: showsKey))
+        }
+        let limits = configuration.limits
+        let bootstrap = ClientBootstrap(group: eventLoop)
+            .connectTimeout(.milliseconds(limits.connectMilliseconds))
+            .channelOption(.tcpOption(.tcp_nodelay), value: 1)
+            .channelOption(.socketOption(.so_keepalive), value: 1)
+            .channelOption(ServerSocket.keepIdle, value: ServerSocket.keepSeconds)
+            .channelOption(ServerSocket.keepInterval, value: ServerSocket.keepSeconds)
+            .channelOption(
+                ServerSocket.userTimeout,
+                value: SocketOptionValue(limits.unacknowledgedMilliseconds)
+            )
+            .channelInitializer { [http, peer] channel in
+                channel.eventLoop.makeCompletedFuture {
+                    try http?.addHandlers(to: channel, host: host)
+                    try peer?.addHandlers(to: channel, host: host)
+                }
+            }
+        // The resolver has threads of its own, and refuses a numeric address of a family in which
+        // this machine has only a loopback. But only it keeps the zone of an IPv6 address.
+        if !host.contains("%"), let address = try? SocketAddress(ipAddress: host, port: port.number)
+        {
+            return bootstrap.connect(to: address)
+        }
+        return bootstrap.connect(host: host, port: port.number)
+    }
+}
+
+/// Sends HTTP/2's preface on a new connection, and tells what the server makes of it.
+final class ProtocolProbe: ChannelInboundHandler, RemovableChannelHandler {
+    typealias InboundIn = ByteBuffer
+    typealias InboundOut = ByteBuffer
+
+    enum Outcome {
+        case multiplexed(MultiplexedConnection)
+        /// A response of HTTP/1, as servers of 0.6.0 and proxies give it.
+        case plain
+        /// Status 403, or the end of the connection: a peer port that does not admit this agent, or
+        /// a proxy.
+        case rejected(reason: String)
+        case failed(reason: String)
+    }
+
+    private let link: ServerLink
+    private let channel: any Channel
+    private var done: ((Outcome) -> Void)?
+    private var hasSentPreface = false
+
+    init(_ channel: any Channel, of link: ServerLink, done: @escaping (Outcome) -> Void) {
+        self.channel = channel
+        self.link = link
+        self.done = done
+    }
+
+    func start(isEncrypted: Bool) {
+        do { try channel.pipeline.syncOperations.addHandler(self) } catch {
+            return fail(reason: NetworkErrorText.reason(error))
+        }
+        if !isEncrypted { sendPreface() }
+    }
+
+    private func sendPreface() {
+        hasSentPreface = true
+        let connection = MultiplexedConnection(of: link) { [self] result in
+            switch result {
+            case .success(let connection): done.take()?(.multiplexed(connection))
+            case .failure(let error): fail(reason: "\(error)")
+            }
+        }
+        do {
+            try channel.pipeline.syncOperations.addHandlers(
+                NIOHTTP2Handler.multiplexing(.client, frameDelegate: nil),
+                connection
+            )
+        } catch { fail(reason: NetworkErrorText.reason(error)) }
+    }
+
+    func fail(reason: String) { close(with: .failed(reason: reason)) }
+
+    private func close(with outcome: Outcome) {
+        guard let done = done.take() else { return }
+        channel.close(promise: nil)
+        done(outcome)
+    }
+
+    func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+        if case .handshakeCompleted = event as? TLSUserEvent, !hasSentPreface { sendPreface() }
+    }
+
+    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        guard done != nil else { return }
+        let bytes = unwrapInboundIn(data)
+        // SETTINGS come first, and the first byte of their length is 0.
+        guard bytes.readableBytesView.first == 0 else {
+            return close(with: Self.outcome(of: bytes))
+        }
+        context.fireChannelRead(data)
+        context.pipeline.syncOperations.removeHandler(self, promise: nil)
+    }
+
+    private static func outcome(of response: ByteBuffer) -> Outcome {
+        let bytes = response.readableBytesView
+        guard bytes.dropFirst("HTTP/1.1 ".utf8.count).starts(with: "403".utf8) else {
+            return .plain
+        }
+        var search = HeadSearch()
+        let body = bytes.dropFirst(search.length(in: response) ?? 0).prefix(500)
+        return .rejected(reason: String(decoding: body.prefix { $0 >= 0x20 }, as: UTF8.self))
+    }
+
+    func errorCaught(context: ChannelHandlerContext, error: any Error) {
+        let reason = NetworkErrorText.reason(error)
+        // In TLS 1.3 a server rejects this agent's certificate after the handshake.
+        guard hasSentPreface, !(error is TLSFailure) else {
+            return fail(reason: "TLS handshake failed: \(reason)")
+        }
+        close(with: .rejected(reason: reason))
+    }
+
+    func channelInactive(context: ChannelHandlerContext) {
+        let reason = "connection closed without a response"
+        close(with: hasSentPreface ? .rejected(reason: reason) : .failed(reason: reason))
+        context.fireChannelInactive()
+    }
+}
+
+/// Socket options that NIO does not name. Keep-alive and the user timeout detect a server whose
+/// machine lost power.
+private enum ServerSocket {
+    private static let tcp = SocketOptionLevel(6)
+    static let keepIdle = ChannelOptions.Types.SocketOption(level: tcp, name: SocketOptionName(4))
+    static let keepInterval = ChannelOptions.Types.SocketOption(
+        level: tcp,
+        name: SocketOptionName(5)
+    )
+    static let userTimeout = ChannelOptions.Types.SocketOption(
+        level: tcp,
+        name: SocketOptionName(18)
+    )
+    static let keepSeconds: ChannelOptions.Types.SocketOption.Value = 5
+}

@@ -1,0 +1,210 @@
+import Bytes
+import HealthChecks
+import Logging
+import NIOCore
+
+/// The connections to one server.
+///
+/// One connection of HTTP/2 carries all requests. While it carries many, urgent ones get a second:
+/// in one socket they would wait behind whatever was written before them. A server that speaks only
+/// HTTP/1 gets `PlainConnections`, and is asked again now and then.
+final class ServerLink {
+    let server: HostPort
+    let pool: ServerPool
+    private var multiplexed: [MultiplexedConnection] = []
+    /// Where the last of them was opened.
+    private var multiplexedPort: ServerPort?
+    private(set) lazy var plain = PlainConnections(of: self)
+    /// Where the server speaks HTTP/1; nil: it speaks HTTP/2, or that is not known.
+    private var plainPort: ServerPort?
+    private var probedAt: Int64 = 0
+    private var opening: Opening?
+    private var waiting: [ServerExchange] = []
+
+    /// The search for a port that takes a connection.
+    private struct Opening {
+        var ports: [ServerPort]
+        var reasons: [String] = []
+        /// An HTTP port that rejected the preface. A proxy there may take HTTP/1.
+        var rejecting: ServerPort?
+        var probe: ProtocolProbe?
+        var timers: [Scheduled<Void>] = []
+        var isSlow = false
+    }
+
+    init(to server: HostPort, pool: ServerPool) {
+        self.server = server
+        self.pool = pool
+    }
+
+    var isPlain: Bool { plainPort != nil }
+
+    var connectionCount: Int { multiplexed.count + plain.count }
+
+    var isUnused: Bool { connectionCount == 0 && opening == nil && plain.isUnused }
+
+    // MARK: Requests
+
+    func hasRoom(for request: ServerRequest) -> Bool {
+        if request.mayUseReserve { return true }
+        if isPlain { return plain.hasRoom }
+        return multiplexed.count < pool.limits.connectionsPerServerMax || shared != nil
+    }
+
+    func serve(_ exchange: ServerExchange) {
+        if let connection = connection(for: exchange.request) {
+            return exchange.begin(on: connection)
+        }
+        guard hasRoom(for: exchange.request) else { return exchange.passOver() }
+        if let plainPort { return plain.serve(exchange, at: plainPort) }
+        waiting.append(exchange)
+        if opening?.isSlow == true { exchange.passOverIfPossible() } else { open() }
+    }
+
+    private var shared: MultiplexedConnection? {
+        multiplexed.first { !$0.isReserved && $0.hasRoom }
+    }
+
+    private func connection(for request: ServerRequest) -> MultiplexedConnection? {
+        let shared = self.shared
+        guard request.isUrgent, shared?.streamCount ?? .max >= pool.limits.streamsBeforeUrgentMax
+        else { return shared }
+        return multiplexed.first { $0.isReserved && $0.hasRoom }
+    }
+
+    private func takeWaiting() -> [ServerExchange] {
+        defer { waiting = [] }
+        return waiting.filter(\.request.isUrgent) + waiting.filter { !$0.request.isUrgent }
+    }
+
+    // MARK: Opening
+
+    /// Finds out what the server speaks, and gains a connection if that is HTTP/2.
+    func open() {
+        guard opening == nil, !pool.isStopped else { return }
+        probedAt = pool.now
+        let known = multiplexed.contains(where: \.hasRoom) ? multiplexedPort : nil
+        opening = Opening(ports: known.map { [$0] } ?? pool.dialler.ports(of: server))
+        tryNextPort()
+    }
+
+    private func tryNextPort() {
+        guard let port = opening?.ports.first else {
+            guard let rejecting = opening?.rejecting else { return failOpening() }
+            if !isPlain { pool.warn("server rejects HTTP/2", about: server, reason: reasons) }
+            return finishOpening(plainPort: rejecting)
+        }
+        opening?.ports.removeFirst()
+        let connected = pool.dialler.connect(to: server.host, port: port, on: pool.eventLoop)
+        connected.assumeIsolated().whenComplete { [self] result in
+            switch result {
+            case .success(let channel): probe(channel, at: port)
+            case .failure(let error):
+                handle(.failed(reason: NetworkErrorText.reason(error)), at: port)
+            }
+        }
+    }
+
+    private func probe(_ channel: any Channel, at port: ServerPort) {
+        guard !pool.isStopped else { return channel.close(promise: nil) }
+        guard !pool.dialler.leadsBack(channel) else {
+            channel.close(promise: nil)
+            return handle(.failed(reason: "it is this agent itself"), at: port)
+        }
+        pool.connected(from: channel.localAddress?.ipAddress)
+        let probe = ProtocolProbe(channel, of: self) { [self] in handle($0, at: port) }
+        opening?.probe = probe
+        opening?.timers = [
+            pool.after(pool.limits.connectMilliseconds) { [self] in becameSlow() },
+            pool.after(pool.limits.openingMilliseconds) {
+                probe.fail(reason: "no response in time")
+            },
+        ]
+        probe.start(isEncrypted: pool.dialler.isEncrypted(port))
+    }
+
+    /// The kernel of a server that hangs still accepts connections.
+    private func becameSlow() {
+        opening?.isSlow = true
+        for exchange in waiting where exchange.awaits(server) { exchange.passOverIfPossible() }
+        if !multiplexed.contains(where: \.hasRoom), !isPlain { pool.postpone(server) }
+    }
+
+    private func handle(_ outcome: ProtocolProbe.Outcome, at port: ServerPort) {
+        for timer in opening?.timers ?? [] { timer.cancel() }
+        opening?.probe = nil
+        switch (outcome, port) {
+        case (.multiplexed(let connection), _):
+            connection.isReserved = shared != nil
+            multiplexed.append(connection)
+            multiplexedPort = port
+            return finishOpening(plainPort: nil)
+        case (.plain, .http): return finishOpening(plainPort: port)
+        case (.plain, .peer): opening?.reasons.append("port \(port.number): takes no agents now")
+        case (.rejected(let reason), .http):
+            opening?.rejecting = port
+            opening?.reasons.append("port \(port.number): \(reason)")
+        case (.rejected(let reason), .peer), (.failed(let reason), _):
+            opening?.reasons.append("port \(port.number): \(reason)")
+        }
+        if !pool.isStopped { tryNextPort() }
+    }
+
+    private func finishOpening(plainPort: ServerPort?) {
+        opening = nil
+        // A server that speaks HTTP/2 refuses one more connection in the words of HTTP/1.
+        guard plainPort == nil || shared == nil else { return serveWithoutNewConnection() }
+        self.plainPort = plainPort
+        for exchange in takeWaiting() where exchange.awaits(server) { serve(exchange) }
+    }
+
+    /// Why each port was not used.
+    private var reasons: String {
+        var seen: Set<String> = []
+        return (opening?.reasons ?? []).filter { seen.insert($0).inserted }.joined(separator: "; ")
+    }
+
+    private func failOpening() {
+        if shared == nil { pool.failed(server, reason: reasons) }
+        (opening, plainPort) = (nil, nil)
+        serveWithoutNewConnection()
+    }
+
+    private func serveWithoutNewConnection() {
+        for exchange in takeWaiting() where exchange.awaits(server) {
+            if let shared { exchange.begin(on: shared) } else { exchange.passOver() }
+        }
+    }
+
+    /// The next request finds out anew what the server speaks.
+    func forgetProtocol() { plainPort = nil }
+
+    // MARK: Closing
+
+    func closed(_ connection: MultiplexedConnection) { multiplexed.removeAll { $0 === connection } }
+
+    /// Requests that wait for the server go to another one if they may.
+    func drop() {
+        for connection in multiplexed { connection.drop() }
+        plain.drop()
+    }
+
+    /// Closes connections that were not used for long.
+    func sweep() {
+        let now = pool.now
+        for connection in multiplexed
+        where connection.streamCount == 0
+            && now - connection.idleSince > pool.limits.idleMilliseconds
+        {
+            connection.close()
+        }
+        plain.sweep()
+        if isPlain, plain.count > 0, now - probedAt >= pool.limits.probeMilliseconds { open() }
+    }
+
+    func stop() {
+        opening?.probe?.fail(reason: "the agent stops")
+        for connection in multiplexed { connection.close() }
+        plain.close()
+    }
+}

@@ -1,0 +1,141 @@
+import ConsulProtocol
+import Multiplexing
+import NIOCore
+import NIOHPACK
+import NIOHTTP2
+
+/// One request and its response on a `MultiplexedConnection`.
+final class ServerStream {
+    let id: HTTP2StreamID
+    /// Nil once the stream has ended.
+    private(set) var exchange: ServerExchange?
+    private let connection: MultiplexedConnection
+    /// Until they are sent.
+    private var headers: HPACKHeaders?
+    private var isRequestEnded = false
+    /// Of the request's body, which the socket has not taken.
+    private var unsentBytes = 0
+    /// Nil before the response's head.
+    private var framing: ResponseFraming?
+    private var isReading = true
+    /// Received since the last WINDOW_UPDATE.
+    private var takenBytes = 0
+
+    init(
+        id: HTTP2StreamID,
+        headers: HPACKHeaders,
+        for exchange: ServerExchange,
+        on connection: MultiplexedConnection
+    ) {
+        self.id = id
+        self.headers = headers
+        self.exchange = exchange
+        self.connection = connection
+    }
+
+    // MARK: Request
+
+    func begin(content: ByteBuffer, isWhole: Bool) {
+        guard let headers = headers.take() else { return }
+        isRequestEnded = isWhole && content.readableBytes == 0
+        connection.write(.headers(.init(headers: headers, endStream: isRequestEnded)), on: id)
+        if content.readableBytes > 0 { send(content, isLast: isWhole) } else { connection.flush() }
+    }
+
+    func send(_ content: ByteBuffer, isLast: Bool) {
+        let count = content.readableBytes
+        guard exchange != nil, count > 0 || isLast else { return }
+        isRequestEnded = isLast
+        let data = HTTP2Frame.FramePayload.Data(data: .byteBuffer(content), endStream: isLast)
+        var written: EventLoopPromise<Void>?
+        if !isLast {
+            unsentBytes += count
+            written = connection.eventLoop.makePromise()
+            written?.futureResult.assumeIsolated().whenSuccess { [self] in sent(count) }
+        }
+        connection.write(.data(data), on: id, promise: written)
+        connection.flush()
+    }
+
+    var isWritable: Bool { unsentBytes < MultiplexLimits.streamWindowBytes }
+
+    private func sent(_ count: Int) {
+        let wasWritable = isWritable
+        unsentBytes -= count
+        if !wasWritable, isWritable { exchange?.becameWritable() }
+    }
+
+    // MARK: Response
+
+    func received(_ headers: HPACKHeaders, isLast: Bool) {
+        guard let exchange else { return }
+        // Trailers are dropped.
+        guard framing == nil else { return isLast ? end(exchange, after: []) : () }
+        guard let head = HTTP2Response(headers, isOfHead: exchange.request.isOfHead) else {
+            cancel()
+            return exchange.lost(.malformed("malformed HTTP response"))
+        }
+        // An interim response: the real one follows.
+        if head.framing.status < 200 { return }
+        framing = head.framing
+        let bytes = ByteBuffer(bytes: head.fields.bytes)
+        let part = ResponseReader.Part.head(head.fields, head.framing, bytes)
+        if isLast { end(exchange, after: [part]) } else { exchange.received(part) }
+    }
+
+    func received(_ content: ByteBuffer, isLast: Bool) {
+        guard let exchange, let framing else { return }
+        let count = content.readableBytes
+        var parts: [ResponseReader.Part] = []
+        if count > 0 { parts.append(.body(BodyPiece(bytes: content, isContent: true))) }
+        if count > 0, framing.body == .chunked {
+            parts = [Self.lines("\(String(count, radix: 16))\r\n"), parts[0], Self.lines("\r\n")]
+        }
+        if isLast { return end(exchange, after: parts) }
+        for part in parts where self.exchange != nil { exchange.received(part) }
+        takenBytes += count
+        openWindow()
+    }
+
+    private static func lines(_ text: String) -> ResponseReader.Part {
+        .body(BodyPiece(bytes: ByteBuffer(string: text), isContent: false))
+    }
+
+    /// Leaves the connection first: whoever gets the parts may begin the next request.
+    private func end(_ exchange: ServerExchange, after parts: [ResponseReader.Part]) {
+        if !isRequestEnded { connection.write(.rstStream(.cancel), on: id) }
+        connection.remove(self)
+        for part in parts where self.exchange != nil { exchange.received(part) }
+        if self.exchange != nil, framing?.body == .chunked {
+            exchange.received(Self.lines("0\r\n\r\n"))
+        }
+        self.exchange.take()?.received(.end(isKeptAlive: true))
+    }
+
+    func setReading(_ wanted: Bool) {
+        isReading = wanted
+        openWindow()
+    }
+
+    private func openWindow() {
+        guard isReading, takenBytes >= MultiplexLimits.streamWindowBytes / 2, connection.has(self)
+        else { return }
+        connection.write(.windowUpdate(windowSizeIncrement: takenBytes), on: id)
+        takenBytes = 0
+        connection.flush()
+    }
+
+    // MARK: End
+
+    /// The exchange hears no more of it.
+    func cancel() {
+        exchange = nil
+        guard connection.has(self) else { return }
+        connection.remove(self)
+        connection.write(.rstStream(.cancel), on: id)
+        connection.flush()
+    }
+
+    /// The connection has dropped it.
+    func takeExchange() -> ServerExchange? { exchange.take() }
+}

@@ -1,0 +1,102 @@
+import NIOCore
+
+/// A whole response of a server.
+struct StoredResponse {
+    let status: Int
+    let index: UInt64
+    /// Without its empty last line, and without the fields that `head` adds.
+    private let lines: [UInt8]
+    var body = ByteBuffer()
+
+    init(_ fields: HeadFields, status: Int) {
+        self.status = status
+        index = fields.index ?? 0
+        let dropped = ["x-cache", "age", "connection", "content-length", "transfer-encoding"]
+        lines = Array(fields.bytes[fields.firstLine]) + fields.lines(without: dropped)
+    }
+
+    var byteCount: Int { lines.count + body.readableBytes }
+
+    /// - Parameter ageSeconds: nil: a server was asked for this client.
+    func head(ageSeconds: Int64?) -> HeadFields {
+        var added = "Content-Length: \(body.readableBytes)\r\n"
+        if status == 200 {
+            added += ageSeconds.map { "Age: \($0)\r\nX-Cache: HIT\r\n" } ?? "X-Cache: MISS\r\n"
+        }
+        return HeadFields(lines + Array("\(added)\r\n".utf8))
+    }
+}
+
+/// One result for reads with `?cached`, by the rules of Consul's agent.
+///
+/// A result that is refreshed has age 0 while a server is in contact, and is served however old it
+/// is when none is; Cache-Control counts only for the others.
+struct CacheEntry {
+    /// What follows a fetch.
+    enum Next: Equatable {
+        case fetch(afterMilliseconds: Int64)
+        case rest
+        case remove
+    }
+
+    private let isRefreshed: Bool
+    private(set) var response: StoredResponse?
+    /// Since when it grows older; nil: it is up to date.
+    private var agesSince: Int64?
+    private var failures = 0
+    private var sentAt: Int64 = 0
+    var usedAt: Int64
+
+    init(isRefreshed: Bool, now: Int64) {
+        self.isRefreshed = isRefreshed
+        usedAt = now
+    }
+
+    func ageSeconds(now: Int64) -> Int64 { (now - (agesSince ?? now)) / 1_000 }
+
+    /// Whether the client gets `response` at once.
+    func isHit(_ read: SharedRead, now: Int64) -> Bool {
+        guard isNews(to: read) else { return false }
+        return isRefreshed || read.control.ageSecondsMax.map { ageSeconds(now: now) < $0 } ?? true
+    }
+
+    /// False if there is no result, or the client waits for a later one.
+    func isNews(to read: SharedRead) -> Bool {
+        guard let response else { return false }
+        return !isRefreshed || read.index == 0 || response.index > read.index
+    }
+
+    /// Whether the client gets `response` in place of an error.
+    func standsIn(for read: SharedRead, now: Int64) -> Bool {
+        response != nil && !isRefreshed && ageSeconds(now: now) < read.control.staleSecondsMax
+    }
+
+    /// A fetch begins.
+    /// - Returns: the index to wait beyond. After a failure it is 0, so that contact shows at once.
+    mutating func send(now: Int64) -> UInt64 {
+        sentAt = now
+        return isRefreshed && agesSince == nil ? response?.index ?? 0 : 0
+    }
+
+    /// - Parameter new: nil: no server responded.
+    mutating func received(_ new: StoredResponse?, now: Int64, limits: AgentLimits) -> Next {
+        guard let new, new.status < 500, new.status != 429 else {
+            guard response != nil else { return .remove }
+            agesSince = agesSince ?? now
+            defer { failures += 1 }
+            let pause = min(
+                limits.retryMilliseconds << min(failures, 16),
+                limits.retryMillisecondsMax
+            )
+            return isRefreshed ? .fetch(afterMilliseconds: pause) : .rest
+        }
+        // Such as a token that was deleted.
+        guard new.status == 200 else { return .remove }
+        let hasChanged = new.index != response?.index
+        (response, agesSince, failures) = (new, isRefreshed ? nil : now, 0)
+        guard isRefreshed else { return .rest }
+        // A server that does not wait must not be asked without a pause.
+        let pause = hasChanged ? 0 : max(0, sentAt + limits.retryMilliseconds - now)
+        return .fetch(afterMilliseconds: pause)
+    }
+}

@@ -1,0 +1,67 @@
+import NIOCore
+
+/// A client's request for the servers. It gets its response from an exchange of its own, from one
+/// that it shares, or from the cache.
+final class PassedRequest {
+    private let pool: ServerPool
+    private var request: ServerRequest
+    private var receive: ((ServerExchange.Event) -> Void)?
+    /// Nil unless it has one for itself.
+    private var exchange: ServerExchange?
+    /// Takes it out of what it waits for.
+    var leave: (() -> Void)?
+
+    init(
+        _ request: ServerRequest,
+        pool: ServerPool,
+        receive: @escaping (ServerExchange.Event) -> Void
+    ) {
+        self.request = request
+        self.pool = pool
+        self.receive = receive
+    }
+
+    func start(as read: SharedRead) {
+        let deadline = pool.now + read.waitMilliseconds
+        if read.index > 0 {
+            request.wait = .init(milliseconds: read.waitMilliseconds, deadline: deadline)
+        }
+        switch read.kind {
+        case .blocking: pool.queries.add(self, read, deadline: deadline)
+        case .refreshed, .timed: pool.cache.serve(self, read)
+        }
+    }
+
+    /// Asks a server for itself.
+    func start() {
+        leave = nil
+        guard let receive else { return }
+        let exchange = ServerExchange(request, pool: pool, receive: receive)
+        self.exchange = exchange
+        exchange.start()
+    }
+
+    /// Takes over an exchange whose response begins, so that it goes at this client's pace.
+    func adopt(_ exchange: ServerExchange) {
+        guard let receive else { return exchange.cancel() }
+        self.exchange = exchange
+        exchange.redirect(to: receive)
+    }
+
+    func deliver(_ event: ServerExchange.Event) {
+        leave = nil
+        receive?(event)
+    }
+
+    func cancel() {
+        receive = nil
+        leave.take()?()
+        exchange?.cancel()
+    }
+
+    var isWritable: Bool { exchange?.isWritable ?? false }
+
+    func send(_ piece: BodyPiece, isLast: Bool) { exchange?.send(piece, isLast: isLast) }
+
+    func setReading(_ wanted: Bool) { exchange?.setReading(wanted) }
+}

@@ -1,0 +1,179 @@
+import ConsulProtocol
+import NIOCore
+
+/// Serves reads with `?cached`. `CacheEntry` decides; this sends the requests and keeps the bounds.
+final class ResponseCache {
+    private final class Slot {
+        let head: ByteBuffer
+        var entry: CacheEntry
+        var exchange: ServerExchange?
+        var timer: Scheduled<Void>?
+        var waiters: [Int: Waiter] = [:]
+
+        init(_ read: SharedRead, now: Int64) {
+            head = read.head
+            entry = CacheEntry(isRefreshed: read.kind == .refreshed, now: now)
+        }
+
+        var byteCount: Int { head.readableBytes + (entry.response?.byteCount ?? 0) }
+    }
+
+    private struct Waiter {
+        let client: PassedRequest
+        let read: SharedRead
+        /// Nil unless it waits for a change.
+        var timeout: Scheduled<Void>?
+    }
+
+    private unowned let pool: ServerPool
+    private var slots: [ByteBuffer: Slot] = [:]
+    private var byteCount = 0
+    private var nextNumber = 0
+
+    init(_ pool: ServerPool) {
+        self.pool = pool
+    }
+
+    var count: Int { slots.count }
+
+    // MARK: Clients
+
+    func serve(_ client: PassedRequest, _ read: SharedRead) {
+        guard let slot = slots[read.head] ?? makeSlot(for: read) else { return client.start() }
+        let now = pool.now
+        slot.entry.usedAt = now
+        if slot.entry.isHit(read, now: now), let response = slot.entry.response {
+            return deliver(response, to: client, ageSeconds: slot.entry.ageSeconds(now: now))
+        }
+        let number = nextNumber
+        nextNumber += 1
+        var waiter = Waiter(client: client, read: read)
+        if read.index > 0 {
+            waiter.timeout = pool.after(read.waitMilliseconds) { [self] in expire(number, in: slot)
+            }
+        }
+        slot.waiters[number] = waiter
+        client.leave = { [self] in _ = take(number, from: slot) }
+        if slot.exchange == nil, slot.timer == nil { fetch(slot) }
+    }
+
+    private func take(_ number: Int, from slot: Slot) -> PassedRequest? {
+        let waiter = slot.waiters.removeValue(forKey: number)
+        waiter?.timeout?.cancel()
+        return waiter?.client
+    }
+
+    private func expire(_ number: Int, in slot: Slot) {
+        guard let client = take(number, from: slot) else { return }
+        guard let response = slot.entry.response else { return client.start() }
+        deliver(response, to: client, ageSeconds: nil)
+    }
+
+    private func deliver(_ response: StoredResponse, to client: PassedRequest, ageSeconds: Int64?) {
+        let head = response.head(ageSeconds: ageSeconds)
+        let body = response.body
+        let framing = ResponseFraming(status: response.status, body: .length(body.readableBytes))
+        client.deliver(.head(head, framing, ByteBuffer(bytes: head.bytes)))
+        client.deliver(.body(BodyPiece(bytes: body, isContent: true)))
+        client.deliver(.end(isKeptAlive: true))
+    }
+
+    // MARK: Servers
+
+    /// The wait is short, since a server checks the token with each request.
+    private func fetch(_ slot: Slot) {
+        slot.timer = nil
+        let index = slot.entry.send(now: pool.now)
+        let parameters = "index=\(index)&wait=\(pool.limits.tokenMilliseconds)ms"
+        let head = ServerRequest.adding(parameters, to: slot.head)
+        var response: StoredResponse?
+        let exchange = ServerExchange(ServerRequest(head: head, isRepeatable: true), pool: pool) {
+            [self] event in
+            switch event {
+            case .head(let fields, let framing, _):
+                response = StoredResponse(fields, status: framing.status)
+            case .body(let piece) where piece.isContent:
+                response?.body.writeImmutableBuffer(piece.bytes)
+                if (response?.byteCount ?? 0) > pool.limits.sharedResponseBytesMax { remove(slot) }
+            case .body, .pause, .writable: break
+            case .end: if let response { fetched(.success(response), for: slot) }
+            case .failed(let error, _): fetched(.failure(error), for: slot)
+            }
+        }
+        slot.exchange = exchange
+        exchange.start()
+    }
+
+    /// Clients get their responses last, since each may send its next request at once.
+    private func fetched(_ result: Result<StoredResponse, AgentError>, for slot: Slot) {
+        slot.exchange = nil
+        let (now, new) = (pool.now, try? result.get())
+        byteCount -= slot.byteCount
+        let next = slot.entry.received(new, now: now, limits: pool.limits)
+        byteCount += slot.byteCount
+        let entry = slot.entry
+        let due = slot.waiters.filter { new?.status != 200 || entry.isNews(to: $0.value.read) }
+        for number in due.keys { _ = take(number, from: slot) }
+        switch next {
+        case .fetch(let pause): slot.timer = pool.after(pause) { [self] in refresh(slot) }
+        case .rest: break
+        case .remove: remove(slot)
+        }
+        while byteCount > pool.limits.cacheBytesMax, let oldest = leastUsed { remove(oldest) }
+        for waiter in due.values {
+            let hasFailed = new?.status != 200 && next != .remove
+            if hasFailed, entry.standsIn(for: waiter.read, now: now), let old = entry.response {
+                deliver(old, to: waiter.client, ageSeconds: entry.ageSeconds(now: now))
+                continue
+            }
+            switch result {
+            case .success(let response): deliver(response, to: waiter.client, ageSeconds: nil)
+            case .failure(let error): waiter.client.deliver(.failed(error, isBegun: false))
+            }
+        }
+    }
+
+    private func refresh(_ slot: Slot) {
+        if pool.isMultiplexed { fetch(slot) } else { remove(slot) }
+    }
+
+    // MARK: Bounds
+
+    /// Nil over HTTP/1, where each entry would take one of the clients' few connections, and when
+    /// clients wait at all entries.
+    private func makeSlot(for read: SharedRead) -> Slot? {
+        guard pool.isMultiplexed, !pool.isStopped else { return nil }
+        if slots.count >= pool.limits.cacheEntriesMax {
+            guard let oldest = leastUsed, oldest.waiters.isEmpty else { return nil }
+            remove(oldest)
+        }
+        let slot = Slot(read, now: pool.now)
+        slots[slot.head] = slot
+        byteCount += slot.byteCount
+        return slot
+    }
+
+    private var leastUsed: Slot? {
+        func lastUse(_ slot: Slot) -> Int64 { slot.waiters.isEmpty ? slot.entry.usedAt : .max }
+        return slots.values.min { lastUse($0) < lastUse($1) }
+    }
+
+    /// Clients that wait ask a server for themselves.
+    private func remove(_ slot: Slot) {
+        guard slots[slot.head] === slot else { return }
+        slots[slot.head] = nil
+        byteCount -= slot.byteCount
+        slot.exchange.take()?.cancel()
+        slot.timer.take()?.cancel()
+        for number in Array(slot.waiters.keys) { take(number, from: slot)?.start() }
+    }
+
+    func removeAll() { for slot in Array(slots.values) { remove(slot) } }
+
+    func sweep() {
+        let oldest = pool.now - pool.limits.cacheUnusedMilliseconds
+        for slot in Array(slots.values) where slot.entry.usedAt < oldest && slot.waiters.isEmpty {
+            remove(slot)
+        }
+    }
+}

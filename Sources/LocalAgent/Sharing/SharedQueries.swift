@@ -1,0 +1,127 @@
+import ConsulProtocol
+import NIOCore
+
+/// The clients of equal blocking queries, and which of them a response is for.
+///
+/// A response counts only for those who were there when its request was sent. One who came later
+/// may have written in between, and the response may be older than that write. So those who are
+/// left ask again, together: a change costs two requests, whatever the number of clients.
+struct Sharers<Client> {
+    private let index: UInt64
+    private let waitMilliseconds: Int64
+    private var clients: [Int: (client: Client, deadline: Int64)] = [:]
+    private var nextNumber = 0
+    /// Clients with a lower number were there when the request was sent.
+    private var firstLateNumber = 0
+    private var requestDeadline: Int64 = 0
+
+    init(index: UInt64, waitMilliseconds: Int64) {
+        self.index = index
+        self.waitMilliseconds = waitMilliseconds
+    }
+
+    var isEmpty: Bool { clients.isEmpty }
+
+    /// - Returns: for `remove`.
+    mutating func add(_ client: Client, deadline: Int64) -> Int {
+        defer { nextNumber += 1 }
+        clients[nextNumber] = (client, deadline)
+        return nextNumber
+    }
+
+    mutating func remove(_ number: Int) { clients[number] = nil }
+
+    /// A request is sent for all of them.
+    /// - Returns: how long it may wait; nil: nobody is left.
+    mutating func send() -> ServerRequest.Wait? {
+        guard let deadline = clients.values.lazy.map(\.deadline).min() else { return nil }
+        (firstLateNumber, requestDeadline) = (nextNumber, deadline)
+        return ServerRequest.Wait(milliseconds: waitMilliseconds, deadline: deadline)
+    }
+
+    /// Takes out those who get the response, in the order in which they came.
+    /// - Parameter index: of the response; nil for an error.
+    mutating func take(index: UInt64?, now: Int64) -> [Client] {
+        // The margin is for a server whose clock runs faster.
+        let hasWaited = now >= requestDeadline - waitMilliseconds / 64
+        let isTimeout = hasWaited && index.map { $0 <= self.index } ?? false
+        let due = isTimeout ? max(now, requestDeadline) : Int64.max
+        let numbers = clients.filter { $0.key < firstLateNumber && $0.value.deadline <= due }.keys
+        return numbers.sorted().compactMap { clients.removeValue(forKey: $0)?.client }
+    }
+}
+
+/// Sends one request for equal blocking queries.
+final class SharedQueries {
+    private final class Query {
+        let head: ByteBuffer
+        var sharers: Sharers<PassedRequest>
+        /// Until its response begins.
+        var exchange: ServerExchange?
+
+        init(_ read: SharedRead) {
+            head = read.head
+            sharers = Sharers(index: read.index, waitMilliseconds: read.waitMilliseconds)
+        }
+    }
+
+    private unowned let pool: ServerPool
+    private var queries: [ByteBuffer: Query] = [:]
+
+    init(_ pool: ServerPool) {
+        self.pool = pool
+    }
+
+    var count: Int { queries.count }
+
+    func add(_ client: PassedRequest, _ read: SharedRead, deadline: Int64) {
+        let query = queries[read.head] ?? Query(read)
+        let number = query.sharers.add(client, deadline: deadline)
+        client.leave = { [self] in remove(number, from: query) }
+        guard query.exchange == nil else { return }
+        queries[query.head] = query
+        send(query)
+    }
+
+    private func remove(_ number: Int, from query: Query) {
+        query.sharers.remove(number)
+        guard query.sharers.isEmpty, let exchange = query.exchange.take() else { return }
+        queries[query.head] = nil
+        exchange.cancel()
+    }
+
+    private func send(_ query: Query) {
+        guard let wait = query.sharers.send() else { return queries[query.head] = nil }
+        let request = ServerRequest(head: query.head, isRepeatable: true, wait: wait)
+        let exchange = ServerExchange(request, pool: pool) { [self] event in
+            received(event, for: query)
+        }
+        query.exchange = exchange
+        exchange.start()
+    }
+
+    /// The first event of an exchange: the head of its response, or its failure.
+    private func received(_ event: ServerExchange.Event, for query: Query) {
+        guard let exchange = query.exchange.take() else { return }
+        guard case .head(let fields, let framing, _) = event else {
+            let clients = query.sharers.take(index: nil, now: pool.now)
+            send(query)
+            for client in clients { client.deliver(event) }
+            return
+        }
+        let clients = query.sharers.take(index: fields.index, now: pool.now)
+        send(query)
+        guard let first = clients.first else { return exchange.cancel() }
+        // All get the same buffers, at the server's pace: one who does not read holds up nobody.
+        if clients.count > 1, case .length(let bytes) = framing.body,
+            bytes <= pool.limits.sharedResponseBytesMax
+        {
+            exchange.redirect { event in for client in clients { client.deliver(event) } }
+            for client in clients { client.deliver(event) }
+            return
+        }
+        first.adopt(exchange)
+        first.deliver(event)
+        for client in clients.dropFirst() { client.start() }
+    }
+}

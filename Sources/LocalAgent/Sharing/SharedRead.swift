@@ -1,0 +1,107 @@
+import Bytes
+import ConsulProtocol
+import NIOCore
+
+/// A read whose response other clients of the machine can use too.
+struct SharedRead {
+    enum Kind: Equatable {
+        /// A blocking query.
+        case blocking
+        /// With `?cached`, of a result that a blocking query keeps up to date.
+        case refreshed
+        /// With `?cached`, of a result that is fetched when a client finds it too old.
+        case timed
+    }
+
+    let kind: Kind
+    /// What a server is sent. It has the token and every header that may change the response, so
+    /// reads are equal if this is. That of a cached read has no index and no wait.
+    let head: ByteBuffer
+    let index: UInt64
+    let waitMilliseconds: Int64
+    let control: CacheControl
+
+    private static let indexWord = Array("index=".utf8)
+    private static let cachedWord = Array("cached".utf8)
+    private static let ignoredFields = [
+        "host", "user-agent", "accept", "connection", "keep-alive", "cache-control",
+        "content-length", "content-type",
+    ]
+    private static let refreshedPaths = [
+        "/v1/health/service/", "/v1/health/connect/", "/v1/health/ingress/", "/v1/catalog/service/",
+        "/v1/catalog/connect/",
+    ]
+
+    /// Nil for all other requests, and for invalid ones, which a server refuses.
+    /// - Parameter forwarded: its head as `ForwardedRequest` made it.
+    init?(_ request: RequestHead, forwarded: ByteBuffer, limits: ConsulLimits) {
+        guard request.method == "GET", request.body == .length(0),
+            request.target.rawSpan.contains(Self.indexWord.rawSpan)
+                || request.target.rawSpan.contains(Self.cachedWord.rawSpan),
+            case .path(let path, let query) = RequestTarget.parse(request.target.rawSpan),
+            let options = try? ReadOptions(
+                QueryParameters(query.rawSpan),
+                cacheControl: request.cacheControl,
+                limits: limits
+            )
+        else { return nil }
+        let cached = options.isCached ? Self.cachedKind(of: path) : nil
+        guard cached != nil || options.index > 0 else { return nil }
+        kind = cached ?? .blocking
+        head = Self.commonHead(of: forwarded, dropsWait: cached != nil)
+        index = options.index
+        waitMilliseconds = options.waitMilliseconds
+        control = CacheControl(request.cacheControl)
+    }
+
+    /// The routes that Consul's agent caches.
+    private static func cachedKind(of path: [UInt8]) -> Kind? {
+        if path.elementsEqual("/v1/catalog/datacenters".utf8) { return .timed }
+        let isRefreshed =
+            path.elementsEqual("/v1/catalog/services".utf8)
+            || refreshedPaths.contains { path.starts(with: $0.utf8) }
+        return isRefreshed ? .refreshed : nil
+    }
+
+    private static func commonHead(of forwarded: ByteBuffer, dropsWait: Bool) -> ByteBuffer {
+        let head = HeadFields(forwarded.readableBytesSpan.copiedBytes())
+        let line = head.bytes[head.firstLine]
+        var bytes = Array(line[..<(line.lastIndex(of: UInt8(ascii: " ")) ?? line.endIndex)])
+        if dropsWait, let mark = bytes.firstIndex(of: UInt8(ascii: "?")) {
+            let kept = bytes[(mark + 1)...].split(separator: UInt8(ascii: "&")).filter {
+                // A semicolon separates parameters too.
+                $0.contains(UInt8(ascii: ";"))
+                    || !$0.starts(with: indexWord) && !$0.starts(with: "wait=".utf8)
+            }
+            bytes = Array(bytes[...mark]) + Array(kept.joined(separator: [UInt8(ascii: "&")]))
+        }
+        bytes += " HTTP/1.1\r\nHost: roost\r\n".utf8
+        bytes += head.lines(without: ignoredFields)
+        bytes += "\r\n".utf8
+        return ByteBuffer(bytes: bytes)
+    }
+}
+
+/// What a client's Cache-Control header asks for.
+struct CacheControl: Equatable {
+    /// Nil: any age.
+    var ageSecondsMax: Int64?
+    /// How old a result may be if no server gives a new one.
+    var staleSecondsMax: Int64 = 0
+
+    init(_ header: String) {
+        if header.isEmpty { return }
+        var mustRevalidate = false
+        for directive in header.lowercased().filter({ $0 != " " }).split(separator: ",") {
+            let words = directive.split(separator: "=", maxSplits: 1)
+            let seconds = words.last.flatMap { Int64($0) } ?? 0
+            switch words.first {
+            case "max-age": ageSecondsMax = seconds < 0 ? nil : seconds
+            case "stale-if-error": staleSecondsMax = seconds
+            case "must-revalidate": mustRevalidate = true
+            default: break
+            }
+        }
+        if mustRevalidate { ageSecondsMax = 0 }
+    }
+}

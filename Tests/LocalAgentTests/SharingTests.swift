@@ -1,0 +1,160 @@
+import Bytes
+import ConsulProtocol
+import NIOCore
+import Testing
+
+@testable import LocalAgent
+
+private func read(_ target: String, _ fields: String = "") throws -> SharedRead? {
+    let head = Array("GET \(target) HTTP/1.1\r\nHost: localhost\r\n\(fields)\r\n".utf8)
+    let request = try RequestHead(head.rawSpan)
+    return SharedRead(request, forwarded: ByteBuffer(bytes: head), limits: ConsulLimits())
+}
+
+@Suite struct SharedReadTests {
+    @Test func `queries are equal unless the target or a header that counts differs`() throws {
+        let target = "/v1/kv/a?index=5&wait=1m"
+        let head = try #require(try read(target)).head
+        #expect(try read(target, "User-Agent: curl\r\nConnection: close\r\n")?.head == head)
+        let counting = ["X-Consul-Token: t", "Authorization: Bearer t", "Accept-Encoding: gzip"]
+        for field in counting {
+            #expect(try #require(try read(target, field + "\r\n")).head != head)
+        }
+        #expect(try #require(try read("/v1/kv/a?index=6&wait=1m")).head != head)
+    }
+
+    @Test(arguments: [
+        "/v1/kv/a", "/v1/kv/a?index=0", "/v1/kv/index=5", "/v1/kv/a?index=x", "/v1/kv/a?cached",
+        "/v1/health/service/web?cached&consistent",
+    ])
+    func `other reads go to a server as they are`(_ target: String) throws {
+        #expect(try read(target) == nil)
+    }
+
+    @Test func `cached reads that differ in their wait have one result`() throws {
+        let plain = try #require(try read("/v1/health/service/web?cached&passing"))
+        let waiting = try #require(
+            try read("/v1/health/service/web?index=7&cached&wait=5s&passing")
+        )
+        #expect(plain.kind == .refreshed && plain.head == waiting.head)
+        #expect(waiting.index == 7 && waiting.waitMilliseconds == 5_000)
+    }
+
+    @Test func `a query that is sent again waits for the rest of its time`() {
+        var request = ServerRequest(
+            head: ByteBuffer(string: "GET /?wait=10s HTTP/1.1\r\n\r\n"),
+            isRepeatable: true
+        )
+        request.wait = .init(milliseconds: 10_000, deadline: 10_000)
+        #expect(request.head(at: 1) == request.head)
+        #expect(text(request.head(at: 4_000)).hasPrefix("GET /?wait=6000ms&wait=10s "))
+        #expect(text(request.head(at: 11_000)).hasPrefix("GET /?wait=1ms&"))
+    }
+}
+
+@Suite struct SharersTests {
+    private var sharers = Sharers<String>(index: 5, waitMilliseconds: 10_000)
+
+    @Test mutating func `a response is not for one who came after its request`() {
+        _ = sharers.add("early", deadline: 10_000)
+        _ = sharers.send()
+        _ = sharers.add("late", deadline: 11_000)
+        _ = sharers.add("later", deadline: 12_000)
+        #expect(sharers.take(index: 6, now: 3_000) == ["early"])
+        #expect(sharers.send()?.deadline == 11_000)
+        #expect(sharers.take(index: 6, now: 3_001) == ["late", "later"])
+        #expect(sharers.send() == nil)
+    }
+
+    @Test mutating func `each waits for its own time`() {
+        for deadline in [10_000, 10_200, 15_000] as [Int64] {
+            _ = sharers.add("\(deadline)", deadline: deadline)
+        }
+        _ = sharers.send()
+        #expect(sharers.take(index: 5, now: 10_300) == ["10000", "10200"])
+        #expect(sharers.send()?.deadline == 15_000)
+        #expect(sharers.take(index: 5, now: 14_999) == ["15000"])
+    }
+
+    @Test(arguments: [nil, 5] as [UInt64?])
+    mutating func `an error, or a server that does not wait, ends it for all`(_ index: UInt64?) {
+        _ = sharers.add("a", deadline: 10_000)
+        _ = sharers.add("b", deadline: 15_000)
+        _ = sharers.send()
+        #expect(sharers.take(index: index, now: 6_000) == ["a", "b"])
+    }
+
+    @Test mutating func `the time of one who has left ends nobody's wait`() {
+        let first = sharers.add("gone", deadline: 10_000)
+        _ = sharers.add("staying", deadline: 15_000)
+        _ = sharers.send()
+        sharers.remove(first)
+        #expect(sharers.take(index: 5, now: 10_000).isEmpty)
+    }
+}
+
+@Suite struct CacheEntryTests {
+    private let limits = AgentLimits()
+
+    private func response(_ status: Int, index: Int = 5) -> StoredResponse {
+        let head = "HTTP/1.1 \(status) X\r\nX-Consul-Index: \(index)\r\nX-Cache: MISS\r\n\r\n"
+        return StoredResponse(HeadFields(Array(head.utf8)), status: status)
+    }
+
+    @Test func `a refreshed result grows old only while no server responds`() throws {
+        var entry = CacheEntry(isRefreshed: true, now: 0)
+        let any = try #require(
+            try read("/v1/catalog/services?cached", "Cache-Control: max-age=0\r\n")
+        )
+        #expect(!entry.isHit(any, now: 0))
+        #expect(
+            entry.received(response(200), now: 0, limits: limits) == .fetch(afterMilliseconds: 0)
+        )
+        #expect(entry.send(now: 0) == 5)
+        #expect(entry.isHit(any, now: 20_000) && entry.ageSeconds(now: 20_000) == 0)
+        #expect(
+            entry.received(nil, now: 20_000, limits: limits) == .fetch(afterMilliseconds: 1_000)
+        )
+        #expect(entry.send(now: 21_000) == 0)
+        let next = entry.received(response(500), now: 21_000, limits: limits)
+        #expect(next == .fetch(afterMilliseconds: 2_000))
+        #expect(entry.isHit(any, now: 50_000) && entry.ageSeconds(now: 50_000) == 30)
+        _ = entry.received(response(200), now: 50_000, limits: limits)
+        #expect(entry.ageSeconds(now: 60_000) == 0)
+    }
+
+    @Test func `a client waits for a later index, and a refusal ends the entry`() throws {
+        var entry = CacheEntry(isRefreshed: true, now: 0)
+        let waiting = try #require(try read("/v1/catalog/services?cached&index=5"))
+        _ = entry.received(response(200), now: 0, limits: limits)
+        #expect(!entry.isHit(waiting, now: 0))
+        let next = entry.received(response(200), now: 100, limits: limits)
+        #expect(next == .fetch(afterMilliseconds: 900))
+        _ = entry.received(response(200, index: 6), now: 200, limits: limits)
+        #expect(entry.isHit(waiting, now: 200))
+        #expect(entry.received(response(403), now: 300, limits: limits) == .remove)
+    }
+
+    @Test func `other results follow Cache-Control`() throws {
+        func asking(_ control: String) throws -> SharedRead {
+            try #require(
+                try read("/v1/catalog/datacenters?cached", "Cache-Control: \(control)\r\n")
+            )
+        }
+        var entry = CacheEntry(isRefreshed: false, now: 0)
+        #expect(entry.received(response(200), now: 0, limits: limits) == .rest)
+        #expect(entry.isHit(try asking("max-age=10"), now: 9_999))
+        #expect(!entry.isHit(try asking("max-age=10"), now: 10_000))
+        #expect(!entry.isHit(try asking("max-age=10, must-revalidate"), now: 0))
+        #expect(entry.received(nil, now: 20_000, limits: limits) == .rest)
+        #expect(entry.standsIn(for: try asking("max-age=1, stale-if-error=30"), now: 20_000))
+        #expect(!entry.standsIn(for: try asking("max-age=1, stale-if-error=15"), now: 20_000))
+    }
+
+    @Test func `a response says whether it is from the cache`() {
+        let hit = response(200).head(ageSeconds: 3)
+        #expect(hit.value("x-cache") == "HIT" && hit.value("age") == "3")
+        let miss = response(200).head(ageSeconds: nil)
+        #expect(miss.value("x-cache") == "MISS" && miss.value("age") == nil)
+    }
+}
