@@ -320,8 +320,8 @@ let package = Package(
             [
                 "HealthChecks", "ConsulProtocol", "Commands", "Bytes", "Disk", "Console",
                 "DNSServer", "ServerMetrics", "UnixSockets", "AcceptControl", "TransportSecurity",
-                "ClientPorts", "Daemon", "ConsulACL", "DNSProtocol", "AgentAPI", logging, nioCore,
-                nioPosix, nioSSL, nioTLS,
+                "ClientPorts", "Daemon", "ConsulACL", "DNSProtocol", "AgentAPI", "Multiplexing",
+                logging, nioCore, nioPosix, nioSSL, nioTLS, nioHPACK, nioHTTP2,
             ]
         ),
         module("Console", ["CSpawn", "Disk"]),
@@ -545,7 +545,8 @@ let package = Package(
             "LocalAgentTests",
             [
                 "LocalAgent", "ConsulProtocol", "Commands", "Bytes", "Disk", "SeededRandom",
-                "AgentAPI", "ConsulACL", logging, nioCore, nioEmbedded, nioPosix,
+                "AgentAPI", "ConsulACL", logging, nioCore, nioEmbedded, nioPosix, nioHPACK,
+                nioHTTP2,
             ]
         ),
         tests(

@@ -26,6 +26,16 @@ struct AgentCounts {
                 UInt64(agent.pool.connectionCount),
                 "Open connections to servers."
             ),
+            .gauge(
+                "roost.agent.blocking_queries",
+                UInt64(agent.pool.queries.count),
+                "Different blocking queries of clients."
+            ),
+            .gauge(
+                "roost.agent.cache.entries",
+                UInt64(agent.pool.cache.count),
+                "Results kept for reads with ?cached."
+            ),
             .flag("roost.agent.in_catalog", agent.state.isNodeInSync, "The catalog has this node."),
             .counter("roost.agent.requests.passed", passed, "Requests that a server answered."),
             .counter("roost.agent.requests.failed", failed, "Requests that no server answered."),

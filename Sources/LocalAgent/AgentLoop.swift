@@ -177,7 +177,7 @@ final class AgentLoop {
         configuration.checks = new.checks
         configuration.tokens = new.tokens
         configuration.metadata = new.metadata
-        pool.use(new.security)
+        pool.use(new)
         let (services, checks) = configured()
         apply(state.configure(services, checks, now: now()))
         state.isNodeInSync = false

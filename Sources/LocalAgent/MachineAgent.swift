@@ -20,9 +20,9 @@ import NIOPosix
 ///
 /// Map: `AgentConfiguration` has the settings, `AgentLoop` connects the parts on one event loop.
 /// `State` is what was registered, and its files; `Catalog` the comparison with the servers, and
-/// heartbeats; `Servers` the choice of a server, and connections; `HTTP` the clients; `Routes` the
-/// agent's own part of the API; `DNS` the DNS port and its reads; `AgentPorts` the listening
-/// sockets.
+/// heartbeats; `Servers` the choice of a server, and connections; `Sharing` equal reads and the
+/// cache; `HTTP` the clients; `Routes` the agent's own part of the API; `DNS` the DNS port and its
+/// reads; `AgentPorts` the listening sockets.
 package struct MachineAgent: Sendable {
     private let configuration: AgentConfiguration
     private let logger: Logger

@@ -41,11 +41,12 @@ struct ServerCommand: AsyncParsableCommand, SettingCommand {
         try await Self.serve(options.sources().loadOrExit())
     }
 
-    static func serve(_ settings: ServerConfiguration) async throws {
+    static func serve(_ settings: ServerConfiguration, warnings: [String] = []) async throws {
         do {
             try ServerConfiguration.checkAddressSpace()
             defer { removeDevelopmentData(settings) }
             try await HostProcess.run(settings) { logLevel, logger in
+                for warning in warnings { logger.warning("\(warning)") }
                 let registry = MetricsRegistry()
                 MetricsSystem.bootstrap(registry)
                 let tracer = try FileTracer.bootstrap(settings)

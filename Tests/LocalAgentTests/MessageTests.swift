@@ -44,7 +44,7 @@ import Testing
         let request = try #require(try read(&buffer))
         #expect(!request.isWhole && text(request.body) == "12345")
         buffer.writeString("67890GET ")
-        #expect(try reader.nextPiece(&buffer).map(text) == "67890")
+        #expect(try reader.nextPiece(&buffer).map { text($0.bytes) } == "67890")
         #expect(reader.hasEnded)
         #expect(try reader.nextPiece(&buffer) == nil)
         #expect(text(buffer) == "GET ")

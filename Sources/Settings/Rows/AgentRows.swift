@@ -8,7 +8,7 @@ extension Setting {
         topic: .agent,
         kind: .text(""),
         for: .agents,
-        help: "HTTP addresses of servers, HOST or HOST:PORT, comma-separated; empty: --retry-join."
+        help: "Addresses of servers, HOST or HOST:PORT, comma-separated; empty: --retry-join."
     )
 
     package static let dnsServers = Setting(
