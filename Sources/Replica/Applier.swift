@@ -216,9 +216,14 @@ package final class Applier {
         let concernsMembers = result.changes.contains {
             if case .member = $0 { true } else { false }
         }
-        guard startsLeases || concernsMembers || !leaseChanges.isEmpty else { return report }
+        let concernsTokens =
+            startsLeases || result.changes.contains { if case .token = $0 { true } else { false } }
+        guard concernsTokens || concernsMembers || !leaseChanges.isEmpty else { return report }
         try read { view throws(StateError) in
             if concernsMembers { report.members = try view.members }
+            if concernsTokens {
+                report.tokenExpiry = try view.expiries(countMax: 1).first?.time ?? .max
+            }
             if startsLeases { report.leasesAll = try LeaseLoader.all(view) }
             for change in leaseChanges { try LeaseLoader.collect(change, view, &report.leases) }
         }
@@ -251,7 +256,7 @@ extension Change {
     fileprivate var concernsLeases: Bool {
         switch self {
         case .zooKeeperSessionAttached, .zooKeeperSessionClosed, .consulSession, .check: true
-        case .znode, .key, .keyTree, .node, .service, .token, .member: false
+        case .znode, .key, .keyTree, .node, .service, .token, .aclObject, .member: false
         }
     }
 }

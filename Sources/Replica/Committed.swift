@@ -71,6 +71,9 @@ package struct ApplyReport: Sendable {
     package var leasesAll: [LeaseChange]?
     /// Changed leases, in order.
     package var leases: [LeaseChange] = []
+    /// When the next token expires, in milliseconds since 1970; `.max`: none does. Set with
+    /// `leasesAll`, and if tokens changed.
+    package var tokenExpiry: Int64?
     /// All recorded members; set if they changed.
     package var members: [MemberRecord]?
     /// Commands to propose, found by a cleanup scan.

@@ -139,6 +139,7 @@ package struct Consensus: ~Copyable {
         for task in tasks.tick(now: self.now, term: leadership.term, applied: applied) {
             try perform(task, &effects)
         }
+        if let task = tasks.reapTokens(now: self.now, wall: wall) { try perform(task, &effects) }
     }
 
     private mutating func perform(

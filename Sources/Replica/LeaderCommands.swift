@@ -32,6 +32,8 @@ enum LeaderCommands {
         ReapTombstones(throughIndex: index).encode(CommandHeader())
     }
 
+    static var reapTokens: [UInt8] { ACLCommand.reapTokens.encode(CommandHeader()) }
+
     static func deleteContainer(_ path: ByteString) -> [UInt8] {
         Command.deleteContainer(path: path).encode(CommandHeader())
     }

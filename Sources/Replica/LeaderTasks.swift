@@ -1,6 +1,6 @@
 import Raft
 
-/// The leader's periodic tasks: ends leases, and finds empty containers and old tombstones.
+/// The leader's periodic tasks: ends leases and tokens, finds empty containers and old tombstones.
 struct LeaderTasks {
     enum Action {
         /// These leases expired; for the log file.
@@ -13,6 +13,9 @@ struct LeaderTasks {
     private var leases = ExpiryClock<Lease>()
     private var nextContainerCheck: Int64 = 0
     private var reaper = TombstoneReaper()
+    /// As in `ApplyReport`.
+    private var tokenExpiry = Int64.max
+    private var nextTokenReaping: Int64 = 0
 
     init(limits: ReplicaLimits) {
         self.limits = limits
@@ -25,6 +28,7 @@ struct LeaderTasks {
     /// Forgets all leases: each leader reads them from the state when its term begins.
     mutating func leadershipChanged(isLeader: Bool) {
         leases.removeAll()
+        tokenExpiry = .max
         guard !isLeader else { return }
         nextContainerCheck = 0
         reaper = TombstoneReaper()
@@ -39,6 +43,7 @@ struct LeaderTasks {
 
     /// Starts and stops leases as the state did.
     mutating func update(_ report: ApplyReport, now: Int64) {
+        tokenExpiry = report.tokenExpiry ?? tokenExpiry
         if let all = report.leasesAll {
             leases.removeAll()
             for change in all { update(change, now: now) }
@@ -68,6 +73,15 @@ struct LeaderTasks {
             actions.append(.propose([LeaderCommands.reapTombstones(through: index.rawValue)]))
         }
         return actions
+    }
+
+    /// Deletes expired tokens, which wakes the queries that wait with them. It is repeated until
+    /// they are gone, as a proposal may be lost.
+    /// - Parameter wall: milliseconds since 1970.
+    mutating func reapTokens(now: Int64, wall: Int64) -> Action? {
+        guard tokenExpiry <= wall, now >= nextTokenReaping else { return nil }
+        nextTokenReaping = now + ReplicaLimits.tokenReapingMilliseconds
+        return .propose([LeaderCommands.reapTokens])
     }
 
     private mutating func endLeases(now: Int64, term: Term) -> [Action] {

@@ -31,14 +31,19 @@ public enum Topic: Hashable, Sendable {
     case nodeChecks(ByteString)
     /// The checks of one service's instances.
     case serviceChecks(ByteString)
-    /// The ACL tokens.
+    /// All ACL tokens, policies, roles, auth methods and binding rules.
     case tokens
+    /// One token, by accessor. With `aclRules`, all that its rights depend on.
+    case token(ByteString)
+    /// The policies and roles.
+    case aclRules
 
     /// The topic with its name in lower case: names of the catalog and of sessions compare without
     /// regard to ASCII case. Keys are unchanged.
     var folded: Topic {
         switch self {
-        case .key, .keyPrefix, .sessions, .nodes, .services, .checks, .tokens: self
+        case .key, .keyPrefix, .sessions, .nodes, .services, .checks, .tokens, .token, .aclRules:
+            self
         case .session(let id): .session(id.lowercased)
         case .nodeSessions(let node): .nodeSessions(node.lowercased)
         case .node(let name): .node(name.lowercased)
@@ -94,8 +99,12 @@ public struct TopicSubscriptions: ~Copyable {
             wake(.sessions, &woken)
             wake(.session(id), &woken)
             wake(.nodeSessions(node), &woken)
-        case .token:
+        case .token(let accessor):
             wake(.tokens, &woken)
+            wake(.token(accessor), &woken)
+        case .aclObject(let kind):
+            wake(.tokens, &woken)
+            if kind == .policy || kind == .role { wake(.aclRules, &woken) }
         case .node(let name):
             wake(.nodes, &woken)
             wake(.node(name), &woken)

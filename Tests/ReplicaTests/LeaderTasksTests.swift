@@ -22,6 +22,18 @@ import Testing
         }
     }
 
+    @Test func `expired tokens are reaped until the state has none`() {
+        var tasks = tasks()
+        func reaps(at time: Int64) -> Bool { tasks.reapTokens(now: time, wall: time) != nil }
+        var report = ApplyReport(applied: LogIndex(2))
+        report.tokenExpiry = 5_000
+        tasks.update(report, now: 0)
+        #expect([4_999, 5_000, 5_001, 6_000].map(reaps) == [false, true, false, true])
+        report.tokenExpiry = .max
+        tasks.update(report, now: 6_000)
+        #expect(!reaps(at: 9_000))
+    }
+
     @Test func `a session ends unless it is renewed`() {
         var tasks = tasks()
         var heartbeats = Heartbeats()

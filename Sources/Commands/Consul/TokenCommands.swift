@@ -119,7 +119,7 @@ public struct BootstrapTokens: Equatable, Sendable {
     }
 }
 
-/// Creates or changes a token.
+/// Creates or changes a token below level 3; see `WriteToken`.
 ///
 /// ```
 /// accessor, secret (empty in an update: it stays), description: byte strings; policies: list of
@@ -195,7 +195,7 @@ extension TokenDefinition: Definition {
     }
 }
 
-/// Why a token command failed.
+/// Why an ACL command failed.
 public enum TokenError: Error, Equatable, Sendable {
     /// Already bootstrapped, by the entry of this index.
     case bootstrapped(index: UInt64)
@@ -207,4 +207,22 @@ public enum TokenError: Error, Equatable, Sendable {
     case localChanged(ByteString)
     case missing(ByteString)
     case tooMany(max: UInt64)
+    case expiryChanged(ByteString)
+    case methodChanged(ByteString)
+    /// The command needs level 3, and the cluster is at this one.
+    case needsLevel(ClusterLevel)
+    /// What a token or binding rule names does not exist.
+    case missingLink(ACLObjectKind, ACLReference)
+    case missingPolicyOfRole(ACLReference)
+    /// The object of an update, by ID.
+    case missingObject(ACLObjectKind, ByteString)
+    case nameInUse(ACLObjectKind, ByteString, isNew: Bool)
+    case nameTooLong(ACLObjectKind)
+    case tooManyObjects(ACLObjectKind, max: UInt64)
+    /// These three name the built-in policy.
+    case builtinRules(ByteString)
+    case builtinDatacenters(ByteString)
+    case builtinDeleted(ByteString)
+    case methodTypeChanged
+    case methodOfRuleChanged
 }

@@ -20,6 +20,8 @@ public enum Change: Equatable, Sendable {
     case check(node: ByteString, service: ByteString, id: ByteString, isRemoved: Bool = false)
     /// An ACL token was created, changed or deleted. The value is its accessor.
     case token(ByteString)
+    /// A policy, role, auth method or binding rule was created, changed or deleted.
+    case aclObject(ACLObjectKind)
     /// A member was added or removed, or its address changed.
     case member(UInt64)
 }

@@ -113,8 +113,11 @@ public enum ConsulOutcome: Equatable, Sendable {
     case reaped(count: Int)
     /// The token as it is now, also after a bootstrap.
     case token(TokenRecord)
+    /// The same from level 3 on, with the names of what it links.
+    case linkedToken(TokenRecord, LinkNames)
+    case aclObject(ACLObjectRecord, LinkNames)
     case tokensInitialized
-    /// Also if it did not exist.
+    /// Of any ACL object, also if it did not exist.
     case tokenDeleted
     /// Nothing was done: the leader of another term had found the expiry.
     case expiryOutdated

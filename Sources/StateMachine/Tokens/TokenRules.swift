@@ -50,29 +50,80 @@ extension ApplyTransaction {
     }
 
     mutating func apply(_ command: SetToken) throws(StateError) -> ConsulOutcome {
+        command.isNew ? try create(token: command.token) : try update(token: command.token)
+    }
+
+    mutating func apply(_ command: WriteToken) throws(StateError) -> ConsulOutcome {
+        var token = command.token
+        let policies = try resolve(command.policies, to: PolicyDefinition.self)
+        if let missing = policies.missing { return .failed(.token(.missingLink(.policy, missing))) }
+        let roles = try resolve(command.roles, to: RoleDefinition.self)
+        if let missing = roles.missing { return .failed(.token(.missingLink(.role, missing))) }
+        token.links.policies = policies.ids
+        token.links.roles = roles.ids
+        if command.ttlMilliseconds > 0 {
+            let (time, overflows) =
+                entry.timeMilliseconds.addingReportingOverflow(command.ttlMilliseconds)
+            token.expiresAt = overflows ? .max : time
+        }
+        let method = token.authMethod
+        if command.isNew, !method.bytes.isEmpty,
+            try view.aclObject(AuthMethodDefinition.self, id: method) == nil
+        {
+            return .failed(.token(.missingLink(.authMethod, .name(method))))
+        }
+        let outcome = command.isNew ? try create(token: token) : try update(token: token)
+        guard case .token(let record) = outcome else { return outcome }
+        return .linkedToken(record, try view.names(of: token.links))
+    }
+
+    private mutating func create(token: TokenDefinition) throws(StateError) -> ConsulOutcome {
         var table = try view.tokenTable
-        let (accessor, secret) = (command.token.accessor, command.token.secret)
-        guard !command.isNew else {
-            if let error = try conflict(accessor, secret, table) { return .failed(.token(error)) }
-            let made = try add(command.token, to: &table)
-            try store(table)
-            return .token(made)
+        if let error = try conflict(token.accessor, token.secret, table) {
+            return .failed(.token(error))
         }
-        guard var token = try view.token(accessor: accessor) else {
-            return .failed(.token(.missing(accessor)))
+        let made = try add(token, to: &table)
+        try store(table)
+        return .token(made)
+    }
+
+    private mutating func update(token new: TokenDefinition) throws(StateError) -> ConsulOutcome {
+        guard var token = try view.token(accessor: new.accessor) else {
+            return .failed(.token(.missing(new.accessor)))
         }
-        guard secret.bytes.isEmpty || secret == token.definition.secret else {
-            return .failed(.token(.secretChanged))
+        if let error = refusal(toChange: token.definition, to: new) {
+            return .failed(.token(error))
         }
-        guard command.token.isLocal == token.definition.isLocal else {
-            return .failed(.token(.localChanged(accessor)))
-        }
-        token.definition.description = command.token.description
-        token.definition.policies = command.token.policies
+        token.definition.description = new.description
+        token.definition.policies = new.policies
+        if summary.level >= .three { token.definition.links = new.links }
         token.modifyIndex = entry.index
         try put(token)
+        let table = try view.tokenTable
         try store(table)
         return .token(token)
+    }
+
+    private func refusal(toChange old: TokenDefinition, to new: TokenDefinition) -> TokenError? {
+        guard new.secret.bytes.isEmpty || new.secret == old.secret else { return .secretChanged }
+        guard new.isLocal == old.isLocal else { return .localChanged(old.accessor) }
+        guard summary.level >= .three else { return nil }
+        if old.isExpired(at: entry.timeMilliseconds) { return .missing(old.accessor) }
+        guard new.authMethod.bytes.isEmpty || new.authMethod == old.authMethod else {
+            return .methodChanged(old.accessor)
+        }
+        let keepsExpiry = new.expiresAt == nil || new.expiresAt == old.expiresAt
+        return keepsExpiry ? nil : .expiryChanged(old.accessor)
+    }
+
+    /// Tokens that one entry reaps; the leader sends another for the rest.
+    private static let reapedMax = 4_096
+
+    mutating func reapTokens() throws(StateError) -> ConsulOutcome {
+        let now = entry.timeMilliseconds
+        let due = try view.expiries(countMax: Self.reapedMax).prefix { $0.time <= now }
+        for token in due { _ = try apply(DeleteToken(accessor: token.accessor)) }
+        return .reaped(count: due.count)
     }
 
     mutating func apply(_ command: DeleteToken) throws(StateError) -> ConsulOutcome {
@@ -80,6 +131,9 @@ extension ApplyTransaction {
         guard let token = try view.token(accessor: command.accessor) else { return .tokenDeleted }
         try delete(TokenKey.token(command.accessor).rawSpan, in: tables.meta)
         try delete(TokenKey.secret(token.definition.secret).rawSpan, in: tables.meta)
+        if summary.level >= .three, let key = TokenKey.expiry(of: token.definition) {
+            try delete(key.rawSpan, in: tables.meta)
+        }
         table.count -= 1
         changes.append(.token(command.accessor))
         try store(table)
@@ -92,7 +146,8 @@ extension ApplyTransaction {
         _ secret: ByteString,
         _ table: TokenTable
     ) throws(StateError) -> TokenError? {
-        guard table.hasRoom else { return .tooMany(max: TokenTable.countMax) }
+        let countMax = summary.level >= .three ? TokenTable.objectsMax : TokenTable.countMax
+        guard table.count < countMax else { return .tooMany(max: countMax) }
         if try view.token(accessor: accessor) != nil { return .accessorInUse }
         return try view.tokenHolder(of: secret) == nil ? nil : .secretInUse
     }
@@ -111,6 +166,9 @@ extension ApplyTransaction {
         table.count += 1
         let key = TokenKey.secret(token.secret)
         try put(key.rawSpan, token.accessor.bytes.rawSpan, in: tables.meta)
+        if summary.level >= .three, let key = TokenKey.expiry(of: token) {
+            try put(key.rawSpan, RawSpan(), in: tables.meta)
+        }
         try put(record)
         return record
     }
@@ -128,14 +186,15 @@ extension ApplyTransaction {
     private mutating func store(_ table: TokenTable) throws(StateError) {
         var table = table
         table.modifyIndex = entry.index
+        try put(table: table)
+    }
+
+    mutating func put(table: TokenTable) throws(StateError) {
+        var table = table
         if table.firstIndex == 0 { table.firstIndex = entry.index }
         var writer = ByteWriter(reserving: 32)
         table.encode(into: &writer)
         let key = TokenKey.table
         try put(key.rawSpan, writer.bytes.rawSpan, in: tables.meta)
     }
-}
-
-extension TokenTable {
-    var hasRoom: Bool { count < Self.countMax }
 }

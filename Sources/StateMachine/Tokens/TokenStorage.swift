@@ -7,12 +7,14 @@ internal import Crypto
 /// ```
 /// "token" 00 accessor                 TokenRecord
 /// "secret" 00 SHA-256 of the secret   accessor
+/// "expiry" 00 time UInt64, accessor   nothing
 /// "tokens"                            TokenTable
 /// ```
 /// Secrets are looked up by hash, so that response times reveal nothing about the existing ones.
 enum TokenKey {
     static let tag = Array("token".utf8) + [0]
     static let secretTag = Array("secret".utf8) + [0]
+    static let expiryTag = Array("expiry".utf8) + [0]
     static let table = Array("tokens".utf8)
 
     static func token(_ accessor: ByteString) -> [UInt8] { tag + accessor.bytes }
@@ -20,30 +22,89 @@ enum TokenKey {
     static func secret(_ secret: ByteString) -> [UInt8] {
         secretTag + Array(SHA256.hash(data: secret.bytes))
     }
+
+    /// nil if the token does not expire.
+    static func expiry(of token: TokenDefinition) -> [UInt8]? {
+        guard let time = token.expiresAt else { return nil }
+        var writer = ByteWriter(reserving: 64)
+        writer.append(expiryTag)
+        writer.integer(max(0, time))
+        writer.append(token.accessor.bytes)
+        return writer.bytes
+    }
 }
 
-/// Totals of all tokens.
+/// Totals of all tokens and other ACL objects.
 ///
 /// ```
 /// UInt64 each: index of the first entry about tokens, of the last bootstrap (0: none), of the last
-/// change; number of tokens
+/// change of a token; number of tokens; once another object was written, the index of the last
+/// change and the number of each `ACLObjectKind`
 /// ```
 public struct TokenTable: Equatable, Sendable {
     public internal(set) var firstIndex: UInt64 = 0
     public internal(set) var bootstrapIndex: UInt64 = 0
     public internal(set) var modifyIndex: UInt64 = 0
     public internal(set) var count: UInt64 = 0
+    private var policies = Totals()
+    private var roles = Totals()
+    private var authMethods = Totals()
+    private var bindingRules = Totals()
 
-    /// Keeps a list of all tokens small enough for a response.
+    struct Totals: Equatable {
+        var index: UInt64 = 0
+        var count: UInt64 = 0
+    }
+
+    /// Of tokens below level 3.
     public static let countMax: UInt64 = 10_000
+    /// Of each kind from level 3 on. Keeps a list of all small enough for a response.
+    public static let objectsMax: UInt64 = 100_000
 
     public init() {}
+
+    /// Of the last change to a policy or role.
+    public var rulesIndex: UInt64 { max(policies.index, roles.index) }
+
+    /// Of the last change to anything about ACLs.
+    public var aclIndex: UInt64 {
+        max(max(modifyIndex, rulesIndex), max(authMethods.index, bindingRules.index))
+    }
+
+    /// Of the last change to an object of this kind; 0: none.
+    public func index(of kind: ACLObjectKind) -> UInt64 { self[kind].index }
+
+    subscript(kind: ACLObjectKind) -> Totals {
+        get {
+            switch kind {
+            case .policy: policies
+            case .role: roles
+            case .authMethod: authMethods
+            case .bindingRule: bindingRules
+            }
+        }
+        set {
+            switch kind {
+            case .policy: policies = newValue
+            case .role: roles = newValue
+            case .authMethod: authMethods = newValue
+            case .bindingRule: bindingRules = newValue
+            }
+        }
+    }
+
+    private static let kinds: [ACLObjectKind] = [.policy, .role, .authMethod, .bindingRule]
 
     func encode(into writer: inout ByteWriter) {
         writer.integer(firstIndex)
         writer.integer(bootstrapIndex)
         writer.integer(modifyIndex)
         writer.integer(count)
+        guard Self.kinds.contains(where: { self[$0].index > 0 }) else { return }
+        for kind in Self.kinds {
+            writer.integer(self[kind].index)
+            writer.integer(self[kind].count)
+        }
     }
 
     init(decoding span: RawSpan) throws(StateError) {
@@ -53,6 +114,10 @@ public struct TokenTable: Equatable, Sendable {
             bootstrapIndex = try reader.integer()
             modifyIndex = try reader.integer()
             count = try reader.integer()
+            if reader.isAtEnd { return }
+            for kind in Self.kinds {
+                self[kind] = Totals(index: try reader.integer(), count: try reader.integer())
+            }
         } catch { throw .damaged(table: "meta", detail: "tokens: \(error)") }
     }
 }
@@ -116,6 +181,23 @@ extension StateView {
             }
             return found
         }
+    }
+
+    /// The tokens that expire first, in that order.
+    public func expiries(countMax: Int) throws(StateError) -> [(time: Int64, accessor: ByteString)]
+    {
+        var found: [(time: Int64, accessor: ByteString)] = []
+        let tag = TokenKey.expiryTag
+        let start = tag.count
+        try scan(tag.rawSpan, in: tables.meta) { key, _ throws(StateError) in
+            guard key.byteCount >= start + 8 else {
+                throw .damaged(table: "meta", detail: "expiry: key of \(key.byteCount) bytes")
+            }
+            let accessor = ByteString(copying: key.extracting((start + 8)..<key.byteCount))
+            found.append((Int64(bitPattern: key[word: start]), accessor))
+            return found.count < countMax
+        }
+        return found
     }
 
     public var tokenTable: TokenTable {

@@ -67,7 +67,13 @@ extension StateItem {
         case .token(let token):
             "management=\(token.isManagement) "
                 + "description=\(PrintableText.field(token.definition.description.text))"
+                + Self.detail(token.definition.laterFields).map { " " + $0 }.joined()
+        case .aclObject(let record): Self.detail(record.fields).joined(separator: " ")
         }
+    }
+
+    private static func detail(_ fields: [CommandSummary.Field]) -> [String] {
+        fields.map { "\($0.name)=\(PrintableText.field($0.value))" }
     }
 
     private static func detail(_ znode: ZnodeItem) -> String {
@@ -122,6 +128,10 @@ enum ItemJSON {
             indexes(token.createIndex, token.modifyIndex, to: &json)
             json.member("description", token.definition.description.text)
             json.member("policies", token.definition.policies.map(\.text).joined(separator: ","))
+            for field in token.definition.laterFields { json.member(field.name, field.value) }
+        case .aclObject(let record):
+            indexes(record.head.create, record.head.modify, to: &json)
+            for field in record.fields { json.member(field.name, field.value) }
         }
     }
 

@@ -1,0 +1,188 @@
+internal import Bytes
+internal import Commands
+
+/// Rules for policies, roles, auth methods and binding rules. The front end has checked their form.
+extension ApplyTransaction {
+    mutating func apply(_ command: ACLCommand) throws(StateError) -> ConsulOutcome {
+        guard summary.level >= .three else { return .failed(.token(.needsLevel(summary.level))) }
+        switch command {
+        case .writeToken(let command): return try apply(command)
+        case .setPolicy(let policy, let isNew): return try setPolicy(policy, isNew: isNew)
+        case .setRole(let role, let policies, let isNew):
+            return try setRole(role, policies: policies, isNew: isNew)
+        case .setAuthMethod(let method, let isNew): return try setAuthMethod(method, isNew: isNew)
+        case .setBindingRule(let rule, let isNew): return try setBindingRule(rule, isNew: isNew)
+        case .delete(let kind, let id): return try deleteObject(kind, id: id)
+        case .reapTokens: return try reapTokens()
+        }
+    }
+
+    /// The IDs of the objects, each once, or the first reference that leads nowhere.
+    func resolve<Object: ACLObject>(
+        _ references: [ACLReference],
+        to type: Object.Type
+    ) throws(StateError) -> (ids: [ByteString], missing: ACLReference?) {
+        var ids: [ByteString] = []
+        var tried: Set<ACLReference> = []
+        var found: Set<ByteString> = []
+        for reference in references where tried.insert(reference).inserted {
+            guard let id = try view.aclObject(type, reference)?.definition.id else {
+                return (ids, reference)
+            }
+            if found.insert(id).inserted { ids.append(id) }
+        }
+        return (ids, nil)
+    }
+
+    // MARK: Writing
+
+    private mutating func setPolicy(
+        _ policy: PolicyDefinition,
+        isNew: Bool
+    ) throws(StateError) -> ConsulOutcome {
+        if let error = try conflict(of: policy, isNew: isNew) { return .failed(.token(error)) }
+        var policy = policy
+        if let builtin = PolicyDefinition.builtins.first(where: { $0.id == policy.id }) {
+            guard policy.datacenters.isEmpty else {
+                return .failed(.token(.builtinDatacenters(builtin.name)))
+            }
+            guard policy.text == builtin.text else {
+                return .failed(.token(.builtinRules(builtin.name)))
+            }
+            policy.rules = builtin.rules
+        }
+        return .aclObject(.policy(try store(object: policy)), LinkNames())
+    }
+
+    private mutating func setRole(
+        _ role: RoleDefinition,
+        policies: [ACLReference],
+        isNew: Bool
+    ) throws(StateError) -> ConsulOutcome {
+        if let error = try conflict(of: role, isNew: isNew) { return .failed(.token(error)) }
+        let (ids, missing) = try resolve(policies, to: PolicyDefinition.self)
+        if let missing { return .failed(.token(.missingPolicyOfRole(missing))) }
+        var role = role
+        role.policies = ids
+        let record = try store(object: role)
+        return .aclObject(.role(record), try view.names(of: role.links))
+    }
+
+    private mutating func setAuthMethod(
+        _ method: AuthMethodDefinition,
+        isNew: Bool
+    ) throws(StateError) -> ConsulOutcome {
+        if let error = try conflict(of: method, isNew: isNew) { return .failed(.token(error)) }
+        let old = try view.aclObject(AuthMethodDefinition.self, id: method.id)?.definition
+        if let old, old.type != method.type { return .failed(.token(.methodTypeChanged)) }
+        return .aclObject(.authMethod(try store(object: method)), LinkNames())
+    }
+
+    private mutating func setBindingRule(
+        _ rule: BindingRuleDefinition,
+        isNew: Bool
+    ) throws(StateError) -> ConsulOutcome {
+        if let error = try conflict(of: rule, isNew: isNew) { return .failed(.token(error)) }
+        var rule = rule
+        if let old = try view.aclObject(BindingRuleDefinition.self, id: rule.id)?.definition {
+            if rule.authMethod.bytes.isEmpty { rule.authMethod = old.authMethod }
+            guard rule.authMethod.equalsIgnoringCase(old.authMethod) else {
+                return .failed(.token(.methodOfRuleChanged))
+            }
+        }
+        guard try view.aclObject(AuthMethodDefinition.self, id: rule.authMethod) != nil else {
+            return .failed(.token(.missingLink(.authMethod, .name(rule.authMethod))))
+        }
+        return .aclObject(.bindingRule(try store(object: rule)), LinkNames())
+    }
+
+    /// Why the object cannot be written; nil if it can.
+    private func conflict<Object: ACLObject>(
+        of object: Object,
+        isNew: Bool
+    ) throws(StateError) -> TokenError? {
+        let kind = Object.kind
+        guard max(object.id.bytes.count, object.name.bytes.count) <= ACLKey.textBytesMax else {
+            return .nameTooLong(kind)
+        }
+        let exists = try view.aclObject(Object.self, id: object.id) != nil
+        guard exists || isNew else { return .missingObject(kind, object.id) }
+        let holder = try view.aclObject(Object.self, named: object.name)?.definition.id
+        if isNew && exists || holder != nil && holder != object.id {
+            return .nameInUse(kind, object.name, isNew: isNew)
+        }
+        let isFull = try view.tokenTable[kind].count >= TokenTable.objectsMax
+        return isNew && isFull ? .tooManyObjects(kind, max: TokenTable.objectsMax) : nil
+    }
+
+    private mutating func store<Object: ACLObject>(
+        object: Object
+    ) throws(StateError) -> ACLRecord<Object> {
+        let created = try view.aclObject(Object.self, id: object.id)?.createIndex ?? entry.index
+        let record = ACLRecord(definition: object, createIndex: created, modifyIndex: entry.index)
+        try remove(Object.self, id: object.id)
+        var writer = takeWriter()
+        record.encode(into: &writer)
+        let key = ACLKey.object(Object.kind, id: object.id)
+        try put(key.rawSpan, writer.bytes.rawSpan, in: tables.meta)
+        giveBack(writer)
+        if !object.name.bytes.isEmpty {
+            let (name, id) = (ACLKey.name(Object.kind, object.name), object.id.bytes)
+            try put(name.rawSpan, id.rawSpan, in: tables.meta)
+        }
+        try count(Object.kind, isAdded: true)
+        return record
+    }
+
+    // MARK: Deleting
+
+    /// Links to a policy or role stay, as in Consul: IDs are random, so nothing takes its place.
+    private mutating func deleteObject(
+        _ kind: ACLObjectKind,
+        id: ByteString
+    ) throws(StateError) -> ConsulOutcome {
+        switch kind {
+        case .policy:
+            if let builtin = PolicyDefinition.builtins.first(where: { $0.id == id }) {
+                return .failed(.token(.builtinDeleted(builtin.name)))
+            }
+            try remove(PolicyDefinition.self, id: id)
+        case .role: try remove(RoleDefinition.self, id: id)
+        case .bindingRule: try remove(BindingRuleDefinition.self, id: id)
+        case .authMethod:
+            if try remove(AuthMethodDefinition.self, id: id) { try removeDependents(ofMethod: id) }
+        }
+        return .tokenDeleted
+    }
+
+    private mutating func removeDependents(ofMethod name: ByteString) throws(StateError) {
+        for rule in try view.storedObjects(BindingRuleDefinition.self)
+        where rule.definition.authMethod.equalsIgnoringCase(name) {
+            try remove(BindingRuleDefinition.self, id: rule.definition.id)
+        }
+        let tokens = try view.tokens.filter { $0.definition.authMethod.equalsIgnoringCase(name) }
+        for token in tokens { _ = try apply(DeleteToken(accessor: token.definition.accessor)) }
+    }
+
+    /// - Returns: whether it was stored.
+    @discardableResult
+    private mutating func remove<Object: ACLObject>(
+        _ type: Object.Type,
+        id: ByteString
+    ) throws(StateError) -> Bool {
+        guard let old = try view.storedObject(type, id: id)?.definition else { return false }
+        let (key, name) = (ACLKey.object(Object.kind, id: id), ACLKey.name(Object.kind, old.name))
+        try delete(key.rawSpan, in: tables.meta)
+        if !old.name.bytes.isEmpty { try delete(name.rawSpan, in: tables.meta) }
+        try count(Object.kind, isAdded: false)
+        return true
+    }
+
+    private mutating func count(_ kind: ACLObjectKind, isAdded: Bool) throws(StateError) {
+        var table = try view.tokenTable
+        if isAdded { table[kind].count += 1 } else { table[kind].count -= 1 }
+        table[kind].index = entry.index
+        try put(table: table)
+        changes.append(.aclObject(kind))
+    }
+}

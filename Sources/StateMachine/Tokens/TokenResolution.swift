@@ -1,0 +1,95 @@
+public import Bytes
+public import Commands
+public import ConsulACL
+
+/// Rules of a token, and where they come from.
+public struct RuleSource: Equatable, Sendable {
+    public enum Origin: Equatable, Sendable {
+        case policy(id: ByteString, name: ByteString)
+        case serviceIdentity(ByteString)
+        case nodeIdentity(ByteString)
+        case template(PolicyTemplate, name: ByteString)
+    }
+
+    public var origin: Origin
+    /// The name of the role through which the token has it; nil: directly.
+    public var role: ByteString?
+    public var rules: [AccessRule]
+}
+
+extension StateView {
+    /// A token's rights; nil if it does not exist or has expired. `RightsCache` gives the same.
+    /// - Parameter time: milliseconds since 1970.
+    public func resolve(
+        _ name: TokenName,
+        in scope: RightsScope,
+        at time: Int64
+    ) throws(StateError) -> ResolvedToken? {
+        guard let token = try definition(of: name), !token.isExpired(at: time) else { return nil }
+        let rights = try self.rights(of: token.links, in: scope)
+        return ResolvedToken(accessor: token.accessor, expiresAt: token.expiresAt, rights: rights)
+    }
+
+    /// What counts in the datacenter: the token's own policies and identities, then those of each
+    /// role. One that is linked several times is listed the first time.
+    public func ruleSources(
+        of links: TokenLinks,
+        in datacenter: ByteString
+    ) throws(StateError) -> [RuleSource] {
+        var holders: [(role: ByteString?, links: TokenLinks)] = [(nil, links)]
+        for id in links.roles {
+            guard let role = try aclObject(RoleDefinition.self, id: id) else { continue }
+            holders.append((role.definition.name, role.definition.links))
+        }
+        func counts(_ datacenters: [ByteString]) -> Bool {
+            datacenters.isEmpty || datacenters.contains(datacenter)
+        }
+        var sources: [RuleSource] = []
+        var policies: Set<ByteString> = []
+        var identities: Set<ACLIdentity> = []
+        for (role, links) in holders {
+            for id in links.policies where policies.insert(id).inserted {
+                guard let policy = try aclObject(PolicyDefinition.self, id: id)?.definition,
+                    counts(policy.datacenters)
+                else { continue }
+                let origin = RuleSource.Origin.policy(id: id, name: policy.name)
+                sources.append(RuleSource(origin: origin, role: role, rules: policy.rules))
+            }
+            for identity in links.identities
+            where counts(identity.datacenters) && identities.insert(identity).inserted {
+                let rules = identity.template.rules(name: identity.name)
+                sources.append(RuleSource(origin: identity.origin, role: role, rules: rules))
+            }
+        }
+        return sources
+    }
+
+    /// Also of an expired token. Until the anonymous token is created, it is one without links.
+    public func definition(of name: TokenName) throws(StateError) -> TokenDefinition? {
+        let anonymous = TokenDefinition.anonymous
+        switch name {
+        case .secret(let secret) where !secret.bytes.isEmpty:
+            return try token(secret: secret)?.definition
+        case .accessor(let accessor) where accessor != anonymous:
+            return try token(accessor: accessor)?.definition
+        case .secret, .accessor:
+            return try token(accessor: anonymous)?.definition
+                ?? TokenDefinition(accessor: anonymous, secret: "")
+        }
+    }
+
+    func rights(of links: TokenLinks, in scope: RightsScope) throws(StateError) -> Rights {
+        let rules = try ruleSources(of: links, in: scope.datacenter).flatMap(\.rules)
+        return Rights(rules, allowsByDefault: scope.allowsByDefault)
+    }
+}
+
+extension ACLIdentity {
+    fileprivate var origin: RuleSource.Origin {
+        switch kind {
+        case .service: .serviceIdentity(name)
+        case .node: .nodeIdentity(name)
+        case .template(let template): .template(template, name: name)
+        }
+    }
+}

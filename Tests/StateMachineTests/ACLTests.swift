@@ -1,0 +1,189 @@
+import Bytes
+import Commands
+import ConsulACL
+import Testing
+
+@testable import StateMachine
+
+@Suite struct ACLTests {
+    private let state: StateFixture
+    private let scope = RightsScope(datacenter: "dc1", allowsByDefault: false)
+
+    init() throws {
+        state = try StateFixture()
+        for level in [ClusterLevel.two, .three] { try state.apply(.raiseLevel(.init(to: level))) }
+    }
+
+    /// nil if the command succeeds.
+    private func error(of command: ACLCommand) throws -> TokenError? {
+        if case .failed(.token(let error)) = try state.consul(.acl(command)) { error } else { nil }
+    }
+
+    private func run(_ commands: ACLCommand...) throws {
+        for command in commands { try #require(try error(of: command) == nil) }
+    }
+
+    /// Lets write the key that is its ID.
+    private func policy(_ id: ByteString, name: ByteString? = nil) -> PolicyDefinition {
+        let rule = AccessRule(.key, name: id, isPrefix: false, level: .write)
+        return PolicyDefinition(id: id, name: name ?? id, rules: [rule])
+    }
+
+    /// Its accessor is also its secret.
+    private func token(
+        _ name: ByteString,
+        policies: [ACLReference] = [],
+        roles: [ACLReference] = [],
+        ttl: Int64 = 0,
+        method: ByteString = ""
+    ) -> ACLCommand {
+        var token = TokenDefinition(accessor: name, secret: name)
+        token.authMethod = method
+        return .writeToken(
+            WriteToken(token, isNew: true, policies: policies, roles: roles, ttlMilliseconds: ttl)
+        )
+    }
+
+    private func rights(_ secret: ByteString, _ cache: RightsCache? = nil) throws -> Rights? {
+        try state.read { view in
+            let plain = try view.resolve(.secret(secret), in: scope, at: state.time)
+            guard let cache else { return plain?.rights }
+            let cached = try cache.resolve(.secret(secret), at: state.time, in: view)
+            #expect(cached == plain)
+            return cached?.rights
+        }
+    }
+
+    private func writableKeys(_ secret: ByteString) throws -> [ByteString]? {
+        try rights(secret)?.rules.filter { $0.resource == .key }.map(\.name)
+    }
+
+    private func flaws() throws -> [String] {
+        try state.read { view in try view.aclFlaws(tokens: try view.tokens) }
+    }
+
+    @Test func `below level 3 nothing is written`() throws {
+        let older = try StateFixture()
+        let outcome = try older.consul(.acl(.setPolicy(policy("a"), isNew: true)))
+        #expect(outcome == .failed(.token(.needsLevel(.one))))
+        #expect(try older.read { view in try view.tokenTable } == TokenTable())
+    }
+
+    @Test func `a name is unique in any case, and free after a rename`() throws {
+        try run(.setPolicy(policy("a", name: "one"), isNew: true))
+        let second = ACLCommand.setPolicy(policy("b", name: "ONE"), isNew: true)
+        #expect(try error(of: second) == .nameInUse(.policy, "ONE", isNew: true))
+        try run(.setPolicy(policy("a", name: "two"), isNew: false), second)
+        let missing = ACLCommand.setPolicy(policy("c"), isNew: false)
+        #expect(try error(of: missing) == .missingObject(.policy, "c"))
+        #expect(try flaws() == [])
+    }
+
+    @Test func `a built-in policy can be renamed, and nothing else`() throws {
+        var builtin = PolicyDefinition.management
+        (builtin.name, builtin.rules) = ("root", [])
+        try run(.setPolicy(builtin, isNew: false), token("t", policies: [.name("root")]))
+        #expect(try rights("t")?.allows(AccessRight(.acl, .write)) == true)
+        try run(.setPolicy(policy("a", name: "global-management"), isNew: true))
+        #expect(try state.read { view in try view.aclObjects(PolicyDefinition.self) }.count == 3)
+        builtin.text = ""
+        let name = PolicyDefinition.management.name
+        #expect(try error(of: .setPolicy(builtin, isNew: false)) == .builtinRules(name))
+        #expect(try error(of: .delete(.policy, id: builtin.id)) == .builtinDeleted(name))
+    }
+
+    @Test func `a token has the rules of its policies and roles in this datacenter`() throws {
+        var elsewhere = policy("c")
+        elsewhere.datacenters = ["dc2"]
+        let identities = [
+            ACLIdentity(.service, name: "web"), ACLIdentity(.node, name: "n", datacenters: ["dc2"]),
+        ]
+        let role = RoleDefinition(id: "r", name: "team", identities: identities)
+        for one in [policy("a"), policy("b"), elsewhere] { try run(.setPolicy(one, isNew: true)) }
+        try run(
+            .setRole(role, policies: [.name("b"), .id("a"), .id("c")], isNew: true),
+            token("t", policies: [.name("a")], roles: [.name("team")])
+        )
+        let sources = try state.read { view in
+            try view.ruleSources(of: TokenLinks(policies: ["a"], roles: ["r"]), in: "dc1")
+        }
+        let origins: [RuleSource.Origin] = [
+            .policy(id: "a", name: "a"), .policy(id: "b", name: "b"), .serviceIdentity("web"),
+        ]
+        #expect(sources.map(\.origin) == origins && sources.map(\.role) == [nil, "team", "team"])
+        #expect(try writableKeys("t") == ["a", "b"])
+        try run(.delete(.role, id: "r"))
+        #expect(try writableKeys("t") == ["a"])
+        // A link is to the ID, not to the name.
+        try run(.delete(.policy, id: "a"), .setPolicy(policy("d", name: "a"), isNew: true))
+        #expect(try writableKeys("t") == [])
+        #expect(try error(of: token("u", roles: [.id("r")])) == .missingLink(.role, .id("r")))
+    }
+
+    @Test func `a token expires by the entries' clock, and is then reaped`() throws {
+        try run(token("soon", ttl: 1_000), token("late", ttl: 2_000), token("never"))
+        let cache = RightsCache(scope: scope)
+        state.time += 999
+        #expect(try rights("soon", cache) != nil)
+        #expect(try state.consul(.acl(.reapTokens)) == .reaped(count: 0))
+        state.time += 1
+        #expect(try rights("soon", cache) == nil)
+        let update = WriteToken(TokenDefinition(accessor: "soon", secret: ""), isNew: false)
+        #expect(try error(of: .writeToken(update)) == .missing("soon"))
+        #expect(try state.consul(.acl(.reapTokens)) == .reaped(count: 1))
+        #expect(state.changes == [.token("soon")])
+        #expect(try flaws() == [])
+    }
+
+    @Test func `an update keeps the expiry`() throws {
+        try run(token("t", ttl: 1_000))
+        var update = WriteToken(TokenDefinition(accessor: "t", secret: ""), isNew: false)
+        try run(.writeToken(update))
+        update.token.expiresAt = .max
+        #expect(try error(of: .writeToken(update)) == .expiryChanged("t"))
+        state.time += 1_000
+        #expect(try rights("t") == nil)
+    }
+
+    @Test func `an auth method takes its rules and tokens with it`() throws {
+        for name: ByteString in ["One", "two"] {
+            try run(
+                .setAuthMethod(AuthMethodDefinition(name: name, type: "jwt"), isNew: true),
+                .setBindingRule(.init(id: name.lowercased, authMethod: name), isNew: true),
+                token(name, ttl: 1_000, method: name)
+            )
+        }
+        try run(.delete(.authMethod, id: "one"))
+        #expect(try rights("One") == nil)
+        #expect(try rights("two") != nil)
+        let rules = try state.read { view in try view.aclObjects(BindingRuleDefinition.self) }
+        #expect(rules.map(\.definition.id) == ["two"])
+        #expect(try error(of: token("t", method: "One")) == .missingLink(.authMethod, .name("One")))
+        #expect(try flaws() == [])
+    }
+
+    @Test func `the cache compiles again only after a change of rules`() throws {
+        let cache = RightsCache(scope: scope)
+        try run(.setPolicy(policy("a"), isNew: true), token("first", policies: [.id("a")]))
+        let first = try #require(try rights("first", cache))
+        try run(token("second", policies: [.id("a")]))
+        #expect(try rights("second", cache) === first)
+        #expect(try rights("first", cache) === first)
+        #expect(cache.compilations == 1)
+        try run(.setPolicy(policy("b"), isNew: true))
+        #expect(try rights("first", cache) === first)
+        try run(.setPolicy(PolicyDefinition(id: "a", name: "a"), isNew: false))
+        #expect(try rights("first", cache) == Rights.none)
+        try state.apply(.deleteToken(DeleteToken(accessor: "first")))
+        #expect(try rights("first", cache) == nil)
+    }
+
+    @Test func `the cache is limited`() throws {
+        let cache = RightsCache(scope: scope, weightMax: 10)
+        for name in (0..<20).map({ ByteString("\($0)") }) {
+            try run(.setPolicy(policy(name), isNew: true), token(name, policies: [.id(name)]))
+            #expect(try rights(name, cache)?.allows(AccessRight(.key, .write, on: name)) == true)
+            #expect(cache.weight <= 13)
+        }
+    }
+}
