@@ -27,6 +27,9 @@ MEMBERS = [
     ("1.18", "/v1/agent/self", "BuildDate"),
 ]
 
+# Built-in policies that were added (1.17). Recorders leave them out, since they number the IDs that they see.
+LATER_POLICIES = ["builtin/global-read-only"]
+
 # Status and text of errors: as they are, and as they were; {0} stands for the first group.
 DENIED = r"""Permission denied: (?:token with AccessorID '[^']*'|anonymous token) lacks permission '([a-z:]+)'(?: on "([^"]*)")?""" \
          r"(?:\. The anonymous token is used implicitly when a request does not specify a token\.)?"

@@ -8,6 +8,7 @@ import http.client
 import json
 import re
 
+from golden_later import LATER_POLICIES
 from servers import eventually
 
 UUID = re.compile(r"[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}")
@@ -192,6 +193,7 @@ class Recorder:
 
     def text(self, text):
         text = re.sub(r"reset index: \d+", "reset index: N", text)
+        text = re.sub(r"\(was [0-9hms.]+\)", "(was DURATION)", text)
         text = re.sub(r"127\.0\.0\.1:\d+", "127.0.0.1:PORT", text)
         return UUID.sub(lambda m: self.ids.setdefault(m.group(0), f"uuid{len(self.ids) + 1}"), text)
 
@@ -199,12 +201,13 @@ class Recorder:
         if isinstance(value, dict):
             return {k: self.value(v, k) for k, v in value.items() if k not in ("Hash", "ContentHash")}
         if isinstance(value, list):
-            if value and isinstance(value[0], dict) and "AccessorID" in value[0]:
+            value = [v for v in value if not (isinstance(v, dict) and v.get("Name") in LATER_POLICIES)]
+            if value and isinstance(value[0], dict) and "CreateIndex" in value[0] and "Hash" in value[0]:
                 value = sorted(value, key=lambda v: v["CreateIndex"])  # their order is that of random ids
             return [self.value(v) for v in value]
         if key in ("CreateIndex", "ModifyIndex"):
             return "N"
-        if key == "CreateTime":
+        if key in ("CreateTime", "ExpirationTime"):
             return "TIME" if re.fullmatch(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z", value) else value
         return self.text(value) if isinstance(value, str) else value
 

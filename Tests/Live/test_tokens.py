@@ -9,6 +9,7 @@ import pytest
 import requests
 
 import servers
+from golden_policies import record_policies
 from golden_tokens import ANONYMOUS, Recorder, bootstrapped, js, record_requests, record_tokens
 from servers import eventually
 from test_golden import compare
@@ -61,6 +62,10 @@ def guarded(request, tmp_path):
 
 def test_tokens_are_answered_as_recorded(guarded, request):
     compare(request, "tokens.json", record_tokens(guarded().http))
+
+
+def test_policies_and_roles_are_answered_as_recorded(guarded, request):
+    compare(request, "policies.json", record_policies(guarded().http))
 
 
 def test_who_may_not_is_told_so_as_recorded(guarded, request):

@@ -68,9 +68,10 @@ public enum ErrorTexts {
         return "\(permissionDenied): token with AccessorID '\(accessor)' \(lacks)"
     }
 
-    /// Of a token or policy that a client asks for.
+    /// Of a token, policy or role that a client asks for.
     public static let missingToken = "token does not exist: \(unknownToken)"
     public static let missingPolicy = "Requested policy does not exist: \(unknownToken)"
+    public static let missingRole = "Requested role does not exist: \(unknownToken)"
 
     /// The error of the agent's endpoints for a service that it does not have.
     public static func unknownService(_ id: ByteString) -> String {
@@ -95,6 +96,31 @@ public enum ErrorTexts {
         case .localChanged(let accessor): "cannot toggle local mode of \(accessor)"
         case .missing(let accessor): "Cannot find token \(quoted(accessor))"
         case .tooMany(let max): "there are \(max) tokens, which is the most that there may be"
+        case .expiryChanged(let accessor): "Cannot change expiration time of \(accessor)"
+        case .methodChanged(let accessor): "Cannot change AuthMethod of \(accessor)"
+        case .needsLevel(let level):
+            "policies, roles, identities, auth methods and tokens that expire need level 3, "
+                + "and the cluster is at level \(level); upgrade all servers, then retry"
+        case .missingLink(let kind, let link):
+            "No such ACL \(kind.word) with \(link.isName ? "name" : "ID") \(quoted(link.text))"
+        case .missingPolicyOfRole(.id(let id)): "No such policy with ID: \(id)"
+        case .missingPolicyOfRole(let link): text(TokenError.missingLink(.policy, link))
+        case .missingObject(let kind, let id): "cannot find \(kind.word) \(id)"
+        case .nameInUse(let kind, let name, isNew: true):
+            "Invalid \(kind.title): A \(kind.title) with Name \(quoted(name)) already exists"
+        case .nameInUse(let kind, let name, isNew: false):
+            "Invalid \(kind.title): A \(kind.word) with name \(quoted(name)) already exists"
+        case .nameTooLong(let kind): "Invalid \(kind.title): its name or ID is too long"
+        case .tooManyObjects(let kind, let max):
+            "the limit of \(max) is reached; delete another \(kind.word) first"
+        case .builtinRules(let name):
+            "Changing the Rules for the builtin \(name) policy is not permitted"
+        case .builtinDatacenters(let name):
+            "Changing the Datacenters of the builtin \(name) policy is not permitted"
+        case .builtinDeleted(let name):
+            "Delete operation not permitted on the builtin \(name) policy"
+        case .methodTypeChanged: "the Type field of an Auth Method is immutable"
+        case .methodOfRuleChanged: "the AuthMethod field of an Binding Rule is immutable"
         }
     }
 
@@ -156,4 +182,17 @@ public enum ErrorTexts {
     private static func verb(_ deleting: Bool) -> String { deleting ? "delete" : "set" }
 
     private static func quoted(_ text: ByteString) -> String { Strconv.quoted(text.text) }
+}
+
+extension ACLObjectKind {
+    fileprivate var title: String {
+        switch self {
+        case .policy: "Policy"
+        case .role: "Role"
+        case .authMethod: "Auth Method"
+        case .bindingRule: "Binding Rule"
+        }
+    }
+
+    fileprivate var word: String { title.lowercased() }
 }

@@ -1,5 +1,5 @@
 public import Bytes
-import Commands
+public import Commands
 
 /// The body of the requests below /v1/acl/token.
 public struct TokenBody: Equatable, Sendable {
@@ -7,96 +7,98 @@ public struct TokenBody: Equatable, Sendable {
     public var secret: ByteString = ""
     public var description: ByteString?
     public var isLocal = false
-    /// Policies and roles, by ID or name.
-    public private(set) var policies: [Link] = []
-    public private(set) var roles: [Link] = []
-    public private(set) var rules: ByteString = ""
-    public private(set) var hasIdentities = false
-    public private(set) var expires = false
-
-    public struct Link: Equatable, Sendable {
-        public var id: ByteString = ""
-        public var name: ByteString = ""
-    }
+    private var links = LinksBody()
+    private var roles: [ACLReference] = []
+    /// Of a token as before Consul 1.4.
+    private var rules: ByteString = ""
+    private var authMethod: ByteString = ""
+    private var ttl = GoDuration(nanoseconds: 0)
+    private var expiresAt: Int64?
 
     public init() {}
 
     public init(json: JSONValue) throws(DecodeError) {
         let type = "struct { ExpirationTTL interface {}; Hash string; *structs.Alias }"
-        for member in try GoDecode.members(of: json, type: type) {
-            try read(member.value, as: member.name)
-        }
+        for member in try GoDecode.members(of: json, type: type) { try read(member) }
     }
 
-    private mutating func read(_ value: JSONValue, as name: String) throws(DecodeError) {
-        let field = ".\(name)"
-        switch GoDecode.folded(name) {
+    private mutating func read(_ member: JSONMember) throws(DecodeError) {
+        let (value, field) = (member.value, ".\(member.name)")
+        switch GoDecode.folded(member.name) {
         case "accessorid": accessor = try GoDecode.text(value, field) ?? accessor
         case "secretid": secret = try GoDecode.text(value, field) ?? secret
         case "description": description = try GoDecode.text(value, field) ?? description
         case "local": isLocal = try GoDecode.bool(value, field) ?? isLocal
-        case "policies":
-            policies = try Self.links(value, field: field, type: "[]structs.ACLTokenPolicyLink")
-        case "roles":
-            roles = try Self.links(value, field: field, type: "[]structs.ACLTokenRoleLink")
+        case "roles": roles = try LinksBody.references(member, type: "ACLTokenRoleLink")
         case "rules": rules = try GoDecode.text(value, field) ?? rules
-        case "serviceidentities", "nodeidentities":
-            let elements = try GoDecode.elements(value, field, "[]*structs.ACLServiceIdentity")
-            if elements?.isEmpty == false { hasIdentities = true }
-        case "expirationttl":
-            if let ttl = try GoDecode.duration(value), ttl.nanoseconds != 0 { expires = true }
-        case "expirationtime":
-            if let time = try GoDecode.text(value, field), !time.bytes.isEmpty { expires = true }
-        case "authmethod", "createtime", "hash": _ = try GoDecode.text(value, field)
-        case "createindex", "modifyindex": _ = try GoDecode.unsigned(value, field)
-        default: try GoDecode.passOver(JSONMember(name: name, value: value))
+        case "expirationttl": ttl = try GoDecode.duration(value) ?? ttl
+        case "expirationtime": expiresAt = try Self.time(try GoDecode.text(value, field) ?? "")
+        case "authmethod": authMethod = try GoDecode.text(value, field) ?? authMethod
+        case "createtime": _ = try GoDecode.text(value, field)
+        default: if try !links.read(member, of: "Token") { try ACLFields.passOver(member) }
         }
     }
 
-    private static func links(
-        _ value: JSONValue,
-        field: String,
-        type: String
-    ) throws(DecodeError) -> [Link] {
-        var links: [Link] = []
-        for element in try GoDecode.elements(value, field, type) ?? [] {
-            var link = Link()
-            for member in try GoDecode.members(element, field, type) ?? [] {
-                switch GoDecode.folded(member.name) {
-                case "id": link.id = try GoDecode.text(member.value, field) ?? ""
-                case "name": link.name = try GoDecode.text(member.value, field) ?? ""
-                default: throw GoDecode.unknown(member.name)
-                }
+    private static func time(_ text: ByteString) throws(DecodeError) -> Int64? {
+        if text.bytes.isEmpty { return nil }
+        guard let time = GoTime.milliseconds(parsing: text.bytes) else {
+            let quoted = Strconv.quoted(text.text)
+            throw DecodeError(
+                "parsing time \(quoted) as \"2006-01-02T15:04:05Z07:00\": cannot parse"
+            )
+        }
+        return time == GoTime.zeroMilliseconds ? nil : time
+    }
+
+    /// The command that gives `token` the body's links and expiry.
+    /// - Parameter now: milliseconds since 1970.
+    /// - Throws: Consul's error for what is invalid whatever the state holds.
+    public func command(
+        for token: TokenDefinition,
+        isNew: Bool,
+        now: Int64
+    ) throws(DecodeError) -> WriteToken {
+        if isNew {
+            guard authMethod.bytes.isEmpty else {
+                throw DecodeError("AuthMethod field is disallowed outside of Login")
             }
-            links.append(link)
+            try checkExpiry(now: now)
+        } else if ttl.nanoseconds != 0 {
+            throw DecodeError(ErrorTexts.text(.expiryChanged(token.accessor)))
         }
-        return links
+        var token = token
+        token.links = TokenLinks(identities: try links.identities(of: "token", isLocal: isLocal))
+        guard rules.bytes.isEmpty else {
+            throw DecodeError("Rules cannot be specified for this token")
+        }
+        token.expiresAt = expiresAt
+        token.authMethod = authMethod
+        return WriteToken(
+            token,
+            isNew: isNew,
+            policies: links.policies,
+            roles: roles,
+            ttlMilliseconds: ttl.milliseconds
+        )
     }
 
-    /// The IDs of the policies. Only one policy exists.
-    public func policyIDs() throws(DecodeError) -> [ByteString] {
-        var ids: [ByteString] = []
-        for link in policies {
-            guard let id = BuiltinPolicy.id(of: link) else {
-                throw Self.missing("policy", link: link)
+    private func checkExpiry(now: Int64) throws(DecodeError) {
+        if ttl.nanoseconds < 0 { throw DecodeError("Token Expiration TTL '\(ttl)' should be > 0") }
+        let least = GoDuration(milliseconds: ConsulLimits.tokenLifeMillisecondsMin)
+        var life = ttl
+        if let expiresAt {
+            guard ttl.nanoseconds == 0 else {
+                throw DecodeError("Token Expiration TTL and Expiration Time cannot both be set")
             }
-            if !ids.contains(id) { ids.append(id) }
+            guard expiresAt >= now else {
+                throw DecodeError("ExpirationTime cannot be before CreateTime")
+            }
+            life = GoDuration(milliseconds: min(expiresAt - now, least.milliseconds))
+        } else if ttl.nanoseconds == 0 {
+            return
         }
-        return ids
-    }
-
-    /// The error of a feature that does not exist here; nil: none.
-    public var validationError: String? {
-        if let role = roles.first { return Self.missing("role", link: role).text }
-        if !rules.bytes.isEmpty { return "Rules cannot be specified for this token" }
-        if hasIdentities { return "service and node identities are not served by this Roost" }
-        return expires ? "tokens that expire are not served by this Roost" : nil
-    }
-
-    private static func missing(_ what: String, link: Link) -> DecodeError {
-        let isByID = !link.id.bytes.isEmpty
-        let named = Strconv.quoted((isByID ? link.id : link.name).text)
-        return DecodeError("No such ACL \(what) with \(isByID ? "ID" : "name") \(named)")
+        guard life < least else { return }
+        throw DecodeError("ExpirationTime cannot be less than \(least) in the future (was \(life))")
     }
 }
 
@@ -113,45 +115,4 @@ public struct BootstrapBody: Equatable, Sendable {
             if !text.bytes.isEmpty { secret = text }
         }
     }
-}
-
-/// The built-in policy (structs.ACLPolicyGlobalManagement).
-public enum BuiltinPolicy {
-    public static let name: ByteString = "global-management"
-    public static let description: ByteString = "Builtin Policy that grants unlimited access"
-
-    static func id(of link: TokenBody.Link) -> ByteString? {
-        let isNamed =
-            link.id.bytes.isEmpty ? link.name == name : link.id == TokenDefinition.management
-        return isNamed ? TokenDefinition.management : nil
-    }
-
-    public static let rules: ByteString = """
-
-        acl = "write"
-        agent_prefix "" {
-        \tpolicy = "write"
-        }
-        event_prefix "" {
-        \tpolicy = "write"
-        }
-        key_prefix "" {
-        \tpolicy = "write"
-        }
-        keyring = "write"
-        node_prefix "" {
-        \tpolicy = "write"
-        }
-        operator = "write"
-        query_prefix "" {
-        \tpolicy = "write"
-        }
-        service_prefix "" {
-        \tpolicy = "write"
-        \tintentions = "write"
-        }
-        session_prefix "" {
-        \tpolicy = "write"
-        }
-        """
 }

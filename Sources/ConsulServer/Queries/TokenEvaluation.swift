@@ -1,44 +1,180 @@
 import Bytes
 import Commands
+import ConsulACL
 import ConsulProtocol
+import Replica
 import StateMachine
 
-/// Reads of ACL tokens. Their index is that of the last change to any token.
+/// Reads of ACL tokens, policies and roles. Their index is that of the last change to their kind,
+/// or to a kind whose names they show.
 enum TokenEvaluation {
-    static func tokens(
-        _ selection: StateQuery.TokenSelection,
-        in view: borrowing StateView
+    static func evaluate(
+        _ query: ACLQuery,
+        in view: borrowing StateView,
+        on loop: ConsulLoop
     ) throws(StateError) -> QueryResult {
-        var tokens: [TokenRecord] = []
-        switch selection {
-        case .none: break
-        case .all: tokens = try view.tokens
-        case .ofPolicy(let policy):
-            tokens = try view.tokens.filter { $0.definition.policies.contains(policy) }
+        let table = try view.tokenTable
+        let now = loop.replica.clock.wall()
+        func refusal(_ text: String) -> QueryResult {
+            QueryResult(response: .text(403, text), index: table.aclIndex)
         }
-        let index = try view.tokenTable.modifyIndex
-        return QueryResult(response: TokenResponses.list(tokens), index: index)
+        guard let client = try loop.rights.resolve(.secret(query.secret), at: now, in: view) else {
+            let isOwn = query.subject == .ownToken
+            return refusal(isOwn ? ErrorTexts.missingToken : ErrorTexts.unknownToken)
+        }
+        let read = AccessRight(.acl, .read)
+        let showsSecrets = client.rights.allows(AccessRight(.acl, .write))
+        let tokensIndex = max(table.modifyIndex, table.rulesIndex)
+        let policiesIndex = max(table.firstIndex, table.index(of: .policy))
+        let rolesIndex = table.index(of: .role) == 0 ? 0 : table.rulesIndex
+        switch query.subject {
+        case .ownRights:
+            let changed = try view.token(accessor: client.accessor)?.modifyIndex ?? 0
+            let index = max(changed, table.rulesIndex)
+            return QueryResult(response: .json(RightsBody.encode(client)), index: index)
+        case .ownToken:
+            guard let own = try view.token(secret: query.secret) else {
+                return refusal(ErrorTexts.missingToken)
+            }
+            let response = ACLResponses.token(own, names: try view.names(of: own.definition.links))
+            return QueryResult(response: response, index: tokensIndex)
+        case _ where !client.rights.allows(read):
+            return refusal(ErrorTexts.denied(client.accessor, lacks: read))
+        case .tokens(let filter):
+            let response = try tokens(filter, showsSecrets: showsSecrets, in: view, on: loop)
+            return QueryResult(response: response, index: tokensIndex)
+        case .token(let accessor, let isExpanded):
+            guard var found = try view.token(accessor: accessor),
+                !found.definition.isExpired(at: now)
+            else { return refusal(ErrorTexts.missingToken) }
+            if !showsSecrets { found.definition.secret = hiddenSecret }
+            let response = try token(found, isExpanded: isExpanded, in: view, on: loop)
+            return QueryResult(response: response, index: tokensIndex)
+        case .policies: return QueryResult(response: try policies(in: view), index: policiesIndex)
+        case .policy(let reference):
+            return QueryResult(response: try policy(reference, in: view), index: policiesIndex)
+        case .roles(let policy):
+            return QueryResult(response: try roles(policy: policy, in: view), index: rolesIndex)
+        case .role(let reference):
+            return QueryResult(response: try role(reference, in: view), index: rolesIndex)
+        }
     }
 
-    static func token(
-        accessor: ByteString,
-        in view: borrowing StateView
-    ) throws(StateError) -> QueryResult {
-        try evaluation(try view.token(accessor: accessor), in: view)
+    /// In place of a secret, for a client that may read ACLs but not write them.
+    private static let hiddenSecret: ByteString = "<hidden>"
+
+    // MARK: Tokens
+
+    private static func tokens(
+        _ filter: ACLQuery.TokenFilter,
+        showsSecrets: Bool,
+        in view: borrowing StateView,
+        on loop: ConsulLoop
+    ) throws(StateError) -> Response {
+        let now = loop.replica.clock.wall()
+        var names = LinkNames()
+        var json = JSONWriter(reserving: 4_096)
+        json.beginArray()
+        for var token in try view.tokens
+        where filter.admits(token.definition) && !token.definition.isExpired(at: now) {
+            // `Evaluator` refuses it.
+            if json.bytes.count > loop.limits.responseBytesMax { break }
+            if !showsSecrets { token.definition.secret = hiddenSecret }
+            try view.addNames(of: token.definition.links, to: &names)
+            json.beginObject()
+            ACLResponses.writeMembers(of: token, names: names, to: &json)
+            json.endObject()
+        }
+        json.endArray()
+        return .json(json.bytes)
     }
 
-    static func token(
-        secret: ByteString,
-        in view: borrowing StateView
-    ) throws(StateError) -> QueryResult {
-        try evaluation(try view.token(secret: secret), in: view)
+    private static func token(
+        _ token: TokenRecord,
+        isExpanded: Bool,
+        in view: borrowing StateView,
+        on loop: ConsulLoop
+    ) throws(StateError) -> Response {
+        let links = token.definition.links
+        var names = try view.names(of: links)
+        guard isExpanded else { return ACLResponses.token(token, names: names) }
+        var roles: [ACLRecord<RoleDefinition>] = []
+        for id in links.roles {
+            guard let role = try view.aclObject(RoleDefinition.self, id: id) else { continue }
+            try view.addNames(of: role.definition.links, to: &names)
+            roles.append(role)
+        }
+        var json = JSONWriter(reserving: 4_096)
+        json.beginObject()
+        ACLResponses.writeMembers(of: token, names: names, to: &json)
+        json.name("ExpandedPolicies")
+        json.beginArray()
+        for id in names.policies.keys.sorted()
+        where json.bytes.count <= loop.limits.responseBytesMax {
+            guard let policy = try view.aclObject(PolicyDefinition.self, id: id) else { continue }
+            ACLResponses.write(policy, to: &json)
+        }
+        json.endArray()
+        json.name("ExpandedRoles")
+        json.beginArray()
+        for role in roles { ACLResponses.write(role, names: names, to: &json) }
+        json.endArray()
+        for name in ["NamespaceDefaultPolicyIDs", "NamespaceDefaultRoleIDs"] {
+            json.name(name)
+            json.null()
+        }
+        let defaultPolicy: ByteString = loop.settings.tokens.allowsByDefault ? "allow" : "deny"
+        json.member("AgentACLDefaultPolicy", defaultPolicy)
+        json.member("AgentACLDownPolicy", "extend-cache" as ByteString)
+        json.member("ResolvedByAgent", loop.place.node)
+        json.endObject()
+        return .json(json.bytes)
     }
 
-    private static func evaluation(
-        _ token: TokenRecord?,
+    // MARK: Policies and roles
+
+    private static func policies(in view: borrowing StateView) throws(StateError) -> Response {
+        let policies = try view.aclObjects(PolicyDefinition.self)
+        var json = JSONWriter(reserving: 256 * policies.count)
+        json.beginArray()
+        for policy in policies { ACLResponses.write(policy, isListed: true, to: &json) }
+        json.endArray()
+        return .json(json.bytes)
+    }
+
+    private static func policy(
+        _ reference: ACLReference,
         in view: borrowing StateView
-    ) throws(StateError) -> QueryResult {
-        let response = token.map { TokenResponses.one($0) } ?? .text(403, ErrorTexts.missingToken)
-        return QueryResult(response: response, index: try view.tokenTable.modifyIndex)
+    ) throws(StateError) -> Response {
+        guard let policy = try view.aclObject(PolicyDefinition.self, reference) else {
+            return .text(404, ErrorTexts.missingPolicy)
+        }
+        return ACLResponses.object(.policy(policy), names: LinkNames())
+    }
+
+    private static func roles(
+        policy: ByteString,
+        in view: borrowing StateView
+    ) throws(StateError) -> Response {
+        var names = LinkNames()
+        var json = JSONWriter(reserving: 1_024)
+        json.beginArray()
+        for role in try view.aclObjects(RoleDefinition.self)
+        where policy.bytes.isEmpty || role.definition.policies.contains(policy) {
+            try view.addNames(of: role.definition.links, to: &names)
+            ACLResponses.write(role, names: names, to: &json)
+        }
+        json.endArray()
+        return .json(json.bytes)
+    }
+
+    private static func role(
+        _ reference: ACLReference,
+        in view: borrowing StateView
+    ) throws(StateError) -> Response {
+        guard let role = try view.aclObject(RoleDefinition.self, reference) else {
+            return .text(404, ErrorTexts.missingRole)
+        }
+        return ACLResponses.object(.role(role), names: try view.names(of: role.definition.links))
     }
 }

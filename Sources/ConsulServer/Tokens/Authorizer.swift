@@ -5,17 +5,20 @@ import ConsulProtocol
 import Replica
 import StateMachine
 
-/// What a client's token allows: everything with the management policy, otherwise what the default
-/// policy grants.
+/// What a client's token allows.
 struct Authorizer: Equatable {
-    /// The token's accessor ID; nil for an anonymous client while that token does not exist yet.
+    /// The token's accessor ID.
     var accessor: ByteString?
-    var isManagement: Bool
-    var allowsByDefault: Bool
+    /// As the client sent it; empty for an anonymous one.
+    var secret: ByteString
+    /// Milliseconds since 1970.
+    var expiresAt: Int64?
+    var rights: Rights
 
-    private static let defaultRights = Rights([], allowsByDefault: true)
+    private static let management = Rights(AccessRule.management, allowsByDefault: false)
 
-    var rights: Rights { isManagement ? .all : allowsByDefault ? Self.defaultRights : .none }
+    /// Whether it has the management policy, and no other rule that might restrict that.
+    var isManagement: Bool { rights == Self.management || rights == .all }
 
     func allows(_ right: AccessRight) -> Bool { rights.allows(right) }
 
@@ -23,21 +26,29 @@ struct Authorizer: Equatable {
     /// would learn that there are any (Server.maskResultsFilteredByACLs).
     var reportsFiltering: Bool { accessor != nil && accessor != TokenDefinition.anonymous }
 
-    /// Looks the request's token up in the open snapshot; nil if it does not exist.
+    /// Looks the request's token up in the open snapshot; nil if it does not exist or has expired.
     static func resolve(_ request: Request, on loop: ConsulLoop) throws(StateError) -> Authorizer? {
         let secret = request.secret(loop.settings.tokens)
-        let token = try loop.replica.read { view throws(StateError) in
-            secret.bytes.isEmpty
-                ? try view.token(accessor: TokenDefinition.anonymous)
-                : try view.token(secret: secret)
+        guard var found = try resolve(secret: secret, on: loop) else { return nil }
+        if found.rights.allowsByDefault, request.endpoint.flags.contains(.ignoresDefaultPolicy) {
+            found.rights = Rights(found.rights.rules, allowsByDefault: false)
         }
-        guard token != nil || secret.bytes.isEmpty else { return nil }
-        return Authorizer(
-            accessor: token?.definition.accessor,
-            isManagement: token?.isManagement ?? false,
-            allowsByDefault: loop.settings.tokens.allowsByDefault
-                && !request.endpoint.flags.contains(.ignoresDefaultPolicy)
-        )
+        return found
+    }
+
+    static func resolve(secret: ByteString, on loop: ConsulLoop) throws(StateError) -> Authorizer? {
+        let now = loop.replica.clock.wall()
+        let token = try loop.replica.read { view throws(StateError) in
+            try loop.rights.resolve(.secret(secret), at: now, in: view)
+        }
+        return token.map {
+            Authorizer(
+                accessor: $0.accessor,
+                secret: secret,
+                expiresAt: $0.expiresAt,
+                rights: $0.rights
+            )
+        }
     }
 }
 
@@ -47,6 +58,15 @@ extension Request {
         let parameter = parameters.isEmpty ? "" : parameters.first("token")
         let sent = parameter.isEmpty ? headerToken : parameter
         return ByteString(sent.isEmpty ? settings.fallback : sent)
+    }
+
+    /// A follower first catches up with the leader and decides again, since a client uses a token
+    /// as soon as it has it.
+    func deny(with response: Response, on loop: ConsulLoop) -> HandlerAction {
+        guard loop.status.knowsLeader, !loop.status.isLeader, !parameters.has("stale"),
+            !endpoint.flags.contains(.stateless)
+        else { return .respond(response) }
+        return wait(for: .leader, on: loop) ?? .respond(response)
     }
 
     /// Whether the client has a right, for handlers that decide row by row.

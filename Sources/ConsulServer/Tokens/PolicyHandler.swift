@@ -1,41 +1,77 @@
 import Bytes
 import Commands
+import ConsulACL
 import ConsulProtocol
-import Replica
-import StateMachine
+import PolicyLanguage
 
-/// /v1/acl/: the one policy that exists, and roles and auth methods, of which there are none.
+/// /v1/acl/: policies.
 enum PolicyHandler {
-    static func list(_ request: Request, on loop: ConsulLoop) throws(StateError) -> Response {
-        let index = try TokenHandler.table(loop).firstIndex
-        var json = JSONWriter()
-        json.beginArray()
-        TokenResponses.policy(createIndex: index, withRules: false, to: &json)
-        json.endArray()
-        return .json(json.bytes, metadata: loop.metadata(index: index))
+    static func list(_ request: Request, on loop: ConsulLoop) throws(Response) -> QueryRequest {
+        try .decode(request, on: loop, acl: .policies)
     }
 
-    static func byID(_ request: Request, on loop: ConsulLoop) throws(StateError) -> Response {
-        guard request.method == .get else { return unsupported(request, on: loop) }
-        if request.suffix.isEmpty { return .text(400, "Bad request: Missing policy ID") }
-        if let error = TokenHandler.invalidID(request.suffixName, of: "policy") { return error }
-        return try policy(exists: request.suffixName == TokenDefinition.management, on: loop)
+    static func byName(_ request: Request, on loop: ConsulLoop) throws(Response) -> QueryRequest {
+        if request.suffix.isEmpty { throw ACLWrite.badRequest("Missing policy Name") }
+        return try .decode(request, on: loop, acl: .policy(.name(request.suffixName)))
     }
 
-    static func byName(_ request: Request, on loop: ConsulLoop) throws(StateError) -> Response {
-        try policy(exists: request.suffixName == BuiltinPolicy.name, on: loop)
-    }
-
-    private static func policy(exists: Bool, on loop: ConsulLoop) throws(StateError) -> Response {
-        let index = try TokenHandler.table(loop).firstIndex
-        guard exists else {
-            var response = Response.text(404, ErrorTexts.missingPolicy)
-            response.head.metadata = loop.metadata(index: index)
-            return response
+    static func decode(
+        _ request: Request,
+        on loop: ConsulLoop
+    ) throws(Response) -> ACLObjectInput<PolicyBody> {
+        let id = request.suffixName.lowercased
+        guard request.method == .put else {
+            if id.bytes.isEmpty { throw ACLWrite.badRequest("Missing policy ID") }
+            guard request.method == .get else { return .delete(id: id) }
+            return .get(id: id, try .decode(request, on: loop, acl: .policy(.id(id))))
         }
-        var json = JSONWriter()
-        TokenResponses.policy(createIndex: index, withRules: true, to: &json)
-        return .json(json.bytes, metadata: loop.metadata(index: index))
+        let body = try request.decodeBody(
+            on: loop,
+            errorPrefix: "Bad request: Policy decoding failed",
+            with: PolicyBody.init(json:)
+        )
+        try ACLWrite.checkLength(ofDescription: body.policy.description, on: loop)
+        guard body.policy.id.bytes.isEmpty || body.policy.id.lowercased == id else {
+            throw ACLWrite.badRequest(
+                id.bytes.isEmpty
+                    ? "Cannot specify the ID when creating a new policy"
+                    : "Policy ID in URL and payload do not match"
+            )
+        }
+        return .put(id: id, body)
+    }
+
+    static func handle(
+        _ input: ACLObjectInput<PolicyBody>,
+        for request: Request,
+        on loop: ConsulLoop
+    ) -> HandlerAction {
+        switch input {
+        case .get(let id, let query):
+            ACLWrite.invalidID(id, of: "policy") ?? query.action(for: request)
+        case .put(let id, let body): set(id, to: body, for: request, on: loop)
+        case .delete(let id): ACLWrite.delete(.policy, id: id, for: request, on: loop)
+        }
+    }
+
+    private static func set(
+        _ id: ByteString,
+        to body: PolicyBody,
+        for request: Request,
+        on loop: ConsulLoop
+    ) -> HandlerAction {
+        var body = body
+        let isNew = id.bytes.isEmpty
+        body.policy.id = isNew ? loop.newIdentifier() : id
+        if let error = body.nameError { return ACLWrite.failure(error) }
+        var policy = body.policy
+        guard UUIDText.parseError(policy.id.bytes) == nil else {
+            return ACLWrite.failure("Policy ID invalid UUID")
+        }
+        do throws(PolicyError) { policy.rules = try PolicyParser.parse(policy.text) } catch {
+            return ACLWrite.failure(error.description)
+        }
+        return ACLWrite.propose(.setPolicy(policy, isNew: isNew), for: request, on: loop)
     }
 
     static func emptyList(_ request: Request, on loop: ConsulLoop) -> Response {
@@ -43,7 +79,6 @@ enum PolicyHandler {
     }
 
     static func unsupported(_ request: Request, on loop: ConsulLoop) -> Response {
-        let text = "Roost does not support custom ACL policies, roles or auth methods; use "
-        return .text(501, text + "the policy \(BuiltinPolicy.name)")
+        .text(501, "Roost does not support this call; use policies, roles and tokens")
     }
 }

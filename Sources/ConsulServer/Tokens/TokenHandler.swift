@@ -10,28 +10,26 @@ enum TokenHandler {
     // MARK: Reading
 
     static func list(_ request: Request, on loop: ConsulLoop) throws(Response) -> QueryRequest {
-        try .decode(
-            request,
-            on: loop,
-            subject: .tokens(selection(request)),
-            namesConsistency: false
+        let parameters = request.parameters
+        let filter = ACLQuery.TokenFilter(
+            policy: ByteString(parameters.first("policy")).lowercased,
+            role: ByteString(parameters.first("role")).lowercased,
+            authMethod: ByteString(parameters.first("authmethod")),
+            service: ByteString(parameters.first("servicename"))
         )
+        guard filter.count <= 1 else {
+            let text = "can only filter by one of policy, role, or methodName at a time"
+            throw Response.textWithIndex(500, text)
+        }
+        return try .decode(request, on: loop, acl: .tokens(filter))
     }
 
     static func own(_ request: Request, on loop: ConsulLoop) throws(Response) -> QueryRequest {
-        let subject = StateQuery.Subject.ownToken(secret: request.secret(loop.settings.tokens))
-        return try .decode(request, on: loop, subject: subject, namesConsistency: false)
+        try .decode(request, on: loop, acl: .ownToken)
     }
 
     static func replication(_ request: Request, on loop: ConsulLoop) -> Response {
-        TokenResponses.replication
-    }
-
-    private static func selection(_ request: Request) -> StateQuery.TokenSelection {
-        let parameters = request.parameters
-        for name in ["role", "authmethod"] where !parameters.first(name).isEmpty { return .none }
-        let policy = parameters.first("policy")
-        return policy.isEmpty ? .all : .ofPolicy(ByteString(policy))
+        ACLResponses.replication
     }
 
     static func table(_ loop: ConsulLoop) throws(StateError) -> TokenTable {
@@ -57,7 +55,7 @@ enum TokenHandler {
             return .respond(.text(403, ErrorTexts.text(error)))
         }
         if last == 0, !settings.initialManagement.isEmpty {
-            return failure("initial management token is not created yet; retry")
+            return ACLWrite.failure("initial management token is not created yet; retry")
         }
         var secret = loop.newIdentifier()
         if let body = request.body, body.readableBytes > 0 {
@@ -102,13 +100,13 @@ enum TokenHandler {
     static func decode(_ request: Request, on loop: ConsulLoop) throws(Response) -> Input {
         let accessor = request.suffixName.lowercased
         if request.method == .put { return try decodePut(request, on: loop) }
-        if accessor.bytes.isEmpty { throw badRequest("Missing token ID") }
+        if accessor.bytes.isEmpty { throw ACLWrite.badRequest("Missing token ID") }
         guard request.method == .get else { return .delete(accessor: accessor) }
-        let subject = StateQuery.Subject.token(accessor: accessor)
-        return .get(
-            accessor: accessor,
-            try .decode(request, on: loop, subject: subject, namesConsistency: false)
+        let isExpanded = ["1", "t", "true"].contains(
+            request.parameters.first("expanded").lowercased()
         )
+        let subject = ACLQuery.Subject.token(accessor: accessor, isExpanded: isExpanded)
+        return .get(accessor: accessor, try .decode(request, on: loop, acl: subject))
     }
 
     private static func decodePut(
@@ -120,10 +118,7 @@ enum TokenHandler {
             errorPrefix: "Bad request: Token decoding failed",
             with: TokenBody.init(json:)
         )
-        let bytes = body.description?.bytes.count ?? 0
-        guard bytes <= loop.limits.tokenDescriptionBytesMax else {
-            throw badRequest("Description of \(bytes) bytes too large")
-        }
+        try ACLWrite.checkLength(ofDescription: body.description ?? "", on: loop)
         let path = request.suffix
         if path.isEmpty { return .create(body) }
         let clone = Array("/clone".utf8)
@@ -132,7 +127,7 @@ enum TokenHandler {
         }
         let accessor = request.suffixName.lowercased
         guard body.accessor.bytes.isEmpty || body.accessor.lowercased == accessor else {
-            throw badRequest("Token Accessor ID in URL and payload do not match")
+            throw ACLWrite.badRequest("Token Accessor ID in URL and payload do not match")
         }
         return .update(accessor: accessor, body)
     }
@@ -144,27 +139,12 @@ enum TokenHandler {
     ) throws(StateError) -> HandlerAction {
         switch input {
         case .get(let accessor, let query):
-            invalidID(accessor, of: "token").map { .respond($0) } ?? query.action(for: request)
+            ACLWrite.invalidID(accessor, of: "token") ?? query.action(for: request)
         case .create(let body): create(body, for: request, on: loop)
-        case .update(let accessor, let body): update(accessor, with: body, for: request)
+        case .update(let accessor, let body): update(accessor, with: body, for: request, on: loop)
         case .clone(let accessor, let body): try clone(accessor, with: body, for: request, on: loop)
         case .delete(let accessor): delete(accessor, for: request)
         }
-    }
-
-    private static func badRequest(_ text: String) -> Response {
-        .text(400, "Bad request: \(text)")
-    }
-
-    private static func failure(_ text: String) -> HandlerAction { .respond(.text(500, text)) }
-
-    /// The error of a read by an ID that is not a UUID.
-    static func invalidID(_ id: ByteString, of resource: String) -> Response? {
-        UUIDText.lookupError(id.bytes).map { .textWithIndex(500, lookupFailed($0, of: resource)) }
-    }
-
-    private static func lookupFailed(_ reason: String, of resource: String = "token") -> String {
-        "failed acl \(resource) lookup: index error: \(reason)"
     }
 
     private static func create(
@@ -174,7 +154,9 @@ enum TokenHandler {
     ) -> HandlerAction {
         // Secrets are compared as sent, so the case is kept.
         let (accessor, secret) = (body.accessor.lowercased, body.secret)
-        if let error = validate(accessor: accessor, secret: secret) { return failure(error) }
+        if let error = validate(accessor: accessor, secret: secret) {
+            return ACLWrite.failure(error)
+        }
         return set(
             TokenDefinition(
                 accessor: accessor.bytes.isEmpty ? loop.newIdentifier() : accessor,
@@ -184,7 +166,8 @@ enum TokenHandler {
             ),
             isNew: true,
             body: body,
-            for: request
+            for: request,
+            on: loop
         )
     }
 
@@ -192,7 +175,7 @@ enum TokenHandler {
     private static func validate(accessor: ByteString, secret: ByteString) -> String? {
         if !accessor.bytes.isEmpty {
             if let reason = UUIDText.lookupError(accessor.bytes) {
-                return "Failed acl token lookup by accessor: \(lookupFailed(reason))"
+                return "Failed acl token lookup by accessor: \(ACLWrite.lookupFailed(reason))"
             }
             if UUIDText.parseError(accessor.bytes) != nil {
                 return "Invalid Token: AccessorID is not a valid UUID"
@@ -210,10 +193,13 @@ enum TokenHandler {
     private static func update(
         _ accessor: ByteString,
         with body: TokenBody,
-        for request: Request
+        for request: Request,
+        on loop: ConsulLoop
     ) -> HandlerAction {
         if let reason = UUIDText.lookupError(accessor.bytes) {
-            return failure("Failed acl token lookup by accessor: \(lookupFailed(reason))")
+            return ACLWrite.failure(
+                "Failed acl token lookup by accessor: \(ACLWrite.lookupFailed(reason))"
+            )
         }
         let token = TokenDefinition(
             accessor: accessor,
@@ -221,54 +207,94 @@ enum TokenHandler {
             description: body.description ?? "",
             isLocal: body.isLocal
         )
-        return set(token, isNew: false, body: body, for: request)
+        return set(token, isNew: false, body: body, for: request, on: loop)
     }
 
     private static func set(
         _ token: TokenDefinition,
         isNew: Bool,
         body: TokenBody,
-        for request: Request
+        for request: Request,
+        on loop: ConsulLoop
     ) -> HandlerAction {
-        if let error = body.validationError { return failure(error) }
-        var token = token
-        do throws(DecodeError) { token.policies = try body.policyIDs() } catch {
-            return failure(error.text)
+        do throws(DecodeError) {
+            let now = loop.replica.clock.wall()
+            return propose(
+                try body.command(for: token, isNew: isNew, now: now),
+                for: request,
+                on: loop
+            )
+        } catch {
+            return ACLWrite.failure(error.text)
         }
-        let command = SetToken(token, isNew: isNew)
-        return .propose([command.encode(request.commandHeader)], .token(hasID: false))
     }
 
-    /// Creates another token with the same rights.
+    /// Below level 3 only what every member enforces is proposed: a token that does not expire and
+    /// links nothing but the management policy.
+    private static func propose(
+        _ command: WriteToken,
+        for request: Request,
+        on loop: ConsulLoop
+    ) -> HandlerAction {
+        let management = PolicyDefinition.management
+        let isPlain =
+            command.token.optional.isEmpty && command.roles.isEmpty && command.ttlMilliseconds == 0
+            && command.policies.allSatisfy {
+                $0 == .id(management.id) || $0 == .name(management.name)
+            }
+        guard isPlain, loop.replica.status.level < .three else {
+            return ACLWrite.propose(.writeToken(command), for: request, on: loop)
+        }
+        var token = command.token
+        token.policies = command.policies.isEmpty ? [] : [management.id]
+        let older = SetToken(token, isNew: command.isNew)
+        return .propose([older.encode(request.commandHeader)], .token(hasID: false))
+    }
+
+    /// Creates another token with the same rights and expiry.
     private static func clone(
         _ accessor: ByteString,
         with body: TokenBody,
         for request: Request,
         on loop: ConsulLoop
     ) throws(StateError) -> HandlerAction {
+        if let wait = request.wait(for: .leader, on: loop) { return wait }
         let found = try loop.replica.read { view throws(StateError) in
             try view.token(accessor: accessor)
         }
-        guard let found else { return .respond(.text(403, ErrorTexts.unknownToken)) }
-        var token = found.definition
+        guard var token = found?.definition, !token.isExpired(at: loop.replica.clock.wall()) else {
+            return .respond(.text(403, ErrorTexts.unknownToken))
+        }
+        guard token.authMethod.bytes.isEmpty else {
+            return ACLWrite.failure("Cannot clone a token created from an auth method")
+        }
+        let links = token.links
+        let names = try loop.replica.read { view throws(StateError) in try view.names(of: links) }
         token.accessor = loop.newIdentifier()
         token.secret = loop.newIdentifier()
         if let description = body.description, !description.bytes.isEmpty {
             token.description = description
         }
-        let command = SetToken(token, isNew: true)
-        return .propose([command.encode(request.commandHeader)], .token(hasID: false))
+        let command = WriteToken(
+            token,
+            isNew: true,
+            policies: links.policies.filter { names.policies[$0] != nil }.map { .id($0) },
+            roles: links.roles.filter { names.roles[$0] != nil }.map { .id($0) }
+        )
+        return propose(command, for: request, on: loop)
     }
 
     private static func delete(_ accessor: ByteString, for request: Request) -> HandlerAction {
         if UUIDText.lookupError(accessor.bytes) != nil {
-            return failure("Accessor ID is missing or an invalid UUID")
+            return ACLWrite.failure("Accessor ID is missing or an invalid UUID")
         }
         if accessor == TokenDefinition.anonymous {
-            return failure("Delete operation not permitted on the anonymous token")
+            return ACLWrite.failure("Delete operation not permitted on the anonymous token")
         }
         if accessor == request.authorizer?.accessor {
-            return failure("Deletion of the request's authorization token is not permitted")
+            return ACLWrite.failure(
+                "Deletion of the request's authorization token is not permitted"
+            )
         }
         let command = DeleteToken(accessor: accessor)
         return .propose([command.encode(request.commandHeader)], .catalogWrite)

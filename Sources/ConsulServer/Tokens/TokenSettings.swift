@@ -4,8 +4,10 @@ package import ConsulProtocol
 package struct TokenSettings: Sendable {
     /// `acl.enabled`. Without it every client may do everything.
     package var isEnabled = false
-    /// `acl.default_policy`: whether a client without the management policy may read and write.
+    /// `acl.default_policy`: whether a client may do what no rule of its token decides.
     package var allowsByDefault = true
+    /// `acl.enable_key_list_policy`: listing keys needs the right `list` to their prefix.
+    package var enablesKeyListPolicy = false
     /// `acl.tokens.initial_management`: the secret of a management token that is created with the
     /// cluster; "": none.
     package var initialManagement = ""

@@ -1,0 +1,55 @@
+import Bytes
+import Commands
+import ConsulACL
+import Watches
+
+/// A read of tokens, policies or roles.
+struct ACLQuery: Hashable {
+    enum Subject: Hashable {
+        case tokens(TokenFilter)
+        /// `isExpanded`: with the definitions of its policies and roles.
+        case token(accessor: ByteString, isExpanded: Bool)
+        /// The token that the client has sent.
+        case ownToken
+        case ownRights(accessor: ByteString)
+        case policies
+        case policy(ACLReference)
+        /// Those that link the policy; empty: all.
+        case roles(policy: ByteString)
+        case role(ACLReference)
+    }
+
+    /// What listed tokens must have; empty: anything.
+    struct TokenFilter: Hashable {
+        var policy: ByteString
+        var role: ByteString
+        var authMethod: ByteString
+        var service: ByteString
+
+        var count: Int { [policy, role, authMethod, service].count { !$0.bytes.isEmpty } }
+
+        func admits(_ token: TokenDefinition) -> Bool {
+            if !policy.bytes.isEmpty { return token.policies.contains(policy) }
+            if !role.bytes.isEmpty { return token.links.roles.contains(role) }
+            if !authMethod.bytes.isEmpty { return token.authMethod.equalsIgnoringCase(authMethod) }
+            return service.bytes.isEmpty
+                || token.links.identities.contains { identity in
+                    identity.name == service
+                        && (identity.kind == .service || identity.kind == .template(.service))
+                }
+        }
+    }
+
+    var subject: Subject
+    /// The client's. Each evaluation resolves it, so that a client that waits is not shown what it
+    /// has lost the right to meanwhile.
+    var secret: ByteString
+
+    var topics: [Topic] {
+        guard case .ownRights(let accessor) = subject else { return [.tokens] }
+        return [.token(accessor), .aclRules]
+    }
+
+    /// Most changes of policies and roles leave one token's rights as they are.
+    var isComparedByBody: Bool { if case .ownRights = subject { true } else { false } }
+}

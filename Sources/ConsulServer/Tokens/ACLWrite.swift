@@ -1,0 +1,73 @@
+import Bytes
+import Commands
+import ConsulProtocol
+import Replica
+
+/// What the handlers of tokens, policies and roles share.
+enum ACLWrite {
+    /// Proposes the command, unless a member might not know it.
+    static func propose(
+        _ command: ACLCommand,
+        for request: Request,
+        on loop: ConsulLoop
+    ) -> HandlerAction {
+        let level = loop.replica.status.level
+        guard level >= .three else { return failure(ErrorTexts.text(.needsLevel(level))) }
+        return .propose([command.encode(request.commandHeader)], .catalogWrite)
+    }
+
+    /// Deletes a policy or role.
+    static func delete(
+        _ kind: ACLObjectKind,
+        id: ByteString,
+        for request: Request,
+        on loop: ConsulLoop
+    ) -> HandlerAction {
+        if let reason = UUIDText.lookupError(id.bytes) {
+            return failure(lookupFailed(reason, of: "\(kind)"))
+        }
+        return propose(.delete(kind, id: id), for: request, on: loop)
+    }
+
+    static func checkLength(ofDescription text: ByteString, on loop: ConsulLoop) throws(Response) {
+        guard text.bytes.count <= loop.limits.tokenDescriptionBytesMax else {
+            throw badRequest("Description of \(text.bytes.count) bytes too large")
+        }
+    }
+
+    static func badRequest(_ text: String) -> Response { .text(400, "Bad request: \(text)") }
+
+    /// Consul reports what its servers refuse with 500.
+    static func failure(_ text: String) -> HandlerAction { .respond(.text(500, text)) }
+
+    /// The error of a read by an ID that is not a UUID.
+    static func invalidID(_ id: ByteString, of resource: String) -> HandlerAction? {
+        UUIDText.lookupError(id.bytes).map {
+            .respond(.textWithIndex(500, lookupFailed($0, of: resource)))
+        }
+    }
+
+    static func lookupFailed(_ reason: String, of resource: String = "token") -> String {
+        "failed acl \(resource) lookup: index error: \(reason)"
+    }
+}
+
+/// A request about the policy or role that the path names.
+enum ACLObjectInput<Body> {
+    case get(id: ByteString, QueryRequest)
+    /// The ID is empty for a new one.
+    case put(id: ByteString, Body)
+    case delete(id: ByteString)
+}
+
+extension QueryRequest {
+    /// Decodes a read of ACL objects.
+    static func decode(
+        _ request: Request,
+        on loop: ConsulLoop,
+        acl subject: ACLQuery.Subject
+    ) throws(Response) -> QueryRequest {
+        let query = ACLQuery(subject: subject, secret: request.secret(loop.settings.tokens))
+        return try decode(request, on: loop, subject: .acl(query), namesConsistency: false)
+    }
+}

@@ -1,0 +1,58 @@
+import Bytes
+import Commands
+import ConsulACL
+import ConsulProtocol
+import StateMachine
+
+/// /v1/internal/acl/: what the client's own token allows. Any valid token may ask, since it could
+/// also find out by trying.
+enum RightsHandler {
+    /// All its rights, for agents.
+    static func rights(_ request: Request, on loop: ConsulLoop) throws(StateError) -> HandlerAction
+    {
+        guard let accessor = try Authorizer.resolve(request, on: loop)?.accessor else {
+            return request.deny(with: .text(403, ErrorTexts.unknownToken), on: loop)
+        }
+        do throws(Response) {
+            let subject = ACLQuery.Subject.ownRights(accessor: accessor)
+            return try QueryRequest.decode(request, on: loop, acl: subject).action(for: request)
+        } catch { return .respond(error) }
+    }
+
+    /// A decision for each right in the body.
+    static func authorize(_ request: Request, on loop: ConsulLoop) throws(StateError) -> Response {
+        let asked: [AuthorizationRequest]
+        do throws(Response) {
+            asked = try request.decodeBody(
+                on: loop,
+                errorPrefix: "Bad request: Failed to decode request body",
+                with: AuthorizationRequest.list(json:)
+            )
+        } catch { return error }
+        let max = ConsulLimits.authorizationsMax
+        guard asked.count <= max else {
+            return ACLWrite.badRequest(
+                "Refusing to process more than \(max) authorizations at once"
+            )
+        }
+        guard let authorizer = try Authorizer.resolve(request, on: loop) else {
+            return .text(403, ErrorTexts.unknownToken)
+        }
+        var json = JSONWriter(reserving: 128 * asked.count)
+        json.beginArray()
+        for one in asked {
+            json.beginObject()
+            json.member("Resource", one.resource)
+            if !one.segment.bytes.isEmpty { json.member("Segment", one.segment) }
+            json.member("Access", one.access)
+            do throws(DecodeError) {
+                json.member("Allow", authorizer.allows(try one.right()))
+            } catch {
+                return ACLWrite.badRequest(error.text)
+            }
+            json.endObject()
+        }
+        json.endArray()
+        return .json(json.bytes)
+    }
+}
