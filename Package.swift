@@ -124,7 +124,7 @@ let testFixtures: [String: [String]] = ["RaftTests": ["Transcripts"]]
 /// compiles them.
 let fuzz = [
     "ZooKeeperFrame", "HTTPRequest", "DNSMessage", "LogRecord", "PeerFrame", "Snapshot",
-    "ConsulConfigurationText", "CheckResponse", "HTTPBody", "PolicyText",
+    "ConsulConfigurationText", "CheckResponse", "HTTPBody", "PolicyText", "SASLText",
 ]
 .compactMap { name -> Target? in
     let path = "Fuzz/\(name)"
@@ -188,6 +188,8 @@ let package = Package(
         .systemLibrary(name: "CSpawn"),
         // Linux', for the kind of a file system and the blocks of a file.
         .systemLibrary(name: "CFileSystem"),
+        // Types of the Kerberos library, which is loaded at run time.
+        .systemLibrary(name: "CGSSAPI"),
 
         // Pure: values in, values out; no NIO, Foundation or Dispatch.
         module("Bytes"),
@@ -213,6 +215,8 @@ let package = Package(
         module("ZooKeeperProtocol", ["Commands", "Bytes", "ServerMetrics"]),
         module("ConsulProtocol", ["Commands", "Bytes", "ServerMetrics", "ConsulACL"]),
         module("AgentAPI", ["ConsulProtocol", "ConsulACL", "Commands", "Bytes"]),
+        module("ZooKeeperAuth", ["HCL", crypto]),
+        module("GSSAPI", ["CGSSAPI", "ZooKeeperAuth"]),
         module("DNSProtocol", ["Bytes"]),
         module("Settings"),
         module(
@@ -234,7 +238,7 @@ let package = Package(
             "ZooKeeperServer",
             [
                 "ZooKeeperProtocol", "Replica", "StateMachine", "Watches", "Commands", "Bytes",
-                "ServerMetrics", "LMDB", crypto, deque, logging, nioCore,
+                "ServerMetrics", "LMDB", "ZooKeeperAuth", crypto, deque, logging, nioCore,
             ]
         ),
         module(
@@ -306,8 +310,8 @@ let package = Package(
                 "PeerProtocol", "Disk", "Console", "UnixSockets", "Membership", "AcceptControl",
                 "Replica", "RaftStore", "StateMachine", "Watches", "Backup", "HealthChecks", "Raft",
                 "LMDB", "Commands", "Bytes", "ServerMetrics", "ClientPorts", "Daemon", "HCL",
-                coreMetrics, logging, nioConcurrency, nioCore, nioPosix, serviceLifecycle, crypto,
-                tracing,
+                "GSSAPI", "ZooKeeperAuth", coreMetrics, logging, nioConcurrency, nioCore, nioPosix,
+                serviceLifecycle, crypto, tracing,
             ],
             exclude: ["Docs.docc"]
         ),
@@ -419,6 +423,7 @@ let package = Package(
             ]
         ),
         tests("ConsulACLTests", ["ConsulACL", "PolicyLanguage", "Bytes", "SeededRandom"]),
+        tests("ZooKeeperAuthTests", ["ZooKeeperAuth", "GSSAPI"]),
         tests("CommandsTests", ["Commands", "Bytes"]),
         tests(
             "StateMachineTests",
@@ -498,7 +503,7 @@ let package = Package(
             [
                 "ZooKeeperProtocol", "ConsulProtocol", "ConsulConfiguration", "DNSProtocol",
                 "HealthChecks", "PeerProtocol", "RaftStore", "Backup", "Commands", "Bytes",
-                "Membership", "Settings", "ConsulACL", "HCL", "PolicyLanguage",
+                "Membership", "Settings", "ConsulACL", "HCL", "PolicyLanguage", "ZooKeeperAuth",
             ],
             path: "Fuzz/Entry"
         ),

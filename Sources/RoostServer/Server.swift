@@ -68,7 +68,9 @@ package struct Server: Sendable {
             definitions: definitions.continuation,
             logger: logger,
             peerKeys: security.peerKeys,
-            changes: SettingChanges(since: settings, logLevel: logLevel, logger: logger)
+            changes: SettingChanges(since: settings, logLevel: logLevel, logger: logger),
+            authentication: configuration.authentication,
+            dataDirectory: configuration.dataDirectory
         )
         // Starts before the engine: peers may refuse this node until its certificate is renewed.
         async let _: Void = reload.watch(signals.hangups)

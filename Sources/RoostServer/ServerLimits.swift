@@ -3,6 +3,8 @@ enum ServerLimits {
     /// Default maximum of event loops. Each one processes every applied batch; more than two have
     /// not been measured.
     static let eventLoopsByDefaultMax = 4
+    /// Size of a JAAS file.
+    static let jaasBytesMax = 4 << 20
     /// Raft's tick.
     static let tickMilliseconds: Int64 = 50
     /// The Raft thread does not poll after a commit of more entries: the other threads have use for

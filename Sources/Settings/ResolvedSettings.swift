@@ -61,6 +61,16 @@ package struct ResolvedSettings: Sendable {
         return bool
     }
 
+    /// The texts between commas, without blanks around them.
+    package func list(_ setting: Setting) -> [String] {
+        text(setting).split(separator: ",").compactMap { entry in
+            guard let first = entry.firstIndex(where: { !$0.isWhitespace }),
+                let last = entry.lastIndex(where: { !$0.isWhitespace })
+            else { return nil }
+            return String(entry[first...last])
+        }
+    }
+
     /// Sorted by key; the last one of a key wins.
     package func pairs(_ setting: Setting) -> [(key: String, value: String)] {
         let pairs = text(setting).split(separator: "\n").compactMap(Setting.pair)

@@ -10,7 +10,8 @@
 extension Setting {
     /// In the order of the reference.
     package static let all: [Setting] =
-        nodeRows + clientRows + dnsRows + securityRows + accessRows + storageRows + logRows
+        nodeRows + clientRows + dnsRows + securityRows + accessRows + authenticationRows
+        + storageRows + logRows
         + agentRows
 
     private static let byKey = Dictionary(uniqueKeysWithValues: all.map { ($0.key, $0) })

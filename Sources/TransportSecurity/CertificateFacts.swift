@@ -18,6 +18,8 @@ package struct CertificateFacts: Hashable, Sendable {
     var addresses: [String] = []
     /// The DNS names among `names`; the common name, if there is no alternative name at all.
     var hosts: [String] = []
+    /// The subject as ZooKeeper's access lists name it.
+    package var subjectID = ""
 }
 
 extension CertificateFacts {
@@ -25,6 +27,7 @@ extension CertificateFacts {
         let parsed = try Certificate(derEncoded: certificate.toDERBytes())
         subject = "\(parsed.subject)"
         issuer = "\(parsed.issuer)"
+        subjectID = try SubjectText.text(of: parsed.subject)
         let alternatives = try parsed.extensions.subjectAlternativeNames.map { Array($0) } ?? []
         names = alternatives.compactMap { Self.host($0) ?? Self.address($0) }
         notBefore = Int64(certificate.notValidBefore)

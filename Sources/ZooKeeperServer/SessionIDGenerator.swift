@@ -5,7 +5,7 @@ import Synchronization
 package final class SessionIDGenerator: Sendable {
     private let serverID: UInt8
     private let next: Atomic<UInt64>
-    private let randomWord: @Sendable () -> UInt64
+    let randomWord: @Sendable () -> UInt64
 
     /// - Parameter wallMilliseconds: with which ids begin, so that they are new after a restart.
     package init(

@@ -21,12 +21,19 @@ final class ZooKeeperConnection {
     private(set) var slot = ClientSlot(rawValue: .max)
     private(set) var state = SessionState()
     private(set) var session = ClientSession()
+    var authentication: ClientAuthentication
     private(set) var pipeline: RequestPipeline
     private(set) var statistics: ConnectionStatistics
     private(set) var input = InputBuffer()
     private var output = ClientOutput()
 
-    init(loop: ZooKeeperLoop, frontEnd: ZooKeeperFrontEnd) {
+    /// - Parameter subject: of the client's verified certificate.
+    init(loop: ZooKeeperLoop, frontEnd: ZooKeeperFrontEnd, subject: String?) {
+        authentication = ClientAuthentication(
+            rules: loop.settings.authentication.rules,
+            subject: subject,
+            limits: loop.limits
+        )
         self.loop = loop
         self.frontEnd = frontEnd
         pipeline = RequestPipeline(
@@ -180,10 +187,6 @@ final class ZooKeeperConnection {
         frontEnd.dropHolder(of: session.id, otherThan: loop)
         write(session.refused())
         closeWhenSent()
-    }
-
-    func authenticate(digest secret: [UInt8]) -> Bool {
-        session.authenticate(secret, superDigest: loop.settings.superDigest, limits)
     }
 
     /// A four-letter word came in place of a connect request.

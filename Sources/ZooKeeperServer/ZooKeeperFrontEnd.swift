@@ -72,8 +72,9 @@ package final class ZooKeeperFrontEnd: Sendable {
 
     /// Adds the connection's handler to an accepted channel; called on the channel's loop, after
     /// the handlers of TLS were added.
+    /// - Parameter subject: of the client's verified certificate.
     /// - Throws: `ZooKeeperRejection` if the client's address has too many connections.
-    package func initialize(_ channel: any Channel) throws {
+    package func initialize(_ channel: any Channel, subject: String? = nil) throws {
         guard let loop = loop(of: channel) else { throw ZooKeeperRejection.noPort }
         let address = ClientAddress(channel.remoteAddress)
         guard admit(address) else {
@@ -85,7 +86,7 @@ package final class ZooKeeperFrontEnd: Sendable {
         }
         // The handler gets no event from a channel that never becomes active.
         channel.closeFuture.whenComplete { [self] _ in released(address) }
-        let connection = ZooKeeperConnection(loop: loop, frontEnd: self)
+        let connection = ZooKeeperConnection(loop: loop, frontEnd: self, subject: subject)
         try channel.pipeline.syncOperations.addHandler(connection)
     }
 

@@ -14,6 +14,7 @@ package struct ZooKeeperSettings: Sendable {
     /// `DigestAuthenticationProvider.superDigest`: "super:" and the hash; nil: there is no
     /// superuser.
     package var superDigest: String?
+    package var authentication = CurrentAuthenticationRules()
     package var limits = ZooKeeperLimits()
     /// Selects slow and traced requests, and receives their reports.
     package var requests = RequestWatch()

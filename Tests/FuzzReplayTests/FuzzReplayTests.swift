@@ -23,6 +23,12 @@ import Testing
         for input in inputs { PolicyTextEntry.run(input) }
     }
 
+    @Test func `SASL tokens and JAAS files that were saved are survived`() throws {
+        let inputs = try FuzzInputs.load("SASLText")
+        #expect(!inputs.isEmpty)
+        for input in inputs { SASLTextEntry.run(input) }
+    }
+
     @Test func `HTTP bodies that were saved are survived`() throws {
         let inputs = try FuzzInputs.load("HTTPBody")
         #expect(!inputs.isEmpty)

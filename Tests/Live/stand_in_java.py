@@ -40,6 +40,9 @@ def main():
              f"--four-letter-words={config['4lw.commands.whitelist']}", f"--max-client-cnxns={config['maxClientCnxns']}",
              *(f"--super-digest={word.split('=', 1)[1]}" for word in sys.argv if "superDigest=" in word),
              *certificates(config, data)]
+    jaas = next(Path(word.split("=", 1)[1]) for word in sys.argv if "auth.login.config=" in word)
+    if jaas.read_text():
+        flags.append(f"--jaas-file={jaas}")
     if peers:
         flags.append("--cluster=" + ",".join(f"z{name}=127.0.0.1:{port}" for name, port in sorted(peers.items())))
     binary = os.environ["ROOST_BIN"]

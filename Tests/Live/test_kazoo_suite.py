@@ -1,7 +1,7 @@
 """kazoo's own test suite, which its authors run against the real server, passes against Roost.
 
 The suite comes from PyPI and is not changed: its harness starts `java`, which is `stand_in_java.py` here. Left out are
-SASL, reconfiguration and the read-only mode, which Roost has not (see Limits.md).
+reconfiguration and the read-only mode, which Roost has not (see Limits.md).
 """
 
 import os
@@ -11,14 +11,16 @@ from pathlib import Path
 
 import pytest
 
+from kerberos_realm import Realm
 from servers import REPOSITORY, free_port
 
 VERSION = "2.11.0"
 BUILD = REPOSITORY / ".build-live/kazoo"
 HERE = Path(__file__).parent
 #: What the suite's own requirements are; newer OpenSSL bindings lack what its harness calls.
-NEEDED = ["pytest", "pytest-timeout", "objgraph", "pyjks", "pyopenssl==24.2.1", "gevent", "eventlet"]
-ABSENT = "not TestReconfig and not TestReadOnlyMode and not Sasl"
+NEEDED = ["pytest", "pytest-timeout", "objgraph", "pyjks", "pyopenssl==24.2.1", "gevent", "eventlet",
+          "pure-sasl", "kerberos"]
+ABSENT = "not TestReconfig and not TestReadOnlyMode and not SASL"
 #: These stop the first of several servers, and go on with the others.
 OF_SEVERAL = " and not test_update_host_list"
 QUICK = ["barrier", "client", "connection", "counter", "election", "party", "queue", "security"]
@@ -40,11 +42,11 @@ def suite():
     return source
 
 
-def run(suite, tmp_path, nodes, chosen, files):
+def run(suite, tmp_path, nodes, chosen, files, variables=None):
     (tmp_path / "java").symlink_to(HERE / "stand_in_java.py")
     environment = {name: value for name, value in os.environ.items() if not name.startswith("ROOST_")}
     binary = os.environ.get("ROOST_BIN", str(REPOSITORY / ".build/debug/roost"))
-    environment |= {
+    environment |= (variables or {}) | {
         "PATH": f"{tmp_path}:{BUILD / 'venv/bin'}:{environment['PATH']}", "PYTHONPATH": str(suite), "ROOST_BIN": binary,
         "ZOOKEEPER_CLASSPATH": "none", "ZOOKEEPER_VERSION": "3.9.3", "ZOOKEEPER_CLUSTER_SIZE": str(nodes),
         "ZOOKEEPER_PORT_OFFSET": str(free_port() // 100 * 100)}
@@ -53,11 +55,21 @@ def run(suite, tmp_path, nodes, chosen, files):
                           capture_output=True, text=True, check=False)
     print(done.stdout[-20_000:], done.stderr[-2_000:])
     assert done.returncode == 0, "kazoo's suite failed (printed above)"
+    return done.stdout
 
 
 def test_the_suite_passes_on_one_node(suite, tmp_path, is_long):
     files = ["kazoo/tests"] if is_long else [f"kazoo/tests/test_{name}.py" for name in QUICK]
     run(suite, tmp_path, 1, ABSENT + OF_SEVERAL, files)
+
+
+def test_its_sasl_tests_pass(suite, tmp_path):
+    realm = Realm(tmp_path / "realm", "KAZOOTEST.ORG", ["client"]).start()
+    try:
+        variables = realm.variables | {"KRB5_TEST_ENV": str(realm.directory)}
+        assert "6 passed" in run(suite, tmp_path, 1, "SASL", ["kazoo/tests/test_sasl.py"], variables)
+    finally:
+        realm.discard()
 
 
 @pytest.mark.long

@@ -88,7 +88,7 @@ import Testing
     @Test func `unsafe code lives at the bottom of the house`() {
         let allowed = [
             "Sources/Bytes/", "Sources/LMDB/", "Sources/Disk/", "Sources/Console/", "Fuzz/",
-            "Tests/",
+            "Sources/GSSAPI/", "Tests/",
         ]
         let found = tree.lines { code in
             code.contains("unsafe ") || code.contains("Unsafe") && code.contains("Pointer")
@@ -99,7 +99,7 @@ import Testing
     @Test func `pure modules import no NIO, Foundation or Dispatch`() {
         let pure = [
             "Bytes", "Commands", "Raft", "StateMachine", "Watches", "Replica", "ZooKeeperProtocol",
-            "ConsulACL", "HCL", "PolicyLanguage", "AgentAPI", "AgentState",
+            "ConsulACL", "HCL", "PolicyLanguage", "AgentAPI", "AgentState", "ZooKeeperAuth",
             "ConsulProtocol", "LMDB", "Disk", "RaftStore", "ServerMetrics", "Backup", "Membership",
             "ConsulConfiguration", "DNSProtocol", "SafeText", "Settings",
         ]

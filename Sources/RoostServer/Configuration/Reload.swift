@@ -2,9 +2,11 @@ import ConsulConfiguration
 import Logging
 import Settings
 import TransportSecurity
+import ZooKeeperAuth
+import ZooKeeperServer
 
-/// Reads again what can change without a restart: TLS files, peer keys, the log level, and the
-/// definitions of services and checks in Consul's configuration files.
+/// Reads again what can change without a restart: TLS files, peer keys, SASL's users, the log
+/// level, and the definitions of services and checks in Consul's configuration files.
 struct Reload: Sendable {
     /// Nil: TLS is off.
     let credentialStore: CredentialStore?
@@ -14,6 +16,8 @@ struct Reload: Sendable {
     let logger: Logger
     let peerKeys: PeerKeyReload
     let changes: SettingChanges
+    let authentication: CurrentAuthenticationRules
+    let dataDirectory: String
 
     /// - Throws: `ConfigurationError` or `CredentialError`; what could not be read stays as it was.
     func perform() async throws {
@@ -26,6 +30,10 @@ struct Reload: Sendable {
             definitions.yield(found)
         }
         try peerKeys.perform(settings)
+        authentication.rules = try AuthenticationSettings.rules(
+            reading: settings,
+            dataDirectory: dataDirectory
+        )
         if let reason = try changes.apply(settings) {
             throw ConfigurationError.file(path: "reload", reason: reason)
         }
@@ -56,7 +64,9 @@ struct Reload: Sendable {
             let metadata: Logger.Metadata = ["error": "\(error)"]
             return logger.error("failed to reload the configuration", metadata: metadata)
         }
-        if credentialStore == nil, source == nil, !peerKeys.sources.hasFile, !hadKeys, !hasKeys {
+        if credentialStore == nil, source == nil, !peerKeys.sources.hasFile, !hadKeys, !hasKeys,
+            !authentication.rules.sasl.isOn
+        {
             logger.notice("ignored SIGHUP: TLS is off, nothing to reload")
         }
     }

@@ -4,11 +4,14 @@ import Foundation
 package import Logging
 import RaftStore
 package import Settings
+import ZooKeeperServer
 
 /// The settings of a server, checked against each other. An agent has those that both roles use.
 package struct ServerConfiguration: Sendable {
     /// All of them. One that needs no check beyond its row is read here, where it is used.
     package let settings: ResolvedSettings
+    /// A reload replaces the rules.
+    let authentication = CurrentAuthenticationRules()
     package var node: NodeConfiguration
     package var name: String
     /// False if the name is the default, the host's.
@@ -136,13 +139,17 @@ package struct ServerConfiguration: Sendable {
         let most = settings.number(.maxSessionTimeoutMilliseconds)
         minSessionTimeoutMilliseconds = least == 0 ? 2 * tickMilliseconds : least
         maxSessionTimeoutMilliseconds = most == 0 ? 20 * tickMilliseconds : most
-        fourLetterWords = settings.text(.fourLetterWords).split(separator: ",").map {
-            $0.trimmingCharacters(in: .whitespaces)
-        }
+        fourLetterWords = settings.list(.fourLetterWords)
         snapshotLogBytesMin = settings.number(.snapshotLogMegabytes) << 20
         let resident = settings.number(.residentMegabytes)
         residentBytesMax = resident == 0 ? nil : resident << 20
         access = try AccessConfiguration(reading: settings)
+        if settings.role == .server {
+            authentication.rules = try AuthenticationSettings.rules(
+                reading: settings,
+                dataDirectory: dataDirectory
+            )
+        }
         dns = try DNSConfiguration(reading: settings, datacenter: datacenter, access)
         let backupDirectory = settings.text(.backupDirectory)
         let interval = settings.number(.backupIntervalSeconds)

@@ -18,6 +18,7 @@ package struct SettingChanges: Sendable {
         switch started.role {
         case .server:
             [.logLevel, .peerKeyVerifyIncoming] + Self.keys
+                + Setting.authenticationRows.filter { $0 != .zookeeperPortUnification }
         case .agent:
             // An agent takes other files, but does not turn TLS on or off.
             [.logLevel, .aclDefaultToken, .aclAgentToken, .nodeMeta] + Self.keys

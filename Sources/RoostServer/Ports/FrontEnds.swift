@@ -11,6 +11,7 @@ import PeerTransport
 import Raft
 import Replica
 import ServerMetrics
+import TransportSecurity
 import ZooKeeperProtocol
 import ZooKeeperServer
 
@@ -53,8 +54,10 @@ struct FrontEnds {
         let zooKeeperListener = try await Listener.bind(
             zooKeeperEndpoints(configuration, security),
             engine.loops,
-            ConnectionDrainer(retire: zooKeeper.retire, remains: zooKeeper.hasConnections)
-        ) { channel in try zooKeeper.initialize(channel) }
+            ConnectionDrainer(retire: zooKeeper.retire, remains: zooKeeper.hasConnections),
+            initializeCertified: { try zooKeeper.initialize($0, subject: $1.subjectID) },
+            initialize: { try zooKeeper.initialize($0) }
+        )
         let consulLoops = ConsulLoops()
         let policy = httpPolicy(engine, configuration)
         let agents = AgentPort(configuration, security, policy, logger: logger)
@@ -153,7 +156,8 @@ struct FrontEnds {
                 "zookeeper",
                 title: "the ZooKeeper port",
                 hosts: hosts,
-                port: configuration.zooKeeperPort
+                port: configuration.zooKeeperPort,
+                security: security.zooKeeperUnified
             ),
             ListenerEndpoint(
                 "zookeeper-secure",
@@ -206,6 +210,7 @@ struct FrontEnds {
             configuration.fourLetterWords.joined(separator: ",")
         )
         configuration.access.apply(to: &settings)
+        settings.authentication = configuration.authentication
         let directory = configuration.dataDirectory
         settings.process = ProcessProbe.facts(dataDirectory: directory)
         settings.usage = { ProcessProbe.usage(dataDirectory: directory) }

@@ -93,6 +93,7 @@ struct Listener: Service {
         _ endpoints: [ListenerEndpoint],
         _ loops: ClientLoops,
         _ drainer: ConnectionDrainer,
+        initializeCertified: (@Sendable (any Channel, CertificateFacts) throws -> Void)? = nil,
         initialize: @escaping @Sendable (any Channel) throws -> Void
     ) async throws(StartupError) -> Listener {
         var listener = Listener(drainer: drainer)
@@ -100,7 +101,12 @@ struct Listener: Service {
             switch endpoint.place {
             case nil: continue
             case .port(let port):
-                let bound = try await bind(port, on: loops, initialize: initialize)
+                let bound = try await bind(port, on: loops) { channel, certificate in
+                    guard let certificate, let initializeCertified else {
+                        return try initialize(channel)
+                    }
+                    try initializeCertified(channel, certificate)
+                }
                 listener.ports[endpoint.name] = bound
                 listener.addresses[endpoint.name] = bound.text
             case .socket(let socket):
@@ -117,11 +123,11 @@ struct Listener: Service {
     private static func bind(
         _ port: ListenerEndpoint.Port,
         on loops: ClientLoops,
-        initialize: @escaping @Sendable (any Channel) throws -> Void
+        initialize: @escaping @Sendable (any Channel, CertificateFacts?) throws -> Void
     ) async throws(StartupError) -> BoundPort {
         let serve: @Sendable (any Channel) throws -> Void = { channel in
-            guard let security = port.security else { return try initialize(channel) }
-            try security.watch(channel) { channel, _ in try initialize(channel) }
+            guard let security = port.security else { return try initialize(channel, nil) }
+            try security.watch(channel, admit: initialize)
         }
         do {
             return try await BoundPort.bind(

@@ -14,6 +14,8 @@ struct Security: Sendable {
     /// Nil if the port is off.
     let https: TLSPortPolicy?
     let zooKeeper: TLSPortPolicy?
+    /// Of the plain port, if it also serves TLS.
+    let zooKeeperUnified: TLSPortPolicy?
     /// Reloads the certificate files.
     let credentialStore: CredentialStore?
     let peerKeys: PeerKeyReload
@@ -44,14 +46,14 @@ struct Security: Sendable {
             name: String,
             label: String,
             clients: TLSPortPolicy.Clients,
-            response: String
+            plain: TLSPortPolicy.Plain
         ) -> TLSPortPolicy? {
             guard number != nil else { return nil }
             return TLSPortPolicy(
                 name,
                 credentialStore,
                 clients: clients,
-                plain: .refused(response: response),
+                plain: plain,
                 logger: logger,
                 count: metrics.counting(label)
             )
@@ -78,14 +80,23 @@ struct Security: Sendable {
                 name: "the HTTPS port",
                 label: "https",
                 clients: settings.httpsClients,
-                response: configuration.access.http.responseHeaders.added(to: notHTTPS)
+                plain: .refused(
+                    response: configuration.access.http.responseHeaders.added(to: notHTTPS)
+                )
             ),
             zooKeeper: port(
                 settings.zooKeeperSecurePort,
                 name: "the secure ZooKeeper port",
                 label: "zookeeper",
                 clients: settings.zooKeeperClients,
-                response: ""
+                plain: .refused(response: "")
+            ),
+            zooKeeperUnified: port(
+                settings.zooKeeperUnifiedPort,
+                name: "the ZooKeeper port",
+                label: "zookeeper",
+                clients: settings.zooKeeperClients,
+                plain: .admitted
             ),
             credentialStore: credentialStore,
             peerKeys: PeerKeyReload(keyring: keyring, sources: configuration.sources)

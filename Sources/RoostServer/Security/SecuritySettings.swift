@@ -16,6 +16,8 @@ package struct SecuritySettings: Sendable {
     /// Nil if the port is off.
     package var httpsPort: Int?
     package var zooKeeperSecurePort: Int?
+    /// The plain port, if it also serves TLS.
+    var zooKeeperUnifiedPort: Int?
     package var httpsClients: TLSPortPolicy.Clients
     package var zooKeeperClients: TLSPortPolicy.Clients
     package var peers: PeerSecurity.Mode
@@ -26,6 +28,8 @@ package struct SecuritySettings: Sendable {
     init(reading settings: ResolvedSettings) throws(ConfigurationError) {
         httpsPort = settings.port(.httpsPort)
         zooKeeperSecurePort = settings.port(.zookeeperSecurePort)
+        zooKeeperUnifiedPort =
+            settings.bool(.zookeeperPortUnification) ? settings.port(.zookeeperPort) : nil
         httpsClients = settings.text(.httpsClientAuth) == "need" ? .certified : .anybody
         zooKeeperClients = settings.text(.zookeeperClientAuth) == "need" ? .certified : .anybody
         let mode = settings.text(.peerTls)
@@ -111,14 +115,15 @@ package struct SecuritySettings: Sendable {
     }
 
     private func check() throws(ConfigurationError) {
-        let isOn = httpsPort != nil || zooKeeperSecurePort != nil || peers != .off
+        let securesZooKeeper = zooKeeperSecurePort != nil || zooKeeperUnifiedPort != nil
+        let isOn = httpsPort != nil || securesZooKeeper || peers != .off
         guard isOn else { return }
         guard let files else {
             throw .value(.tlsCert, "", wanted: "a certificate file, because TLS is on")
         }
         let needsAuthority =
             peers != .off || httpsPort != nil && httpsClients == .certified
-            || zooKeeperSecurePort != nil && zooKeeperClients == .certified
+            || securesZooKeeper && zooKeeperClients == .certified
         guard !needsAuthority || files.authority != nil else {
             throw .value(
                 .tlsCa,

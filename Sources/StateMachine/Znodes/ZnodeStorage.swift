@@ -170,7 +170,8 @@ extension ApplyTransaction {
         } catch {
             throw undecodable(error)
         }
-        guard let list = try accessRules(identities).normalized(given) else { return nil }
+        let rules = try accessRules(identities)
+        guard let list = rules.normalized(given, at: summary.level) else { return nil }
         if list == [.open] { return .open }
         let worldReads = list.contains {
             $0.identity == .anyone && $0.permissions.contains(.read)

@@ -1,13 +1,10 @@
-import Bytes
 import Commands
 import ZooKeeperProtocol
 
-/// A client's session and identities.
+/// A client's session.
 struct ClientSession {
     /// Begins every command: the client's address, the session, and the connection that holds it.
     private(set) var header = CommandHeader()
-    /// Proved by auth requests. The `ip` identity follows from the address.
-    private(set) var identities = IdentityList.none
     private(set) var timeoutMilliseconds: Int32 = 0
     /// Empty once the client has it.
     private var password: [UInt8] = []
@@ -84,31 +81,5 @@ struct ClientSession {
         guard time - lastTouch >= interval else { return .wait }
         lastTouch = time
         return .renew
-    }
-
-    /// Adds the identity of "user:password".
-    /// - Returns: false if the client has too many identities.
-    mutating func authenticate(
-        _ secret: [UInt8],
-        superDigest: String?,
-        _ limits: ZooKeeperLimits
-    ) -> Bool {
-        let digest = DigestIdentity.id(of: secret)
-        let known = identities.identities
-        if known.contains(Identity(scheme: "digest", id: digest)) { return true }
-        let knownBytes = known.reduce(0) { $0 + $1.id.bytes.count }
-        guard known.count < limits.identitiesMax,
-            knownBytes + digest.bytes.count <= limits.identityBytesMax
-        else { return false }
-        if let superDigest, digest == ByteString(superDigest) {
-            add(Identity(scheme: "super", id: ""))
-        }
-        add(Identity(scheme: "digest", id: digest))
-        return true
-    }
-
-    private mutating func add(_ identity: Identity) {
-        guard !identities.identities.contains(identity) else { return }
-        identities = IdentityList(identities.identities + [identity])
     }
 }

@@ -65,6 +65,9 @@ extension ZooKeeperConnection {
             return .close(.malformed)
         }
         let opcode = Opcode(rawValue: request.opcode)
+        guard authentication.isAdmitted || opcode == .auth || opcode == .sasl else {
+            return refuseUnauthenticated(request.xid)
+        }
         let isWrite = opcode?.isLogged ?? false
         guard pipeline.admits(isWrite: isWrite) else { return .wait }
         let body = reader.unread()

@@ -1,9 +1,10 @@
 package import Bytes
 import Commands
 import Crypto
+import Logging
 import ZooKeeperProtocol
 
-/// A client's identities. `ip` needs no proof: it follows from the socket.
+/// The requests by which a client proves its identities, and asks for them.
 extension ZooKeeperConnection {
     func authenticate(_ xid: Int32, _ body: RawSpan, _ out: inout ReplyBuffer) -> FrameResult {
         var reader = JuteReader(body)
@@ -16,12 +17,11 @@ extension ZooKeeperConnection {
         } catch {
             return .close(.malformed)
         }
-        let isProved: Bool
-        switch scheme {
-        case "digest": isProved = secret.map(authenticate(digest:)) ?? false
-        case "ip": isProved = true
-        default: isProved = false
-        }
+        let isProved = authentication.authenticate(
+            scheme: scheme,
+            secret: secret,
+            superDigest: loop.settings.superDigest
+        )
         // With the xid that was sent, which clients choose as -4.
         let code = isProved ? ErrorCode.ok : .authFailed
         out.plain(ReplyHeader(xid: xid, zxid: 0, error: code.rawValue))
@@ -30,14 +30,44 @@ extension ZooKeeperConnection {
         return .close(.authentication)
     }
 
+    func sasl(_ xid: Int32, _ body: RawSpan, _ out: inout ReplyBuffer) -> FrameResult {
+        var reader = JuteReader(body)
+        guard let token = try? reader.copiedBuffer() else { return .close(.malformed) }
+        switch authentication.sasl(token: token, random: loop.sessionIDs.randomWord) {
+        case .reply(let reply?):
+            let mark = out.begin(ReplyHeader(xid: xid, zxid: 0))
+            out.juteBytes(reply.rawSpan)
+            out.end(mark)
+        case .reply(nil): out.number(ReplyHeader(xid: xid, zxid: 0), -1)
+        case .failed(let code, let reason):
+            loop.traffic.authenticationsFailed += 1
+            out.number(ReplyHeader(xid: xid, zxid: 0, error: (code ?? .ok).rawValue), -1)
+            guard code != nil else { break }
+            recordCloseReason(.authentication, ["error": "\(reason)"])
+            return .close(.authentication)
+        }
+        return .handled
+    }
+
+    /// The response to any other request of a client that lacks a required identity.
+    func refuseUnauthenticated(_ xid: Int32) -> FrameResult {
+        let code = ErrorCode.sessionClosedRequireSASL
+        write { out in out.plain(ReplyHeader(xid: xid, zxid: 0, error: code.rawValue)) }
+        loop.traffic.authenticationsFailed += 1
+        recordCloseReason(.authentication, ["error": "the client has no required identity"])
+        return .close(.authentication)
+    }
+
     /// Schemes and user names, the address last.
     func whoAmI(_ xid: Int32, _ out: inout ReplyBuffer) {
         let mark = out.begin(header(xid))
-        let known = session.identities.identities
+        let known = authentication.identities.identities
         out.integer(Int32(truncatingIfNeeded: known.count + 1))
         for identity in known {
             out.juteBytes(identity.scheme.bytes.rawSpan)
-            out.juteBytes(DigestIdentity.user(of: identity.id).rawSpan)
+            let isDigest = identity.scheme == "digest"
+            let name = isDigest ? DigestIdentity.user(of: identity.id) : identity.id.bytes
+            out.juteBytes(name.rawSpan)
         }
         out.juteBytes(Array("ip".utf8).rawSpan)
         out.juteBytes(Array(session.header.client.host.utf8).rawSpan)

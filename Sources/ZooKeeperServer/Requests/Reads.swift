@@ -54,7 +54,12 @@ extension ZooKeeperConnection {
         let path = try reader.text()
         read(xid, path, needs: .readOrAdmin, &out) { view, znode, header, out throws(StateError) in
             var entries = try view.aclEntries(znode.acl)
-            if !(try view.allows(.admin, znode.acl, session.identities, session.header.client)) {
+            if !(try view.allows(
+                .admin,
+                znode.acl,
+                authentication.identities,
+                session.header.client
+            )) {
                 entries = entries.map(\.masked)
             }
             let mark = out.begin(header)
@@ -213,7 +218,7 @@ extension ZooKeeperConnection {
         _ view: borrowing StateView
     ) throws(StateError) -> Bool {
         if acl.isWorldReadable { return true }
-        return try view.allows(permissions, acl, session.identities, session.header.client)
+        return try view.allows(permissions, acl, authentication.identities, session.header.client)
     }
 
     /// The empty path is also the root.

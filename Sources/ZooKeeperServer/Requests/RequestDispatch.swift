@@ -44,14 +44,13 @@ extension ZooKeeperConnection {
             case .setWatches: try setWatches(xid, body, &out, hasPersistent: false)
             case .setWatches2: try setWatches(xid, body, &out, hasPersistent: true)
             case .whoAmI: whoAmI(xid, &out)
-            case .sasl: try sasl(xid, body, &out)
+            case .sasl: return sasl(xid, body, &out)
             case .reconfig: try reconfigure(xid, body, &out)
             case .auth: return authenticate(xid, body, &out)
             default: return unknown(xid, &out)
             }
         } catch {
             // The frame was whole, so the connection can go on.
-            if opcode == .sasl { return .close(.malformed) }
             out.plain(header(xid, .marshallingError))
         }
         return .handled
@@ -61,13 +60,6 @@ extension ZooKeeperConnection {
     private func unknown(_ xid: Int32, _ out: inout ReplyBuffer) -> FrameResult {
         out.plain(ReplyHeader(xid: xid, zxid: -1, error: ErrorCode.unimplemented.rawValue))
         return .close(.unknownOperation)
-    }
-
-    /// No mechanism is configured: the response is a null token.
-    private func sasl(_ xid: Int32, _ body: RawSpan, _ out: inout ReplyBuffer) throws(JuteError) {
-        var reader = JuteReader(body)
-        _ = try reader.buffer()
-        out.number(ReplyHeader(xid: xid, zxid: 0), -1)
     }
 
     private func reconfigure(
@@ -93,7 +85,7 @@ extension ZooKeeperConnection {
     func allows(_ wanted: Permissions, _ acl: ACLID) -> Bool {
         do throws(StateError) {
             return try replica.read { view throws(StateError) in
-                try view.allows(wanted, acl, session.identities, session.header.client)
+                try view.allows(wanted, acl, authentication.identities, session.header.client)
             }
         } catch {
             stateFailed(error)

@@ -64,7 +64,7 @@ extension ZooKeeperConnection {
         let acl = record.isOpen ? ACLCodec.open : ACLCodec.encode(try record.decodedACL())
         return ZnodeEncoder.create(
             session.header,
-            identities: session.identities,
+            identities: authentication.identities,
             path: record.path,
             data: record.data,
             acl: acl.rawSpan,
@@ -78,7 +78,7 @@ extension ZooKeeperConnection {
         let record = try VersionedPathRecord(&reader)
         return ZnodeEncoder.delete(
             session.header,
-            identities: session.identities,
+            identities: authentication.identities,
             path: record.path,
             version: record.version
         )
@@ -89,7 +89,7 @@ extension ZooKeeperConnection {
         let record = try SetDataRecord(&reader)
         return ZnodeEncoder.setData(
             session.header,
-            identities: session.identities,
+            identities: authentication.identities,
             path: record.path,
             data: record.data,
             version: record.version
@@ -104,13 +104,15 @@ extension ZooKeeperConnection {
             acl: record.acl,
             version: record.version
         )
-        return Command.setACL(operation, session.identities).encode(session.header)
+        return Command.setACL(operation, authentication.identities).encode(session.header)
     }
 
     private func multi(_ xid: Int32, _ body: RawSpan) throws(JuteError) -> FrameResult {
         var reader = JuteReader(body)
         guard let record = try MultiRecord(&reader) else { return refuse(xid, .marshallingError) }
-        let payload = Command.multi(record.operations, session.identities).encode(session.header)
+        let payload = Command.multi(record.operations, authentication.identities).encode(
+            session.header
+        )
         submit(payload, xid: xid, .multi, detail: .steps(record.opcodes))
         return .handled
     }

@@ -1,0 +1,39 @@
+package import ZooKeeperAuth
+
+/// Accepts Kerberos tickets through the system's GSS-API library, which is loaded only when a keytab
+/// is configured.
+///
+/// It never asks a KDC: accepting needs the keytab alone. The library's pointers stay in this
+/// module.
+///
+/// Map: `KerberosAcceptor` is a server's identity, `AcceptingContext` one client's security context,
+/// `GSSLibrary` the functions.
+package struct KerberosAcceptor: Sendable {
+    let library: GSSLibrary
+    let keytab: String
+    let principal: String
+    let replayCache: String
+
+    /// Checks that the library loads, and that the keytab has a key of the principal.
+    /// - Parameters:
+    ///   - keytab: "": the system's.
+    ///   - principal: "" or "*": any of the keytab; `service/_HOST`: that service on any host.
+    ///   - replayCache: the file in which the library remembers recent tickets.
+    package init(
+        keytab: String,
+        principal: String,
+        replayCache: String,
+        libraryName: String = "libgssapi_krb5.so.2"
+    ) throws(AuthenticationError) {
+        library = try GSSLibrary(named: libraryName)
+        self.keytab = keytab
+        self.principal = principal
+        self.replayCache = replayCache
+        try AcceptingContext(self).acquireCredentials()
+    }
+
+    /// Of krb5.conf; "" if it names none.
+    package var defaultRealm: String { library.defaultRealm }
+
+    package func makeContext() -> any SecurityContext { AcceptingContext(self) }
+}

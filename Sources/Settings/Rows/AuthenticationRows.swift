@@ -1,0 +1,112 @@
+extension Setting {
+    package static let authenticationRows: [Setting] = [
+        jaasFile, jaasSection, saslUsers, saslSuperUsers, saslAllowFailedClients, kerberosKeytab,
+        kerberosPrincipal, kerberosRemoveHost, kerberosRemoveRealm, kerberosRules,
+        certificateSuperUser, zookeeperRequireAuth, zookeeperPortUnification,
+    ]
+
+    package static let jaasFile = Setting(
+        "jaasFile",
+        topic: .access,
+        kind: .text(""),
+        for: .servers,
+        help: "ZooKeeper's JAAS file, with the users of SASL or a keytab; see Authentication.md."
+    )
+
+    package static let jaasSection = Setting(
+        "jaasSection",
+        topic: .access,
+        kind: .text("Server"),
+        for: .servers,
+        help: "The section of --jaas-file to read."
+    )
+
+    package static let saslUsers = Setting(
+        "saslUsers",
+        topic: .access,
+        kind: .list,
+        for: .servers,
+        trait: .secret,
+        help: "Users of SASL's DIGEST-MD5, each as NAME:PASSWORD."
+    )
+
+    package static let saslSuperUsers = Setting(
+        "saslSuperUsers",
+        topic: .access,
+        kind: .list,
+        for: .servers,
+        help: "SASL IDs to which no access list applies."
+    )
+
+    package static let saslAllowFailedClients = Setting(
+        "saslAllowFailedClients",
+        topic: .access,
+        kind: .bool(false),
+        for: .servers,
+        help: "true: a client whose SASL fails stays connected, without that identity."
+    )
+
+    package static let kerberosKeytab = Setting(
+        "kerberosKeytab",
+        topic: .access,
+        kind: .text(""),
+        for: .servers,
+        help: "Keytab for ZooKeeper clients that use Kerberos; wins over that of --jaas-file."
+    )
+
+    package static let kerberosPrincipal = Setting(
+        "kerberosPrincipal",
+        topic: .access,
+        kind: .text(""),
+        for: .servers,
+        help: "This server's principal; empty: that of --jaas-file, or any in the keytab."
+    )
+
+    package static let kerberosRemoveHost = Setting(
+        "kerberosRemoveHost",
+        topic: .access,
+        kind: .bool(false),
+        for: .servers,
+        help: "true: the ID of user/host@REALM lacks the host."
+    )
+
+    package static let kerberosRemoveRealm = Setting(
+        "kerberosRemoveRealm",
+        topic: .access,
+        kind: .bool(false),
+        for: .servers,
+        help: "true: the ID of user/host@REALM lacks the realm."
+    )
+
+    package static let kerberosRules = Setting(
+        "kerberosRules",
+        topic: .access,
+        kind: .text("DEFAULT"),
+        for: .servers,
+        help: "Rules from principals to users, as in ZooKeeper's auth_to_local."
+    )
+
+    package static let certificateSuperUser = Setting(
+        "certificateSuperUser",
+        topic: .access,
+        kind: .text(""),
+        for: .servers,
+        help: "Subject of the certificate to which no access list applies, as CN=admin,O=Example."
+    )
+
+    package static let zookeeperRequireAuth = Setting(
+        "zookeeperRequireAuth",
+        topic: .access,
+        kind: .list,
+        for: .servers,
+        help: "Serve only ZooKeeper clients that prove one of these: sasl, digest, x509."
+    )
+
+    package static let zookeeperPortUnification = Setting(
+        "zookeeperPortUnification",
+        topic: .access,
+        kind: .bool(false),
+        for: .servers,
+        help: "true: the plain ZooKeeper port also serves clients with TLS."
+    )
+}

@@ -1,0 +1,119 @@
+import HCL
+
+/// One section of Java's login configuration, as ZooKeeper's server uses it.
+///
+///     Server {
+///         org.apache.zookeeper.server.auth.DigestLoginModule required
+///         user_kafka="secret";
+///     };
+package struct JAASFile: Equatable, Sendable {
+    /// The options `user_NAME`, of any module.
+    package private(set) var passwords: [String: String] = [:]
+    /// Of the Kerberos module, if there is one; "" where it names none.
+    package private(set) var keytab: String?
+    package private(set) var principal = ""
+
+    package init(_ bytes: [UInt8], section wanted: String) throws(AuthenticationError) {
+        guard let text = FileText.decode(bytes) else {
+            throw AuthenticationError("not a text file")
+        }
+        var tokens = JAASTokens(reader: TextReader(text))
+        var isFound = false
+        while try tokens.peek() != nil {
+            let section = try tokens.word("a section's name")
+            try tokens.expect("{")
+            while try !tokens.skip("}") { try readModule(&tokens, isWanted: section == wanted) }
+            _ = try tokens.skip(";")
+            isFound = isFound || section == wanted
+        }
+        guard isFound else { throw AuthenticationError("it has no section \(wanted)") }
+        guard !passwords.isEmpty || keytab != nil else {
+            throw AuthenticationError(
+                "section \(wanted) has neither user_NAME=\"PASSWORD\" nor a Krb5LoginModule"
+            )
+        }
+    }
+
+    private mutating func readModule(
+        _ tokens: inout JAASTokens,
+        isWanted: Bool
+    ) throws(AuthenticationError) {
+        let isKerberos = try tokens.word("a login module, or }").hasSuffix("Krb5LoginModule")
+        let flag = try tokens.word("required").lowercased()
+        guard ["required", "requisite", "sufficient", "optional"].contains(flag) else {
+            throw tokens.error("expected required after the module's name")
+        }
+        if isWanted, isKerberos { keytab = "" }
+        while try !tokens.skip(";") {
+            let name = try tokens.word("an option, or ; after the last one")
+            try tokens.expect("=")
+            let value = try tokens.word("a value in double quotes")
+            guard isWanted else { continue }
+            if value.contains("${"), !value.contains("${{") {
+                throw tokens.error(
+                    "there are no Java properties here; write the value of \(name) out"
+                )
+            }
+            if name.hasPrefix("user_") { passwords[String(name.dropFirst(5))] = value }
+            if isKerberos, name == "keyTab" { keytab = value }
+            if isKerberos, name == "principal" { principal = value }
+        }
+    }
+}
+
+private struct JAASTokens {
+    var reader: TextReader
+
+    /// The next character behind blanks and comments.
+    mutating func peek() throws(AuthenticationError) -> Unicode.Scalar? {
+        while true {
+            reader.skipSpace()
+            guard reader.next == "/" || reader.next == "#" else { return reader.next }
+            guard reader.next == "/", reader.peek(1) == "*" else {
+                _ = reader.read { $0 != "\n" }
+                continue
+            }
+            reader.take()
+            reader.take()
+            while reader.take() != "*" || reader.next != "/" {
+                guard reader.next != nil else { throw error("the closing */ is missing") }
+            }
+            reader.take()
+        }
+    }
+
+    mutating func skip(_ mark: Unicode.Scalar) throws(AuthenticationError) -> Bool {
+        guard try peek() == mark else { return false }
+        reader.take()
+        return true
+    }
+
+    mutating func expect(_ mark: Unicode.Scalar) throws(AuthenticationError) {
+        guard try skip(mark) else { throw error("expected \(mark)") }
+    }
+
+    /// A word, or a text in quotes.
+    mutating func word(_ expected: String) throws(AuthenticationError) -> String {
+        guard let quote = try peek(), quote == "\"" || quote == "'" else {
+            let word = reader.read {
+                !$0.properties.isWhitespace && !"{};=\"'/".unicodeScalars.contains($0)
+            }
+            guard !word.isEmpty else { throw error("expected \(expected)") }
+            return word
+        }
+        reader.take()
+        let escapes: [Unicode.Scalar: Unicode.Scalar] = ["n": "\n", "r": "\r", "t": "\t"]
+        var text = ""
+        while let character = reader.next, character != "\n" {
+            reader.take()
+            if character == quote { return text }
+            let escaped = character == "\\" ? reader.take() : nil
+            text.unicodeScalars.append(escaped.map { escapes[$0] ?? $0 } ?? character)
+        }
+        throw error("the closing quote is missing")
+    }
+
+    func error(_ reason: String) -> AuthenticationError {
+        AuthenticationError("line \(reader.position.line): \(reason)")
+    }
+}

@@ -1,0 +1,65 @@
+/// One client's authentication. ZooKeeper's protocol names no mechanism: a client of DIGEST-MD5
+/// begins with an empty token, one of Kerberos with its ticket.
+package struct SASLExchange {
+    package enum Step: Equatable {
+        case challenge([UInt8])
+        /// - Parameter reply: the last token, if the mechanism has one.
+        case proved(name: String, reply: [UInt8]?)
+    }
+
+    private enum State {
+        case start
+        case digest(DigestExchange)
+        case kerberos(KerberosExchange)
+        case complete
+    }
+
+    private var state = State.start
+
+    package init() {}
+
+    /// After an error the client begins again, so no nonce is used twice.
+    package mutating func receive(
+        _ token: [UInt8],
+        policy: SASLPolicy,
+        random: () -> UInt64
+    ) throws(AuthenticationError) -> Step {
+        if case .complete = state { throw AuthenticationError("already authenticated") }
+        let current = state
+        state = .start
+        let step = try advance(from: current, token: token, policy: policy, random: random)
+        guard case .proved(let name, let reply) = step else { return step }
+        let id = try policy.names.id(of: name)
+        state = .complete
+        return .proved(name: id, reply: reply)
+    }
+
+    private mutating func advance(
+        from current: State,
+        token: [UInt8],
+        policy: SASLPolicy,
+        random: () -> UInt64
+    ) throws(AuthenticationError) -> Step {
+        var kerberos: KerberosExchange
+        switch current {
+        case .digest(let digest): return try digest.verify(token, passwords: policy.passwords)
+        case .kerberos(let begun): kerberos = begun
+        case .start, .complete:
+            if token.isEmpty {
+                guard !policy.passwords.isEmpty else {
+                    throw AuthenticationError("the client uses DIGEST-MD5, which has no users here")
+                }
+                let digest = DigestExchange(random: random)
+                state = .digest(digest)
+                return .challenge(digest.challenge)
+            }
+            guard let makeContext = policy.kerberos else {
+                throw AuthenticationError("the client uses Kerberos, which has no keytab here")
+            }
+            kerberos = KerberosExchange(context: makeContext())
+        }
+        let step = try kerberos.receive(token)
+        if case .challenge = step { state = .kerberos(kerberos) }
+        return step
+    }
+}

@@ -1,0 +1,87 @@
+import Bytes
+import Commands
+import ZooKeeperAuth
+import ZooKeeperProtocol
+
+/// What a client has proved, and whether that is enough to be served. The `ip` identity needs no
+/// proof: it follows from the socket.
+struct ClientAuthentication {
+    enum SASLResult: Equatable {
+        case reply([UInt8]?)
+        /// - Parameter code: nil: the client stays, and is told nothing.
+        case failed(code: ErrorCode?, reason: String)
+    }
+
+    private(set) var identities = IdentityList.none
+    /// Whether requests other than authentication are served.
+    private(set) var isAdmitted: Bool
+    private let rules: AuthenticationRules
+    private let identitiesMax: Int
+    private let bytesMax: Int
+    private var exchange = SASLExchange()
+
+    /// - Parameter subject: of the client's verified certificate.
+    init(rules: AuthenticationRules, subject: String?, limits: ZooKeeperLimits) {
+        self.rules = rules
+        identitiesMax = limits.identitiesMax
+        bytesMax = limits.identityBytesMax
+        isAdmitted = rules.requiredSchemes.isEmpty
+        guard let subject else { return }
+        let id = ByteString(subject)
+        let isSuper = rules.certificateSuperUser.map { ByteString($0) } == id
+        _ = add(Identity(scheme: "x509", id: id), superUser: isSuper ? id : nil)
+    }
+
+    /// An auth request.
+    /// - Returns: false if it proves nothing, or the client has too many identities.
+    mutating func authenticate(scheme: ByteString, secret: [UInt8]?, superDigest: String?) -> Bool {
+        switch scheme {
+        case "digest":
+            guard let secret else { return false }
+            let id = DigestIdentity.id(of: secret)
+            let isSuper = superDigest.map { ByteString($0) } == id
+            return add(Identity(scheme: scheme, id: id), superUser: isSuper ? "" : nil)
+        case "ip": return true
+        case "x509": return identities.identities.contains { $0.scheme == scheme }
+        default: return false
+        }
+    }
+
+    /// A server without SASL responds with a null token.
+    mutating func sasl(token: [UInt8], random: () -> UInt64) -> SASLResult {
+        guard rules.sasl.isOn else { return .reply(nil) }
+        do throws(AuthenticationError) {
+            switch try exchange.receive(token, policy: rules.sasl, random: random) {
+            case .challenge(let challenge): return .reply(challenge)
+            case .proved(let name, let reply):
+                let identity = Identity(scheme: "sasl", id: ByteString(name))
+                guard add(identity, superUser: rules.saslSuperUsers.contains(name) ? "" : nil)
+                else {
+                    throw AuthenticationError("too many identities")
+                }
+                return .reply(reply)
+            }
+        } catch {
+            if rules.requiredSchemes.contains("sasl") {
+                return .failed(code: .sessionClosedRequireSASL, reason: "\(error)")
+            }
+            return .failed(code: rules.allowsFailedClients ? nil : .authFailed, reason: "\(error)")
+        }
+    }
+
+    /// - Parameter superUser: the ID of the `super` identity that comes with this one.
+    private mutating func add(_ identity: Identity, superUser: ByteString?) -> Bool {
+        var known = identities.identities
+        if known.contains(identity) { return true }
+        let knownBytes = known.reduce(0) { $0 + $1.id.bytes.count }
+        guard known.count < identitiesMax, knownBytes + identity.id.bytes.count <= bytesMax else {
+            return false
+        }
+        if let id = superUser, !known.contains(Identity(scheme: "super", id: id)) {
+            known.append(Identity(scheme: "super", id: id))
+        }
+        identities = IdentityList(known + [identity])
+        isAdmitted = isAdmitted || rules.requiredSchemes.contains(identity.scheme.text)
+        return true
+    }
+}
