@@ -200,7 +200,7 @@ let package = Package(
         module("HCL"),
         module("ConsulACL", ["Bytes"]),
         module("PolicyLanguage", ["ConsulACL", "HCL", "Bytes"]),
-        module("Commands", ["Bytes", crypto]),
+        module("Commands", ["Bytes", "ConsulACL", crypto]),
         module("Raft"),
         module("RaftStore", ["Raft", "LMDB", "Disk", "Bytes", "ServerMetrics", crypto]),
         module("StateMachine", ["Commands", "LMDB", "Bytes", "ConsulACL", "DNSProtocol", crypto]),
@@ -245,8 +245,8 @@ let package = Package(
             "ConsulServer",
             [
                 "ConsulProtocol", "Replica", "StateMachine", "Watches", "Commands", "Bytes",
-                "ServerMetrics", "ConsulACL", "DNSProtocol", "Multiplexing", "AgentAPI", crypto,
-                deque, logging, nioCore, nioHPACK, nioHTTP2,
+                "ServerMetrics", "ConsulACL", "DNSProtocol", "Multiplexing", "AgentAPI",
+                "PolicyLanguage", crypto, deque, logging, nioCore, nioHPACK, nioHTTP2,
             ]
         ),
         module(
@@ -395,7 +395,7 @@ let package = Package(
             "ConsulServerTests",
             [
                 "ConsulServer", "ConsulProtocol", "VirtualReplica", "Replica", "Raft", "Commands",
-                "Bytes", "ServerMetrics", logging, nioCore, nioEmbedded,
+                "Bytes", "ServerMetrics", "ConsulACL", logging, nioCore, nioEmbedded,
             ]
         ),
         tests(

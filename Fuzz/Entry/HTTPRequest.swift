@@ -47,6 +47,10 @@ package enum HTTPRequestEntry {
         precondition(again == json, "JSON does not come back")
         _ = JSONIndent.indented(writer.bytes)
         _ = try? SessionBody(json: json)
+        _ = try? TokenBody(json: json)
+        _ = try? PolicyBody(json: json).nameError
+        _ = try? RoleBody(json: json).links.identities(of: "role")
+        _ = try? AuthorizationRequest.list(json: json).first?.right()
         _ = try? TransactionBody(json: json)
         _ = try? RegisterBody(json: json).validationError
         _ = try? DeregisterBody(json: json)

@@ -14,6 +14,7 @@
 ///   cannot be reached.
 ///
 /// Level 3: the state holds the cluster's ID and a record of every member (`RecordCluster`).
+/// It has policies, roles, auth methods, and tokens that expire (`ACLCommand`).
 public struct ClusterLevel: Hashable, Comparable, Sendable, CustomStringConvertible {
     public let number: UInt8
 

@@ -26,6 +26,7 @@ public enum Command: Equatable, Sendable {
     case bootstrapTokens(BootstrapTokens)
     case setToken(SetToken)
     case deleteToken(DeleteToken)
+    case acl(ACLCommand)
 
     case admitMember(AdmitMember)
     case dismissMember(RemoveMember)
@@ -89,6 +90,7 @@ public enum Command: Equatable, Sendable {
         case .bootstrapTokens: .bootstrapTokens
         case .setToken: .setToken
         case .deleteToken: .deleteToken
+        case .acl(let command): command.kind
         case .admitMember: .admitMember
         case .dismissMember: .dismissMember
         case .raiseLevel: .raiseLevel
@@ -131,6 +133,7 @@ public enum Command: Equatable, Sendable {
         case .bootstrapTokens(let command): command.encode(header)
         case .setToken(let command): command.encode(header)
         case .deleteToken(let command): command.encode(header)
+        case .acl(let command): command.encode(header)
         case .admitMember(let command): command.encode(header)
         case .dismissMember(let command): command.encode(header)
         case .raiseLevel(let command): command.encode(header)
@@ -211,6 +214,8 @@ public enum Command: Equatable, Sendable {
         case .bootstrapTokens: .bootstrapTokens(try BootstrapTokens(from: &reader, level))
         case .setToken: .setToken(try SetToken(from: &reader, level))
         case .deleteToken: .deleteToken(try DeleteToken(from: &reader))
+        case .writeToken, .setPolicy, .setRole, .setAuthMethod, .setBindingRule, .deleteACLObject:
+            .acl(try ACLCommand(kind, from: &reader))
         case .admitMember: .admitMember(try AdmitMember(from: &reader))
         case .dismissMember: .dismissMember(try RemoveMember(from: &reader))
         case .raiseLevel: .raiseLevel(try RaiseLevel(from: &reader))

@@ -31,6 +31,12 @@ public enum CommandKind: UInt8, CaseIterable, Sendable {
     case bootstrapTokens = 49
     case setToken = 50
     case deleteToken = 51
+    case writeToken = 52
+    case setPolicy = 53
+    case setRole = 54
+    case setAuthMethod = 55
+    case setBindingRule = 56
+    case deleteACLObject = 57
 
     case admitMember = 64
     case dismissMember = 65
@@ -49,26 +55,31 @@ public enum CommandKind: UInt8, CaseIterable, Sendable {
         case .createSession, .attachSession, .createZnode, .deleteZnode, .setData, .setACL,
             .checkVersion, .multi, .deleteContainer, .setKey, .setKeyIfUnchanged, .lockKey,
             .unlockKey, .deleteKey, .deleteKeyIfUnchanged, .createConsulSession, .initializeTokens,
-            .bootstrapTokens, .setToken, .deleteToken, .raiseLevel:
+            .bootstrapTokens, .setToken, .deleteToken, .raiseLevel, .setPolicy, .setAuthMethod,
+            .setBindingRule:
             true
         // Work grows with a session's ephemerals or locks, a tree, a node's services, old
         // tombstones.
         case .closeSession, .deleteKeyTree, .transaction, .destroyConsulSession, .register,
             .deregister, .updateCheck, .reapTombstones, .admitMember, .dismissMember,
-            .recordCluster:
+            .recordCluster, .writeToken, .setRole, .deleteACLObject:
             false
         }
     }
 
-    /// Whether clients see the entry's time: a znode's ctime and mtime, a token's CreateTime.
+    /// Whether clients see the entry's time: a znode's ctime and mtime, a token's CreateTime and
+    /// expiry.
     public var showsTime: Bool {
         switch self {
-        case .createZnode, .setData, .multi, .initializeTokens, .bootstrapTokens, .setToken: true
+        case .createZnode, .setData, .multi, .initializeTokens, .bootstrapTokens, .setToken,
+            .writeToken, .deleteACLObject:
+            true
         case .createSession, .attachSession, .closeSession, .deleteZnode, .setACL, .checkVersion,
             .deleteContainer, .setKey, .setKeyIfUnchanged, .lockKey, .unlockKey, .deleteKey,
             .deleteKeyTree, .deleteKeyIfUnchanged, .transaction, .createConsulSession,
             .destroyConsulSession, .register, .deregister, .updateCheck, .reapTombstones,
-            .deleteToken, .admitMember, .dismissMember, .raiseLevel, .recordCluster:
+            .deleteToken, .admitMember, .dismissMember, .raiseLevel, .recordCluster, .setPolicy,
+            .setRole, .setAuthMethod, .setBindingRule:
             false
         }
     }

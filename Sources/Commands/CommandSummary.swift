@@ -131,6 +131,9 @@ private struct CommandDescription {
             add(command.token)
             field("new", command.isNew)
         case .deleteToken(let command): field("accessor", command.accessor)
+        case .acl(let command):
+            if case .writeToken(let write) = command { add(write.token) }
+            fields += command.fields
         default: break
         }
     }
@@ -141,6 +144,7 @@ private struct CommandDescription {
         field("description", token.description)
         field("policies", token.policies.map(\.text).joined(separator: ","))
         if token.isLocal { field("local", token.isLocal) }
+        fields += token.laterFields
     }
 
     /// Adds the first 16 bits of the secret's SHA-256, as readers of a log may have fewer rights

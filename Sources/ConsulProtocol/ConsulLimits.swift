@@ -78,8 +78,12 @@ public struct ConsulLimits: Sendable {
     public var treeNodesMax = 500
     public var treeDepthMax = 1_000
 
-    /// A token's description; the list of all tokens is one response.
+    /// The description of a token, policy or role; the list of all is one response.
     public var tokenDescriptionBytesMax = 4_096
+    /// The shortest life of a token that a client creates, as in Consul.
+    public static let tokenLifeMillisecondsMin: Int64 = 60_000
+    /// Rights in one request to /v1/internal/acl/authorize, as in Consul.
+    public static let authorizationsMax = 64
 
     /// A session's TTL.
     public var sessionTTLMillisecondsMin: Int64 = 10_000

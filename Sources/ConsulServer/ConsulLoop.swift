@@ -5,6 +5,7 @@ package import Logging
 package import NIOCore
 package import Replica
 import ServerMetrics
+import StateMachine
 
 /// State shared by the connections of one event loop. Use it on that loop only.
 package final class ConsulLoop {
@@ -18,6 +19,7 @@ package final class ConsulLoop {
     /// Random numbers for identifiers and jitter.
     let random: () -> UInt64
     let queries: BlockingQueries
+    let rights: RightsCache
     /// Receives reports of slow and traced requests.
     let watch: RequestWatch
     var sampler: Sampler
@@ -58,6 +60,12 @@ package final class ConsulLoop {
         status = port.status
         place = ServerPlace(node: settings.nodeName, host: settings.address)
         queries = BlockingQueries()
+        rights = RightsCache(
+            scope: RightsScope(
+                datacenter: ByteString(settings.datacenter),
+                allowsByDefault: settings.tokens.allowsByDefault
+            )
+        )
         // Weak: without connections this object may be released before the replica handle.
         port.onTopics = { [weak self] woken in
             if let self { queries.wake(woken, on: self) }

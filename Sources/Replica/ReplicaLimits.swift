@@ -59,6 +59,9 @@ package struct ReplicaLimits: Sendable {
     /// A longer step of the clock means that the node did not run.
     static let gapMilliseconds: Int64 = 500
 
+    /// Between two entries that reap expired tokens.
+    static let tokenReapingMilliseconds: Int64 = 1_000
+
     /// Entries searched for the newest stamp at the start, in total and per read.
     static let stampSearchEntries: UInt64 = 4_096
     static let stampSearchStep: UInt64 = 64

@@ -12,7 +12,9 @@ import Testing
     )
 
     /// One command of every kind.
-    static let commands: [Command] =
+    static let commands = earlierCommands + aclCommands.map { Command.acl($0) }
+
+    private static let earlierCommands: [Command] =
         znodes
         + KeyVerb.allCases.map { verb in
             .key(
@@ -128,6 +130,23 @@ import Testing
         .setToken(SetToken(token, isNew: true)),
         .deleteToken(DeleteToken(accessor: "a")),
     ]
+
+    private static var aclCommands: [ACLCommand] {
+        let identities = [ACLIdentity(.service, name: "web", datacenters: ["dc1"])]
+        var linked = token
+        linked.links.identities = identities
+        (linked.expiresAt, linked.authMethod) = (7, "m")
+        var method = AuthMethodDefinition(name: "m", type: "jwt")
+        method.config = "hush"
+        let role = RoleDefinition(id: "r", name: "r", identities: identities)
+        return [
+            .writeToken(WriteToken(linked, isNew: true, roles: [.id("r")], ttlMilliseconds: 9)),
+            .setPolicy(.readOnly, isNew: false), .setAuthMethod(method, isNew: true),
+            .setRole(role, policies: [.name("p")], isNew: true),
+            .setBindingRule(BindingRuleDefinition(id: "b", authMethod: "m"), isNew: true),
+            .delete(.role, id: "r"), .reapTokens,
+        ]
+    }
 
     private static let token = TokenDefinition(
         accessor: "a",

@@ -61,10 +61,16 @@ ROUTES = [
     ("GET", "/v1/roost/znodes", "", "path after depth limit"),
     *[("GET", path, "ping" if path.endswith("/") else "", "verbose exclude")
       for path in ("/livez", "/livez/", "/readyz", "/readyz/")],
-    ("GET", "/v1/acl/tokens", "", f"{READ} policy role authmethod"),
-    ("GET PUT DELETE", "/v1/acl/token/", ACCESSOR, "index wait"),
+    ("GET", "/v1/acl/tokens", "", f"{READ} policy role authmethod servicename"),
+    ("GET PUT DELETE", "/v1/acl/token/", ACCESSOR, "index wait expanded"),
+    ("GET", "/v1/acl/roles", "", "policy"),
+    ("GET", "/v1/acl/templated-policies", "", ""),
+    ("GET", "/v1/acl/templated-policy/name/", "builtin/dns", ""),
+    ("POST", "/v1/acl/templated-policy/preview/", "builtin/dns", ""),
+    ("POST", "/v1/internal/acl/authorize", "", ""),
+    ("GET", "/v1/internal/acl/rights", "", "index wait"),
     *[("GET", f"/v1/acl/{path}", "", "")
-      for path in words("replication policies roles token/self binding-rules auth-methods list")],
+      for path in words("replication policies token/self binding-rules auth-methods list")],
     *[("PUT", f"/v1/acl/{path}", "", "")
       for path in words("bootstrap token policy role binding-rule auth-method create update")],
     *[("POST", f"/v1/acl/{path}", "", "") for path in ("login", "logout", "rules/translate")],
@@ -182,6 +188,8 @@ def documents(places):
             ("/v1/acl/token", TOKEN, whole),
             (f"/v1/acl/token/{ACCESSOR}", TOKEN, whole),
             (f"/v1/acl/token/{ACCESSOR}/clone", {"Description": "d"}, whole),
+            ("/v1/acl/policy", {"Name": "p", "Description": "d", "Rules": "", "Datacenters": ["dc1"]}, whole),
+            ("/v1/acl/role", {"Name": "r", "ServiceIdentities": [{"ServiceName": "web"}]}, whole),
             ("/v1/acl/bootstrap", {"BootstrapSecret": ""}, whole),
             *[(f"/v1/agent/token/{kind}", {"Token": "root"}, whole) for kind in ("default", "agent")],
         ],

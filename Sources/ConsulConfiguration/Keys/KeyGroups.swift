@@ -208,7 +208,6 @@ extension KeyGroup {
                 acl.disabled_ttl acl.down_policy acl.policy_ttl acl.role_ttl acl.token_ttl
                 acl_disabled_ttl
                 """,
-            flag: "acl.enable_key_list_policy",
             trueFlag: "acl_enforce_version_8"
         ),
         KeyGroup(

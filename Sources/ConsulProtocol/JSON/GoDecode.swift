@@ -40,7 +40,6 @@ enum GoDecode {
         "peername": "no clusters are peered here; leave it out",
         "ports": "only services have ports", "locality": "only nodes and services have a locality",
         "exposedport": noMesh, "proxyhttp": noMesh, "proxygrpc": noMesh,
-        "templatedpolicies": "templated policies are not served by this Roost; link a policy",
     ]
 
     static func text(

@@ -19,7 +19,10 @@ enum OutcomeResponse {
             json.endObject()
             return .json(json.bytes)
         case (.token(let token), .token(let hasID)):
-            return TokenResponses.one(token, hasID: hasID)
+            return ACLResponses.token(token, names: .management, hasID: hasID)
+        case (.linkedToken(let token, let names), _): return ACLResponses.token(token, names: names)
+        case (.aclObject(let record, let names), _):
+            return ACLResponses.object(record, names: names)
         case (.transaction(let transaction), .agentWrite):
             guard let failure = transaction.failures.first else { return .empty(200) }
             return .text(500, ErrorTexts.text(failure.error))

@@ -15,7 +15,7 @@ enum Evaluator {
         query.bytesMax = loop.limits.responseBytesMax
         do throws(StateError) {
             var evaluation = try loop.replica.read { view throws(StateError) in
-                try evaluate(query, in: view)
+                try evaluate(query, in: view, on: loop)
             }
             finish(&evaluation, for: query, on: loop)
             return evaluation
@@ -26,7 +26,8 @@ enum Evaluator {
 
     private static func evaluate(
         _ query: StateQuery,
-        in view: borrowing StateView
+        in view: borrowing StateView,
+        on loop: ConsulLoop
     ) throws(StateError) -> QueryResult {
         switch query.subject {
         case .key(let key, let raw): try KeyEvaluation.key(key, raw: raw, in: view)
@@ -61,9 +62,7 @@ enum Evaluator {
         case .agentService(let node, let id):
             try CatalogEvaluation.agentService(id, on: node, in: view)
         case .usage(let datacenter): try CatalogEvaluation.usage(datacenter, in: view)
-        case .tokens(let selection): try TokenEvaluation.tokens(selection, in: view)
-        case .token(let accessor): try TokenEvaluation.token(accessor: accessor, in: view)
-        case .ownToken(let secret): try TokenEvaluation.token(secret: secret, in: view)
+        case .acl(let query): try TokenEvaluation.evaluate(query, in: view, on: loop)
         }
     }
 

@@ -26,7 +26,7 @@ extension StateQuery.Subject {
             return covers(.node) && covers(.service)
         case .agentService: return covers(.service)
         // These are shown whole or refused.
-        case .key, .usage, .tokens, .token, .ownToken: return true
+        case .key, .usage, .acl: return true
         }
     }
 }

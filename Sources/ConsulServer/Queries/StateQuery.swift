@@ -31,17 +31,7 @@ struct StateQuery: Hashable {
         case agentService(node: ByteString, id: ByteString)
         /// How many nodes and services there are.
         case usage(datacenter: ByteString)
-        case tokens(TokenSelection)
-        case token(accessor: ByteString)
-        /// The token that the client has sent.
-        case ownToken(secret: ByteString)
-    }
-
-    enum TokenSelection: Hashable {
-        case all
-        case ofPolicy(ByteString)
-        /// Tokens of a role or auth method, which do not exist.
-        case none
+        case acl(ACLQuery)
     }
 
     /// Restricts a list.
@@ -100,7 +90,7 @@ struct StateQuery: Hashable {
         case .state(_, let selection): [.checks] + selection.topics
         case .agentService(let node, _): [.node(node)]
         case .usage: [.services, .nodes]
-        case .tokens, .token, .ownToken: [.tokens]
+        case .acl(let query): query.topics
         }
     }
 }
@@ -150,9 +140,8 @@ extension StateQuery.Subject {
         case .nodes, .services, .serviceInstances, .node, .nodeServices, .nodeHealth,
             .serviceChecks, .serviceHealth, .state, .agentService, .address:
             true
-        case .key, .tree, .keys, .session, .nodeSessions, .sessions, .usage, .tokens, .token,
-            .ownToken:
-            false
+        case .key, .tree, .keys, .session, .nodeSessions, .sessions, .usage: false
+        case .acl(let query): query.isComparedByBody
         }
     }
 }

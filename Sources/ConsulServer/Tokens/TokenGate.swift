@@ -22,7 +22,7 @@ enum TokenGate {
         }
         guard checksToken else { return try handler(input, request, loop) }
         guard let authorizer = try Authorizer.resolve(request, on: loop) else {
-            return .respond(denial(of: request, text: ErrorTexts.unknownToken))
+            return request.deny(with: denial(of: request, text: ErrorTexts.unknownToken), on: loop)
         }
         var request = request
         request.authorizer = authorizer
@@ -33,11 +33,11 @@ enum TokenGate {
         case .right(let right):
             guard authorizer.allows(right) else {
                 let text = ErrorTexts.denied(authorizer.accessor, lacks: right)
-                return .respond(denial(of: request, text: text))
+                return request.deny(with: denial(of: request, text: text), on: loop)
             }
         case .missing(let right, let otherwise):
             guard authorizer.allows(right) else { return otherwise }
-        case .denied(let response): return .respond(response)
+        case .denied(let response): return request.deny(with: response, on: loop)
         }
         return try handler(input, request, loop)
     }

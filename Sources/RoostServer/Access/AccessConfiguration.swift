@@ -8,6 +8,7 @@ import ZooKeeperServer
 package struct AccessConfiguration: Sendable {
     package var isEnabled: Bool
     package var allowsByDefault: Bool
+    package var enablesKeyListPolicy: Bool
     package var initialManagementToken: String
     package var defaultToken: String
     package var superDigest: String?
@@ -21,6 +22,7 @@ package struct AccessConfiguration: Sendable {
         isEnabled = settings.bool(.aclEnabled)
         http = try HTTPConfiguration(reading: settings)
         allowsByDefault = settings.text(.aclDefaultPolicy) == "allow"
+        enablesKeyListPolicy = settings.bool(.aclEnableKeyListPolicy)
         initialManagementToken = settings.text(.aclInitialManagementToken)
         defaultToken = settings.text(.aclDefaultToken)
         let digest = settings.text(.superDigest)
@@ -73,6 +75,7 @@ package struct AccessConfiguration: Sendable {
         var tokens = TokenSettings()
         tokens.isEnabled = isEnabled
         tokens.allowsByDefault = allowsByDefault
+        tokens.enablesKeyListPolicy = enablesKeyListPolicy
         tokens.initialManagement = initialManagementToken
         tokens.fallback = defaultToken
         let path = dataDirectory + "/" + Self.resetFile

@@ -1,6 +1,7 @@
 extension Setting {
     static let accessRows: [Setting] = [
         aclEnabled, aclDefaultPolicy, aclInitialManagementToken, aclDefaultToken, aclDnsToken,
+        aclEnableKeyListPolicy,
         superDigest, validateKeys, enableScriptChecks, enableLocalScriptChecks,
     ]
 
@@ -50,6 +51,15 @@ extension Setting {
         trait: .secret,
         consul: .key("acl.tokens.dns", as: .combined),
         help: "Token secret for DNS queries; empty: --acl-default-token."
+    )
+
+    package static let aclEnableKeyListPolicy = Setting(
+        "aclEnableKeyListPolicy",
+        topic: .access,
+        kind: .bool(false),
+        for: .servers,
+        consul: .key("acl.enable_key_list_policy"),
+        help: "true: listing keys needs the right list to their prefix."
     )
 
     package static let superDigest = Setting(

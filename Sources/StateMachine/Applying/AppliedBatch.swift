@@ -58,7 +58,9 @@ extension Change {
     var endsSession: Bool {
         switch self {
         case .zooKeeperSessionAttached, .zooKeeperSessionClosed: true
-        case .consulSession, .check, .znode, .key, .keyTree, .node, .service, .token, .member: false
+        case .consulSession, .check, .znode, .key, .keyTree, .node, .service, .token, .aclObject,
+            .member:
+            false
         }
     }
 }

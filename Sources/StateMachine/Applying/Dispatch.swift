@@ -63,6 +63,7 @@ extension ApplyTransaction {
         case .bootstrapTokens(let command): return .consul(try apply(command))
         case .setToken(let command): return .consul(try apply(command))
         case .deleteToken(let command): return .consul(try apply(command))
+        case .acl(let command): return .consul(try apply(command))
         case .admitMember(let command): return .member(try apply(command))
         case .dismissMember(let command): return .member(try apply(command))
         case .raiseLevel(let command): return try apply(command)

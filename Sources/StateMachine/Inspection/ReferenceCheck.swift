@@ -251,6 +251,9 @@ public struct ReferenceCheck: ~Escapable {
             let text = "token \(accessor) is missing from the index of secrets"
             guard flaw(StateFlaw("meta", text)) else { return false }
         }
+        for text in try view.aclFlaws(tokens: tokens) {
+            guard flaw(StateFlaw("meta", text)) else { return false }
+        }
         let secrets = try count(TokenKey.secretTag, in: view.tables.meta)
         let wanted = try view.tokenTable.count
         guard secrets != tokens.count || UInt64(tokens.count) != wanted else { return true }

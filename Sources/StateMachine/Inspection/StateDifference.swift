@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Commands
 internal import LMDB
 
 /// A record that differs between two states.
@@ -99,8 +100,8 @@ extension StateView {
         return Array(key.copiedBytes().prefix(tag.count + 2))
     }
 
-    /// The decoded record, or its bytes if it does not decode. A token's bytes are left out: they
-    /// contain its secret.
+    /// The decoded record, or its bytes if it does not decode. Those of a token or auth method are
+    /// left out: they contain secrets.
     private func side(
         _ table: String,
         _ key: RawSpan,
@@ -114,13 +115,17 @@ extension StateView {
             return .item(item)
         } catch {
             guard case .damaged = error else { throw error }
-            return .bytes(kind == .token ? [] : value.copiedBytes())
+            return .bytes(kind == .token || kind == .authMethod ? [] : value.copiedBytes())
         }
     }
 
     private static func kind(ofMeta key: RawSpan) -> StateItem.Kind? {
         let (member, token) = (MemberRecord.tag, TokenKey.tag)
         if key.hasPrefix(member.rawSpan) { return .member }
+        for kind in ACLObjectKind.allCases {
+            let prefix = ACLKey.objects(kind)
+            if key.hasPrefix(prefix.rawSpan) { return StateItem.Kind(kind) }
+        }
         return key.hasPrefix(token.rawSpan) ? .token : nil
     }
 

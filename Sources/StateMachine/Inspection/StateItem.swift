@@ -13,9 +13,20 @@ public enum StateItem: Equatable, Sendable {
     case check(CheckRecord)
     case member(MemberRecord)
     case token(TokenRecord)
+    case aclObject(ACLObjectRecord)
 
     public enum Kind: String, CaseIterable, Sendable {
         case znode, key, zooKeeperSession, consulSession, node, service, check, member, token
+        case policy, role, authMethod, bindingRule
+
+        init(_ kind: ACLObjectKind) {
+            switch kind {
+            case .policy: self = .policy
+            case .role: self = .role
+            case .authMethod: self = .authMethod
+            case .bindingRule: self = .bindingRule
+            }
+        }
     }
 
     public var kind: Kind {
@@ -29,6 +40,7 @@ public enum StateItem: Equatable, Sendable {
         case .check: .check
         case .member: .member
         case .token: .token
+        case .aclObject(let record): Kind(record.head.kind)
         }
     }
 
@@ -44,6 +56,7 @@ public enum StateItem: Equatable, Sendable {
         case .check(let check): check.definition.node + "/" + check.definition.id
         case .member(let member): ByteString("\(member.node)")
         case .token(let token): token.definition.accessor
+        case .aclObject(let record): record.head.id
         }
     }
 
@@ -58,6 +71,7 @@ public enum StateItem: Equatable, Sendable {
         case .service(let service): max(service.modifyIndex, service.createIndex)
         case .check(let check): max(check.modifyIndex, check.createIndex)
         case .token(let token): token.modifyIndex
+        case .aclObject(let record): record.head.modify
         }
     }
 }
@@ -158,6 +172,10 @@ extension StateView {
         case .check: (tables.catalog, [CatalogKey.check])
         case .member: (tables.meta, MemberRecord.tag)
         case .token: (tables.meta, TokenKey.tag)
+        case .policy: (tables.meta, ACLKey.objects(.policy))
+        case .role: (tables.meta, ACLKey.objects(.role))
+        case .authMethod: (tables.meta, ACLKey.objects(.authMethod))
+        case .bindingRule: (tables.meta, ACLKey.objects(.bindingRule))
         }
     }
 
@@ -202,6 +220,10 @@ extension StateView {
         case .check: return .check(try Self.decoded(value))
         case .member: return .member(try MemberRecord(key: key, value: value))
         case .token: return .token(try TokenRecord(decoding: value))
+        case .policy: return .aclObject(try ACLObjectRecord(.policy, decoding: value))
+        case .role: return .aclObject(try ACLObjectRecord(.role, decoding: value))
+        case .authMethod: return .aclObject(try ACLObjectRecord(.authMethod, decoding: value))
+        case .bindingRule: return .aclObject(try ACLObjectRecord(.bindingRule, decoding: value))
         }
     }
 
