@@ -6,7 +6,6 @@ there in their own time, so what differs is asked again; see `AgentConversation.
 """
 
 import json
-import re
 import time
 from collections import Counter
 from collections.abc import Callable
@@ -37,15 +36,15 @@ STATE = ["/v1/agent/services", "/v1/agent/checks", f"/v1/catalog/node/{NODE}", f
 PATIENT = {"gossip_lan": {"probe_interval": "30s", "probe_timeout": "10s", "suspicion_mult": 30}}
 AGENT = {**PATIENT, "node_id": "00000000-0000-0000-0000-0000000000a1", "node_meta": {"rack": "r1"},
          "check_update_interval": "0s"}
-# Of several checks that fail, Consul's alias names the one that a map of Go gives first.
-ALIASED = re.compile(r'(?<="Aliased check ).*?(?<!\\)"(?=,)')
 SORTED_BY = ("CheckID", "ServiceID", "Name")
 
 
 def plain(value: object) -> object:
     """Without what is each side's own, with lists of records in order, and with null for all that is empty."""
     if isinstance(value, dict):
-        return {name: plain(member) for name, member in value.items() if name not in OWN_MEMBERS} or None
+        # Of several checks that fail, Consul's alias names the one that a map of Go gives first.
+        own = OWN_MEMBERS | {"Output"} if value.get("Name") == "alias" else OWN_MEMBERS
+        return {name: plain(member) for name, member in value.items() if name not in own} or None
     if isinstance(value, list):
         return sorted(map(plain, value), key=sort_key) if value and isinstance(value[0], dict) else value or None
     return value
@@ -68,7 +67,10 @@ class AgentSide(Side):
         body = step.text() and self.filled(step.text(), self.prefix)
         if step.method == "RELOAD":
             self.agent.write("definitions", json.loads(body))
-            return self.ask("PUT", step.path)
+            reply = self.ask("PUT", step.path)
+            if self.agent.product == "consul":
+                self.forget_removed_checks()
+            return reply
         reply = self.ask(step.method, self.filled(step.path, self.prefix), body)
         self.learn(step.path, reply)
         return reply
@@ -76,7 +78,7 @@ class AgentSide(Side):
     def content(self, reply: Reply) -> object:
         def name(match) -> str:
             return f"session {self.sessions.index(match[0])}" if match[0] in self.sessions else match[0]
-        text = ALIASED.sub('fails"', UUID.sub(name, reply.text)).replace(self.prefix, "{P}")
+        text = UUID.sub(name, reply.text).replace(self.prefix, "{P}")
         try:
             return plain(json.loads(text))
         except ValueError:
@@ -98,6 +100,13 @@ class AgentSide(Side):
                     for one in records if one["CheckID"] != "serfHealth"}
         return (of_services(services) == of_services(node.get("Services") or {})
                 and of_checks(checks.values()) == of_checks(health))
+
+    def forget_removed_checks(self) -> None:
+        """Consul keeps the last heartbeat of a check that a reload removes, for the next check of that ID."""
+        checks = self.value("/v1/agent/checks")
+        for path in (self.agent.directory / "data/checks/state").glob("*"):
+            if json.loads(path.read_text())["CheckID"] not in checks:
+                path.unlink()
 
     def repeat_heartbeats(self) -> None:
         """Over a restart Consul keeps the status that a heartbeat gave, but not that of a registration."""

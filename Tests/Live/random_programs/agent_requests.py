@@ -1,7 +1,7 @@
 """The random programs for an agent: registrations, checks, maintenance, reloads, restarts, sessions and names.
 
 Besides HTTP's methods there are `DNS` with dig's arguments, `RELOAD` with the new file of definitions, and `RESTART`
-with the signal. {P} makes the IDs of a run its own: Consul remembers the status of checks that a reload has removed.
+with the signal. {P} makes the IDs of a run its own.
 """
 
 import random
@@ -12,8 +12,8 @@ from random_programs.consul_requests import STATES, Step, query
 NODE = "m1"
 NAMES = ["web", "db"]
 SERVICES = ["{P}s1", "{P}s2", "{P}s/3"]
-# One ID may be defined by a file and by a request.
-FILE_SERVICES = ["{P}f1", "{P}f2", "{P}s2"]
+# No ID is in both lists: Consul would keep files of the replaced service, and bring its checks back at a restart.
+FILE_SERVICES = ["{P}f1", "{P}f2"]
 CHECKS = ["{P}c1", "{P}c2"]
 TTL_CHECKS = [*CHECKS, "{P}fc", *(f"service:{service}" for service in [*SERVICES, "{P}f1"]), "service:{P}s1:2"]
 TTL = "10h"

@@ -59,7 +59,7 @@ EXPLANATIONS = [
     Explanation(HTTP, "`Interval`, `Timeout` and `ExposedPort` of the checks that an agent runs", r"GET /v1/agent/",
                 r".*\.(Interval|Timeout|ExposedPort)", re.escape(ABSENT)),
     # ACLs.
-    Explanation(HTTP, "`/v1/catalog/node/X`, a service whose ID is not its name", r"GET /v1/catalog/node/",
+    Explanation(HTTP, "`/v1/catalog/node/X`, a service whose ID is not its name", r"GET /v1/catalog/node/\S+ as ",
                 r"Services\.\*", RENAMED_OR_ABSENT, RENAMED_OR_ABSENT),
     Explanation(HTTP, "a registration that changes nothing, without the right", r"PUT /v1/catalog/register", "status",
                 "200 true\n?", "403 .*", diverges=True),
