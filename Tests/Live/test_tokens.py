@@ -240,15 +240,19 @@ def test_no_secret_is_in_a_log_a_dump_or_a_state(guarded):
     recorder, _ = bootstrapped(server.http)
     made = json.loads(recorder.ask("root", "PUT", "/v1/acl/token", js({"Description": "seen"}))[2])
     recorder.ask("root", "PUT", f"/v1/acl/token/{made['AccessorID']}", js({"SecretID": made["SecretID"], "Description": "seen again"}))
+    for path, body in [("policy", {"Name": "a-policy"}), ("role", {"Name": "a-role", "Policies": [{"Name": "a-policy"}]})]:
+        assert recorder.ask("root", "PUT", f"/v1/acl/{path}", js(body))[0] == 200
+    linked = json.loads(recorder.ask("root", "PUT", "/v1/acl/token", js({"Roles": [{"Name": "a-role"}], "ExpirationTTL": "1h"}))[2])
     server.stop()
     tool = servers.REPOSITORY / ".build/debug/roost-log"
     said = server.log()
     for verb in (["dump"], ["dump", "--json"], ["state"], ["state", "--json"], ["verify"]):
         done = subprocess.run([tool, *verb, "--data-dir", server.data], capture_output=True, text=True, check=False, timeout=60)
         assert done.returncode == 0, done
+        assert verb == ["verify"] or all(word in done.stdout for word in ("a-policy", "a-role", "expiresAt")), verb
         said += done.stdout + done.stderr
     assert made["AccessorID"] in said and "seen again" in said
-    for secret in (made["SecretID"], recorder.said["root"]):
+    for secret in (made["SecretID"], linked["SecretID"], recorder.said["root"]):
         assert secret not in said
 
 
