@@ -8,7 +8,6 @@ import uuid
 import consul
 import pytest
 import requests
-
 import servers
 from golden_tokens import bootstrapped
 from releases import each_release, exchange
