@@ -10,7 +10,7 @@ import pytest
 
 from jute import Closed, Session, path_watch
 from kerberos_realm import Realm
-from servers import Roost, ZooKeeper, eventually, free_port, word
+from servers import Roost, ZooKeeper, eventually, free_port
 
 CLASSPATH = "/usr/share/java/zookeeper.jar:/usr/share/java/netty-all.jar:/usr/share/java/*"
 AUTH = "org.apache.zookeeper.server.auth"
@@ -22,31 +22,20 @@ PROPERTIES = {
     "--sasl-allow-failed-clients": "zookeeper.allowSaslFailedClients",
     "--kerberos-remove-host": "zookeeper.kerberos.removeHostFromPrincipal",
     "--kerberos-remove-realm": "zookeeper.kerberos.removeRealmFromPrincipal",
-    "--zookeeper-require-auth": "zookeeper.enforce.auth.schemes",
-    "--zookeeper-port-unification": "zookeeper.client.portUnification",
-    "--certificate-super-user": "zookeeper.X509AuthenticationProvider.superUser",
-    "--tls-cert": "zookeeper.ssl.keyStore.location", "--tls-ca": "zookeeper.ssl.trustStore.location"}
+    "--zookeeper-require-auth": "zookeeper.enforce.auth.schemes"}
 
 
 class ConfiguredZooKeeper(ZooKeeper):
     def __init__(self, directory, flags):
         super().__init__(directory)
-        self.properties = {PROPERTIES[flag]: value for flag, value in flags.items() if flag in PROPERTIES} | {
+        self.properties = {PROPERTIES[flag]: value for flag, value in flags.items()} | {
             "zookeeper.authProvider.1": f"{AUTH}.SASLAuthenticationProvider",
             "zookeeper.enforce.auth.enabled": str("--zookeeper-require-auth" in flags).lower(),
             "java.security.krb5.conf": directory.parent / "krb5.conf", "file.encoding": "UTF-8"}
-        if "--tls-cert" in flags:
-            self.properties |= {"zookeeper.serverCnxnFactory": "org.apache.zookeeper.server.NettyServerCnxnFactory",
-                                "zookeeper.authProvider.x509": f"{AUTH}.X509AuthenticationProvider",
-                                "zookeeper.ssl.hostnameVerification": "false", "zookeeper.fips-mode": "false"}
 
     def command(self):
-        words = [part + ":/usr/share/java/*" if "zookeeper.jar" in part else part for part in super().command()]
+        words = super().command()
         return [*words[:3], *(f"-D{name}={value}" for name, value in self.properties.items()), *words[3:]]
-
-    def serves(self):
-        """On a port that also serves TLS, it waits for a fifth byte."""
-        return b"Mode:" in word(self.zookeeper, b"srvr\n")
 
 
 @pytest.fixture
@@ -170,7 +159,9 @@ def certificate(folder, name, subject):
     return both
 
 
+@pytest.mark.roost_only
 def test_certificates_are_identities_on_a_port_that_also_serves_plain_clients(start, folder):
+    """The subject's text is that of Java's X500Principal."""
     certificate(folder, "ca", "/CN=ca")
     own = certificate(folder, "server", "/CN=localhost")
     server = start(tls_cert=own, tls_key=own, tls_ca=folder / "ca-cert.pem", zookeeper_port_unification="true",
