@@ -46,6 +46,21 @@ import Testing
         #expect(found.values[.peerTls] == nil && found.warnings == [])
     }
 
+    @Test func `auto_encrypt admits agents without a certificate, if the server has one`() throws {
+        let text = "auto_encrypt { allow_tls = true }"
+        let found = try translate(Self.files + text, for: .server)
+        #expect(found.values[.peerAgents]?.text == "uncertified" && found.warnings == [])
+        #expect(found.values[.tlsCert]?.text == "cert" && found.values[.peerTls] == nil)
+        let bare = try translate(text, for: .server)
+        #expect(bare.values[.peerAgents] == nil && bare.warnings.joined().contains("cert_file"))
+    }
+
+    @Test func `an agent takes the key and the port of its servers`() throws {
+        let text = #"encrypt = "key" ports { server = 7300 } retry_join = ["n1:8301"]"#
+        let values = try translate(text, for: .agent).values
+        #expect(values[.peerKey]?.text == "key" && values[.retryJoin]?.text == "n1:7300")
+    }
+
     /// With `ca_path`, or without a CA, it sent plain text.
     @Test(arguments: [
         "verify_outgoing = true", "verify_server_hostname = true",

@@ -109,7 +109,7 @@ import Testing
         let words = ["-retry-join", "10.0.0.2:7", "-node-meta", "rack:7", "-server-port", "1"]
         let text = "acl { tokens { agent = \"t\" } } retry_join = [\"{{ GetPrivateIP }}\"]"
         let values = try translate(text, words, role: .agent).values.mapValues(\.text)
-        #expect(values[.retryJoin] == "10.0.0.5:8300,10.0.0.2:8300")
+        #expect(values[.retryJoin] == "10.0.0.5:1,10.0.0.2:1")
         #expect(values[.aclAgentToken] == "t" && values[.nodeMeta] == "rack:7")
     }
 

@@ -195,10 +195,10 @@ struct ConnectionBufferTests {
 
     @Test func `a client stalls while the channel holds the same bytes`() {
         var writer = ResponseWriter()
-        #expect(writer.stalledMilliseconds(unsentBytes: 0, now: 1_000) == 0)
-        #expect(writer.stalledMilliseconds(unsentBytes: 9, now: 2_000) == 0)
-        #expect(writer.stalledMilliseconds(unsentBytes: 9, now: 5_000) == 3_000)
-        #expect(writer.stalledMilliseconds(unsentBytes: 8, now: 6_000) == 0)
-        #expect(writer.stalledMilliseconds(unsentBytes: 0, now: 9_000) == 0)
+        #expect(writer.progress.stalledMilliseconds(unsentBytes: 0, now: 1_000) == 0)
+        #expect(writer.progress.stalledMilliseconds(unsentBytes: 9, now: 2_000) == 0)
+        #expect(writer.progress.stalledMilliseconds(unsentBytes: 9, now: 5_000) == 3_000)
+        #expect(writer.progress.stalledMilliseconds(unsentBytes: 8, now: 6_000) == 0)
+        #expect(writer.progress.stalledMilliseconds(unsentBytes: 0, now: 9_000) == 0)
     }
 }
