@@ -10,7 +10,7 @@ package import NIOPosix
 /// The module must never close a connection: those that wait stay in the kernel's backlog.
 ///
 /// Map: `AcceptPause` is the handler of a listening channel, for servers and agents;
-/// `AcceptLimits` has its numbers.
+/// `AcceptLimits` has its numbers. `DescriptorReserve` tells others whether descriptors are short.
 final class AcceptPause: ChannelDuplexHandler {
     typealias InboundIn = any Channel
     typealias OutboundIn = any Channel

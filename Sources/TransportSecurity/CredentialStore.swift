@@ -14,7 +14,8 @@ import Synchronization
 /// files of agents and commands, and `ClientTLS` those of health checks. `ServerIdentity` is what
 /// an agent requires of a server, and `ServerVerificationHandler` applies it. `PeerKey` is the
 /// secret that nodes may share instead of certificates, `KeyCredentials` its TLS, `PeerKeyPolicy`
-/// its rules, and `PeerKeyring` has the keys in use.
+/// its rules, and `PeerKeyring` has the keys in use. An agent opens the peer port by
+/// `PeerPortDialler` with an `AgentOpening`, and `AgentPortPolicy` admits it.
 package final class CredentialStore: Sendable {
     private let source: Source
     private let wallSeconds: @Sendable () -> Int64

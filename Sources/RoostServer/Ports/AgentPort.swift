@@ -43,10 +43,15 @@ struct AgentPort: Sendable {
         }
     }
 
-    /// Takes no more connections, and has those that are open drained.
-    func close(then retire: () async throws -> Void) async throws {
-        handOver.close()
-        try await retire()
+    /// Takes no more agents, and drains all connections of the API.
+    func drainer(of consul: ConsulLoops) -> ConnectionDrainer {
+        ConnectionDrainer(
+            retire: {
+                handOver.close()
+                try await consul.retire()
+            },
+            remains: consul.haveConnections
+        )
     }
 }
 

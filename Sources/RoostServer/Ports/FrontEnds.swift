@@ -64,10 +64,7 @@ struct FrontEnds {
         let consulListener = try await Listener.bind(
             consulEndpoints(configuration, security),
             engine.loops,
-            ConnectionDrainer(
-                retire: { try await agents.close(then: consulLoops.retire) },
-                remains: consulLoops.haveConnections
-            ),
+            agents.drainer(of: consulLoops),
             initialize: httpInitializer(consulLoops, policy, configuration, logger)
         )
         let dnsLoops = DNSLoops()
@@ -90,18 +87,10 @@ struct FrontEnds {
         )
         own.dnsAddresses = dns?.addresses["dns"] ?? ""
         let settings = own
-        for context in engine.loops.contexts {
-            try await context.loop.submit {
-                let replica = engine.loops.replica(on: context.loop)
-                zooKeeper.open(replica, on: context.loop)
-                consulLoops.open(replica, on: context.loop, settings, logger)
-                dnsLoops.open(
-                    replica,
-                    on: context.loop,
-                    settings: configuration.dns.settings,
-                    logger: logger
-                )
-            }.get()
+        try await engine.loops.onEach { replica, loop in
+            zooKeeper.open(replica, on: loop)
+            consulLoops.open(replica, on: loop, settings, logger)
+            dnsLoops.open(replica, on: loop, settings: configuration.dns.settings, logger: logger)
         }
         try await consulLoops.announce(on: engine.loops.contexts[0].loop)
         try await zooKeeperListener.accept()
@@ -265,5 +254,17 @@ struct FrontEnds {
             Task { respond(await admin.perform(request)) }
         }
         return settings
+    }
+}
+
+extension ClientLoops {
+    /// Runs `body` on one loop after the other.
+    fileprivate func onEach(
+        _ body: @escaping @Sendable (ReplicaHandle, any EventLoop) -> Void
+    ) async throws {
+        for context in contexts {
+            let loop = context.loop
+            try await loop.submit { body(self.replica(on: loop), loop) }.get()
+        }
     }
 }
