@@ -41,6 +41,8 @@ package struct DNSSettings: Sendable {
     package struct Access: Sendable {
         package var isEnabled = false
         package var allowsByDefault = true
+        /// As policies and identities name it.
+        fileprivate(set) var datacenter: ByteString = ""
         /// Secret IDs: the one for DNS, else the default one. With neither they are anonymous.
         package var dnsToken: ByteString = ""
         package var defaultToken: ByteString = ""
@@ -55,6 +57,7 @@ package struct DNSSettings: Sendable {
         guard let domain = ServedDomain(domain) else { return nil }
         self.datacenter = datacenter.lowercased
         self.domain = domain
+        access.datacenter = datacenter
     }
 
     /// Also answers for `alt_domain`.

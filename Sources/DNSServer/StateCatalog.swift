@@ -1,5 +1,6 @@
 import Bytes
 import Commands
+import ConsulACL
 import DNSProtocol
 import Logging
 import Replica
@@ -16,9 +17,12 @@ final class StateCatalog {
     private let logger: Logger
     /// `ReplicaHandle.stateGeneration` of the cached results.
     private var generation: UInt64 = 0
+    private var tokens: RightsCache
+    /// Those that the cached results were read with.
+    private var rights = Rights.all
     private var services: [ByteString: Remembered<CatalogAnswer>] = [:]
     private var byteCount = 0
-    /// All addresses that have a name.
+    /// All addresses that have a name, while the catalog has no index of them.
     private var owners: Remembered<[Address: DomainName]>?
 
     private struct Remembered<Value> {
@@ -38,6 +42,13 @@ final class StateCatalog {
         self.replica = replica
         self.settings = settings
         self.logger = logger
+        let access = settings.access
+        tokens = RightsCache(
+            scope: RightsScope(
+                datacenter: access.datacenter,
+                allowsByDefault: access.allowsByDefault
+            )
+        )
     }
 
     /// False while the state is corrupt, or older than Consul's `max_stale`.
@@ -65,28 +76,30 @@ final class StateCatalog {
         // A repaired state may have the same indexes.
         if generation != replica.stateGeneration {
             generation = replica.stateGeneration
+            tokens = RightsCache(scope: tokens.scope)
             forgetAll()
         }
-        guard let seesAll = try seesAll(view) else { return .failure }
-        guard seesAll else { return .nothing }
+        guard let current = try currentRights(view) else { return .failure }
+        if current !== rights {
+            if current != rights { forgetAll() }
+            rights = current
+        }
         switch question {
-        case .node(let name): return try view.node(name).map { .node($0.definition) } ?? .nothing
+        case .node(let name):
+            guard let node = try view.node(name), RowRights(rights).mayRead(node) else {
+                return .nothing
+            }
+            return .node(node.definition)
         case .service(let name): return try instances(of: name, view)
         case .owner(let address): return try owner(of: address, view)
         }
     }
 
-    /// Nil: the token is unknown.
-    private func seesAll(_ view: borrowing StateView) throws(StateError) -> Bool? {
-        let access = settings.access
-        guard access.isEnabled else { return true }
-        let isAnonymous = access.secret.bytes.isEmpty
-        let token =
-            isAnonymous
-            ? try view.token(accessor: TokenDefinition.anonymous)
-            : try view.token(secret: access.secret)
-        guard isAnonymous || token != nil else { return nil }
-        return access.allowsByDefault || token?.isManagement == true
+    /// Nil: the token is unknown, or has expired.
+    private func currentRights(_ view: borrowing StateView) throws(StateError) -> Rights? {
+        guard settings.access.isEnabled else { return .all }
+        let token = TokenName.secret(settings.access.secret)
+        return try tokens.resolve(token, at: replica.clock.wall(), in: view)?.rights
     }
 
     private func forgetAll() {
@@ -115,44 +128,21 @@ final class StateCatalog {
         let indexes = (try view.serviceIndex(name, withChecks: true), UInt64(0))
         let began = replica.clock.microseconds()
         if let known = services[name], known.holds(indexes, began) { return known.value }
-        let (entries, isSteady) = try entries(of: name, view)
-        let answer = CatalogAnswer(.service(entries), settings)
+        let records = try view.services(named: name)
+        let rows = RowRights(rights)
+        let instances = try view.instances(of: records.filter { rows.mayRead($0) })
+        let answer = CatalogAnswer(.service(instances.map { ServiceEntry($0) }), settings)
         // Names without instances are not cached: clients can invent any number, and each costs one
         // read.
-        guard !entries.isEmpty, isSteady else { return answer }
+        guard !records.isEmpty, instances.allSatisfy(\.isSteady) else { return answer }
         let remembered = Remembered(
             value: answer,
             indexes: indexes,
-            toldUntil: toldUntil(since: began, rows: entries.count),
+            toldUntil: toldUntil(since: began, rows: records.count),
             byteCount: answer.byteCount
         )
         store(remembered, of: name)
         return answer
-    }
-
-    /// - Returns: also whether every change to them raises the service's index. A check that still
-    ///   has a former name of the service raises that name's index instead.
-    private func entries(
-        of name: ByteString,
-        _ view: borrowing StateView
-    ) throws(StateError) -> (entries: [ServiceEntry], isSteady: Bool) {
-        let records = try view.services(named: name)
-        let checksByNode = try view.checks(concerning: records)
-        var entries: [ServiceEntry] = []
-        var isSteady = true
-        var node: NodeDefinition?
-        // The records are sorted by node.
-        for record in records {
-            if node?.name != record.node { node = try view.node(record.node)?.definition }
-            guard let node, let checks = checksByNode[record.node] else { continue }
-            let own = checks.of(service: record.definition.id)
-            if own.contains(where: { !$0.definition.serviceName.equalsIgnoringCase(name) }) {
-                isSteady = false
-            }
-            let statuses = (checks.ofNode + own).map(\.definition.status)
-            entries.append(ServiceEntry(node: node, service: record.definition, statuses: statuses))
-        }
-        return (entries, isSteady)
     }
 
     private func store(_ service: Remembered<CatalogAnswer>, of name: ByteString) {
@@ -174,11 +164,17 @@ final class StateCatalog {
         of address: Address,
         _ view: borrowing StateView
     ) throws(StateError) -> CatalogAnswer {
-        try allOwners(view)[address].map(CatalogAnswer.name) ?? .nothing
+        guard try view.isCatalogIndexed else {
+            return try allOwners(view)[address].map(CatalogAnswer.name) ?? .nothing
+        }
+        owners = nil
+        guard let owner = try view.owner(of: address, readableBy: rights) else { return .nothing }
+        let content = owner.service.map(CatalogContent.owningService) ?? .owningNode(owner.node)
+        return CatalogAnswer(content, settings)
     }
 
-    /// Reads all addresses at once, so that a query for an unknown one does not search the whole
-    /// catalog each time.
+    /// Below cluster level 3: reads all addresses at once, so that not each query searches the
+    /// whole catalog.
     private func allOwners(
         _ view: borrowing StateView
     ) throws(StateError) -> [Address: DomainName] {
@@ -193,14 +189,37 @@ final class StateCatalog {
             else { return }
             names[address] = settings.name(under: kind, name)
         }
+        let rows = RowRights(rights)
         let nodes = try view.nodes()
-        for node in nodes { add(node.definition.address, .node, node.definition.name) }
+        for node in nodes where rows.mayRead(node) {
+            add(node.definition.address, .node, node.definition.name)
+        }
         let services = try view.allServices()
-        for service in services {
+        for service in services where rows.mayRead(service) {
             add(service.definition.address, .service, service.definition.name)
         }
         let until = toldUntil(since: began, rows: nodes.count + services.count)
         owners = Remembered(value: names, indexes: indexes, toldUntil: until, byteCount: 0)
         return names
+    }
+}
+
+extension ServiceEntry {
+    fileprivate init(_ instance: ServiceInstance) {
+        self.init(
+            node: instance.node.definition,
+            service: instance.service.definition,
+            statuses: (instance.nodeChecks + instance.serviceChecks).map(\.definition.status)
+        )
+    }
+}
+
+extension ServiceInstance {
+    /// Whether every change to it raises its service's index. A check that still has a former name
+    /// of the service raises that name's index instead.
+    fileprivate var isSteady: Bool {
+        serviceChecks.allSatisfy {
+            $0.definition.serviceName.equalsIgnoringCase(service.definition.name)
+        }
     }
 }

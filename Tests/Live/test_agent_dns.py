@@ -162,6 +162,33 @@ def test_names_are_read_with_the_agents_token(secured, agent):
         machine.kill()
 
 
+def test_servers_and_agents_show_the_rows_that_the_token_may_read(secured, agent):
+    secret = "7d1e8c52-61b4-4b0e-8f3a-2c9d5e7a4b10"
+    server = secured(f"--acl-dns-token={secret}")
+    for name, number in (("open", 1), ("closed", 2)):
+        web = service("web", Address=f"10.0.1.{number}")
+        call("PUT", server, "catalog/register", node(name, f"10.0.0.{number}", web))
+    call("PUT", server, "catalog/register", node("open", "10.0.0.1", service("db", Address="10.0.2.1")))
+    policy = {"Name": "names", "Rules": 'node "open" { policy = "read" } service "web" { policy = "read" }'}
+    eventually(lambda: call("PUT", server, "acl/policy", policy, checked=False).ok)
+    token = call("PUT", server, "acl/token", {"SecretID": secret, "Policies": [{"Name": "names"}]}).json()
+    machine = agent(server, *DENYING, f"--acl-agent-token={MANAGEMENT}", f"--acl-dns-token={secret}",
+                    kind=AgentWithTokens)
+    # What is answered with this policy, and with one that reads everything.
+    counts = {"web.service.consul": (1, 2), "db.service.consul": (0, 1), "consul.service.consul": (0, 1),
+              "open.node.consul": (1, 1), "closed.node.consul": (0, 1), "consul NS": (0, 1), "-x 10.0.0.1": (1, 1),
+              "-x 10.0.0.2": (0, 1), "-x 10.0.1.1": (1, 1), "-x 10.0.1.2": (0, 1), "-x 10.0.2.1": (0, 1)}
+    everything = 'node_prefix "" { policy = "read" } service_prefix "" { policy = "read" }'
+    for column, rules in ((0, policy["Rules"]), (1, everything), (0, policy["Rules"])):
+        call("PUT", server, f"acl/policy/{token['Policies'][0]['ID']}", {**policy, "Rules": rules})
+        expected = {question: pair[column] for question, pair in counts.items()}
+        assert {question: len(answers(server, question)) for question in counts} == expected
+        eventually(lambda e=expected: {question: len(answers(machine, question)) for question in counts} == e, 60)
+    call("DELETE", server, f"acl/token/{token['AccessorID']}")
+    assert status(server, "web.service.consul") == "SERVFAIL"
+    eventually(lambda: status(machine, "web.service.consul") == "SERVFAIL", 60)
+
+
 def test_its_recursors_resolve_the_host_name_of_a_service(launch, agent):
     server = launch()
     call("PUT", server, "catalog/register", node("far", "db.example.test", service("db")))

@@ -47,10 +47,11 @@ package struct DNSConfiguration: Sendable {
         dns.addressAnswersMax = settings.number(.dnsAddressLimit)
         dns.addsMetadata = settings.bool(.dnsNodeMetaTxt)
         dns.isCompressed = !settings.bool(.dnsDisableCompression)
-        dns.allowsStale = settings.bool(.dnsAllowStale)
         let staleSeconds = settings.number(.dnsMaxStaleSeconds)
         dns.staleMillisecondsMax = staleSeconds == 0 ? nil : Int64(staleSeconds) * 1_000
         dns.usesCache = settings.bool(.dnsUseCache)
+        // As in Consul, the cache implies stale reads.
+        dns.allowsStale = settings.bool(.dnsAllowStale) || dns.usesCache
         let cachedSeconds = settings.number(.dnsCacheMaxAgeSeconds)
         dns.cachedMillisecondsMax = cachedSeconds == 0 ? nil : Int64(cachedSeconds) * 1_000
         dns.access.isEnabled = access.isEnabled
