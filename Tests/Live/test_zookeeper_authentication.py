@@ -86,7 +86,8 @@ def cli(server, *lines, login=None, **properties):
     done = subprocess.run(
         ["java", "-XX:TieredStopAtLevel=1", *(f"-D{name}={value}" for name, value in properties.items()),
          "-cp", CLASSPATH, "org.apache.zookeeper.ZooKeeperMain", "-server", server.zookeeper],
-        input="\n".join([*lines, "quit", ""]), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=90)
+        input="\n".join([*lines, "quit", ""]), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+        timeout=90, check=False)
     return done.stdout
 
 
