@@ -395,7 +395,8 @@ let package = Package(
             "ConsulServerTests",
             [
                 "ConsulServer", "ConsulProtocol", "VirtualReplica", "Replica", "Raft", "Commands",
-                "Bytes", "ServerMetrics", "ConsulACL", logging, nioCore, nioEmbedded,
+                "Bytes", "ServerMetrics", "ConsulACL", "Multiplexing", logging, nioCore,
+                nioEmbedded, nioHPACK, nioHTTP2,
             ]
         ),
         tests(

@@ -88,7 +88,7 @@ private final class Calls: Sendable {
     private static let open: Set<String> = [
         "/", "/livez", "/livez/x", "/readyz", "/readyz/x", "/v1/status/leader", "/v1/status/peers",
         "/v1/catalog/datacenters", "/v1/coordinate/datacenters", "/v1/acl/replication",
-        "/v1/internal/acl/authorize", "/v1/internal/acl/rights",
+        "/v1/internal/acl/authorize", "/v1/internal/acl/rights", "/v1/roost/agents/servers",
     ]
 
     @Test(arguments: ["", "unknown"])
@@ -113,7 +113,7 @@ private final class Calls: Sendable {
         let (node, session) = try populatedNode(allowsByDefault: true)
         for (method, path, body) in requests(session: session) {
             let response = try node.connect().ask(method, "\(path)?enable=true", body)
-            let isAdmin = path.hasPrefix("/v1/roost/") && path != "/v1/roost/agents/alive"
+            let isAdmin = path.hasPrefix("/v1/roost/") && !path.hasPrefix("/v1/roost/agents/")
             let isOfACLs = path.hasPrefix("/v1/acl/") && !Self.open.contains(path)
             let isDenied = isAdmin || isOfACLs || path == "/v1/snapshot"
             #expect((response.status == 403) == isDenied, "\(method) \(path)")

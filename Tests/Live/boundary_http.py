@@ -56,6 +56,7 @@ ROUTES = [
     ("GET PUT", "/v1/snapshot", "", "stale"),
     *[("PUT", f"/v1/roost/{path}", "", "member") for path in words(
         "members/remove members/promote members/demote members/refill leader/transfer level/raise")],
+    ("GET", "/v1/roost/agents/servers", "", ""),
     ("PUT", "/v1/roost/agents/alive", "", "node node-id"),
     ("GET PUT", "/v1/roost/log-level", "", "level duration"),
     ("GET", "/v1/roost/znodes", "", "path after depth limit"),

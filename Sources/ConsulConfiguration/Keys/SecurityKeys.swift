@@ -27,6 +27,10 @@ extension KeyGroup {
             flag: "auto_config.enabled auto_encrypt.tls"
         ),
         KeyGroup(
+            .combined(otherwise: "only a server admits agents"),
+            flag: "auto_encrypt.allow_tls"
+        ),
+        KeyGroup(
             .absent("certificates come from files"),
             text: "auto_config.intro_token auto_config.intro_token_file",
             texts: """
