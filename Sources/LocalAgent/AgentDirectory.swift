@@ -5,9 +5,10 @@ import Disk
 /// The agent's data directory, used by one process at a time.
 ///
 /// ```
-/// node-id        the node's UUID, as in Consul's data directory
-/// LOCK           held while an agent runs, as by a server in its own directory
-/// owned.json     see `OwnedEntries`
+/// node-id          the node's UUID, as in Consul's data directory
+/// LOCK             held while an agent runs, as by a server in its own directory
+/// owned.json       see `OwnedEntries`
+/// acl-tokens.json  see `AgentTokens`
 /// services/, checks/, checks/state/: see `FileChange`
 /// ```
 final class AgentDirectory: Sendable {

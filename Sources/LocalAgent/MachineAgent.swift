@@ -1,3 +1,4 @@
+import AgentState
 import Bytes
 import Commands
 import Console
@@ -19,7 +20,7 @@ import NIOPosix
 /// of the cluster, or repeat a request that may have been executed and is no read.
 ///
 /// Map: `AgentConfiguration` has the settings, `AgentLoop` connects the parts on one event loop.
-/// `State` is what was registered, and its files; `Catalog` the comparison with the servers, and
+/// `State` performs the effects of module AgentState, which decides on services, checks and
 /// heartbeats; `Servers` the choice of a server, and connections; `Sharing` equal reads and the
 /// cache; `HTTP` the clients; `Routes` the agent's own part of the API; `DNS` the DNS port and its
 /// reads; `AgentPorts` the listening sockets.
@@ -49,7 +50,7 @@ package struct MachineAgent: Sendable {
         let stored: StoredState
         let files = FileThread(directory.path)
         do {
-            stored = try StoredState.read(directory.path, configuration.limits)
+            stored = try StoredState.read(directory.path, limits: configuration.limits.state)
             try files.start()
         } catch { throw AgentError.directory(path: directory.path, reason: "\(error)") }
         let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
@@ -121,7 +122,7 @@ package struct MachineAgent: Sendable {
             return NIOLoopBound(agent, eventLoop: loop)
         }.get()
         let runner = CheckRunner(settings: runnerSettings, logger: logger) { check, result in
-            loop.execute { agent.value.report(check, result) }
+            loop.execute { agent.value.driver.report(result, of: check) }
         }
         _ = try await loop.submit { try agent.value.poller.open(on: loop) }.get().get()
         let ports = try await AgentPorts.open(configuration, for: agent, logger: logger)
@@ -184,7 +185,7 @@ package struct MachineAgent: Sendable {
     /// Removes the node from the catalog. If no server can be asked, it becomes critical instead.
     private func leave(_ parts: Parts) async {
         let done = parts.agent.eventLoop.makePromise(of: Void.self)
-        parts.agent.eventLoop.execute { parts.agent.value.leave { done.succeed(()) } }
+        parts.agent.eventLoop.execute { parts.agent.value.driver.leave { done.succeed(()) } }
         do { try await done.futureResult.get() } catch {
             logger.warning("failed to leave the catalog", metadata: ["error": "\(error)"])
         }

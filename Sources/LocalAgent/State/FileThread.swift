@@ -1,3 +1,4 @@
+import AgentState
 import Bytes
 import Disk
 import Synchronization
@@ -7,8 +8,8 @@ import Synchronization
 final class FileThread: Sendable {
     private struct Order: Sendable {
         var changes: [FileChange]
-        /// Called on the thread, with the first error.
-        var done: @Sendable (DiskError?) -> Void
+        /// Called on the thread, with the paths that failed and why.
+        var done: @Sendable ([String: String]) -> Void
     }
 
     private struct State {
@@ -29,7 +30,7 @@ final class FileThread: Sendable {
     }
 
     func start() throws(DiskError) {
-        for folder in FileChange.folders {
+        for folder in StoredState.folders {
             try FileSystem.makeDirectory("\(directory)/\(folder)")
         }
         let started = try BlockingThread(named: "roost-files") { self.run() }
@@ -43,7 +44,7 @@ final class FileThread: Sendable {
         thread.withLock { $0.take() }?.join()
     }
 
-    func write(_ changes: [FileChange], done: @escaping @Sendable (DiskError?) -> Void) {
+    func write(_ changes: [FileChange], done: @escaping @Sendable ([String: String]) -> Void) {
         state.withLock { $0.orders.append(Order(changes: changes, done: done)) }
         wakeup.signal()
     }
@@ -61,31 +62,50 @@ final class FileThread: Sendable {
         }
     }
 
-    private func write(_ changes: [FileChange]) -> DiskError? {
-        var first: DiskError?
-        for change in changes {
-            do throws(DiskError) { try write(change) } catch { first = first ?? error }
+    /// Changes in a row that are in one folder share its sync.
+    private func write(_ changes: [FileChange]) -> [String: String] {
+        var failures: [String: String] = [:]
+        var rest = changes[...]
+        while let folder = rest.first.map(folder(of:)) {
+            let group = rest.prefix { self.folder(of: $0) == folder }
+            rest = rest.dropFirst(group.count)
+            for change in group {
+                do throws(DiskError) { try write(change) } catch {
+                    failures[change.path] = "\(error)"
+                }
+            }
+            let written = group.filter { failures[$0.path] == nil }
+            do throws(DiskError) { try finish(written, in: folder) } catch {
+                for change in written { failures[change.path] = "\(error)" }
+            }
         }
-        return first
+        return failures
+    }
+
+    private func folder(of change: FileChange) -> String {
+        change.path.lastIndex(of: "/").map { "\(directory)/\(change.path[..<$0])" } ?? directory
     }
 
     private func write(_ change: FileChange) throws(DiskError) {
         let path = "\(directory)/\(change.path)"
-        let folder = path[..<(path.lastIndex(of: "/") ?? path.endIndex)]
-        switch (change.contents, change.isDurable) {
-        case (let contents?, true):
-            try FileSystem.replace(path, with: contents, in: String(folder))
-        case (let contents?, false):
-            let temporary = path + ".tmp"
-            do {
-                let file = try File(temporary, .replace)
-                try file.write(contents.rawSpan, at: 0)
-            }
-            try FileSystem.rename(temporary, to: path)
-        case (nil, let isDurable):
-            if try FileSystem.remove(path), isDurable {
-                try FileSystem.syncDirectory(String(folder))
-            }
+        guard let contents = change.contents else {
+            _ = try FileSystem.remove(path)
+            return
         }
+        let temporary = path + ".tmp"
+        do {
+            let file = try File(temporary, .replace)
+            try file.write(contents.rawSpan, at: 0)
+            if change.isDurable { try file.sync() }
+        }
+        try FileSystem.rename(temporary, to: path)
+    }
+
+    private func finish(_ written: [FileChange], in folder: String) throws(DiskError) {
+        if written.contains(where: \.isDurable) { try FileSystem.syncDirectory(folder) }
+        let formerPaths = written.flatMap(\.formerPaths)
+        guard !formerPaths.isEmpty else { return }
+        for path in formerPaths { _ = try FileSystem.remove("\(directory)/\(path)") }
+        try FileSystem.syncDirectory(folder)
     }
 }

@@ -1,10 +1,9 @@
 import Bytes
 import Commands
 import ConsulProtocol
-import FoundationEssentials
 import Testing
 
-@testable import LocalAgent
+@testable import AgentState
 
 @Suite struct LocalStateTests {
     private var state = LocalState.sample()
@@ -109,112 +108,5 @@ import Testing
         #expect(state.services.all.keys.sorted() == ["api", "web"])
         _ = state.configure([], [], now: .after(0))
         #expect(state.services.all.keys.sorted() == ["api"])
-    }
-}
-
-@Suite struct StoredStateTests {
-    private let folder: ScratchFolder
-    private let files: FileThread
-
-    init() throws {
-        folder = try ScratchFolder()
-        files = FileThread(folder.path)
-        try files.start()
-    }
-
-    /// Returns when the files are there.
-    private func write(_ changes: [FileChange]) {
-        files.write(changes) { #expect($0 == nil) }
-        files.stop()
-    }
-
-    private func read() throws -> StoredState {
-        try StoredState.read(folder.path, AgentLimits())
-    }
-
-    @Test func `a restart restores services, checks and results that still count`() throws {
-        var state = LocalState.sample()
-        var web = LocalService.named("web/1 ü", token: "secret")
-        web.definition.tags = ["blue"]
-        web.definition.metadata = [Metadatum(key: "k", value: "v")]
-        var changes = state.register(web, [.ttl("c", of: "web/1 ü")], now: .after(0))
-        changes += state.renew("c", .passing, "fine", now: .after(0)) ?? []
-        write(changes)
-
-        let stored = try read()
-        #expect(stored.damaged.isEmpty && stored.changes.isEmpty)
-        var restored = LocalState.sample()
-        _ = restored.restore(stored, [], [], now: .after(9_000))
-        let service = try #require(restored.services["web/1 ü"])
-        #expect(service.definition == web.definition.normalized)
-        #expect(service.token == "secret")
-        #expect(restored.checks["c"]?.definition.status == .passing)
-        #expect(restored.checks["c"]?.definition.ttlMilliseconds == 10_000)
-
-        var late = LocalState.sample()
-        _ = late.restore(stored, [], [], now: .after(11_000))
-        #expect(late.checks["c"]?.definition.status == .critical)
-    }
-
-    @Test func `the result of a probe counts until the machine is restarted`() throws {
-        let memory = CheckMemory(.alias("a", of: "web"), boot: "b1", now: .after(0))
-        let check = LocalCheck.alias("a", of: "web").definition
-        #expect(memory.holds(for: check, boot: "b1", now: .after(1_000_000)))
-        #expect(!memory.holds(for: check, boot: "b2", now: .after(0)))
-    }
-
-    @Test(arguments: [Int.min, -1, .max])
-    func `a stored result may expire at any time`(seconds: Int) throws {
-        let json = JSONValue.object([
-            JSONMember(name: "CheckID", value: .string("c")),
-            JSONMember(name: "Status", value: .string("passing")),
-            JSONMember(name: "Expires", value: .number("\(seconds)")),
-        ])
-        let memory = try #require(CheckMemory(json))
-        let check = CheckDefinition(node: "", id: "c", ttlMilliseconds: 1)
-        #expect(memory.holds(for: check, boot: "", now: .after(1)) == (seconds > 0))
-    }
-
-    @Test func `damaged files are named and left alone, and so is what the catalog has more`()
-        throws
-    {
-        write([FileChange(LocalService.named("web"))])
-        let path = "\(folder.path)/services/api.json"
-        try "{\"Token\":\"\",\"Serv".write(toFile: path, atomically: false, encoding: .utf8)
-        let stored = try read()
-        #expect(stored.services.map(\.definition.id) == ["web"])
-        #expect(stored.damaged.map(\.path) == ["services/api.json"])
-
-        var state = LocalState.sample()
-        _ = state.restore(stored, [], [], now: .after(0))
-        state.settleAll()
-        var rows = CatalogRows()
-        rows.node = .own
-        rows.services["api"] = LocalService.named("api").definition
-        state.compare(with: rows, own: .own)
-        #expect(state.removedServices.isEmpty)
-    }
-
-    @Test func `files of Consul's agent are taken over under Roost's names`() throws {
-        write([])
-        let service = """
-            {"Token":"","Service":{"ID":"redis1","Service":"redis","Tags":["primary"],"Address":"",
-            "Meta":null,"Port":8000,"Weights":{"Passing":1,"Warning":1},"EnableTagOverride":false,
-            "Proxy":{"MeshGateway":{},"Expose":{}},"Connect":{},"CreateIndex":0},"Source":"remote"}
-            """
-        let path = "\(folder.path)/services/3f1dc2"
-        try service.write(toFile: path, atomically: false, encoding: .utf8)
-        let stored = try read()
-        #expect(stored.services.map(\.definition.port) == [8000])
-        #expect(stored.changes.map(\.path) == ["services/redis1.json", "services/3f1dc2"])
-        #expect(stored.changes.map { $0.contents == nil } == [false, true])
-    }
-
-    @Test func `long IDs get file names that fit`() {
-        let id = ByteString(String(repeating: "ä", count: 400))
-        let other = ByteString(String(repeating: "ä", count: 401))
-        let path = FileChange.path("services", id)
-        #expect(path.utf8.count < 255)
-        #expect(path != FileChange.path("services", other))
     }
 }

@@ -1,10 +1,10 @@
 import Testing
 
-@testable import LocalAgent
+@testable import AgentState
 
 @Suite struct NodeTenureTests {
-    private func response(_ status: Int, _ text: String = "") -> OwnResponse {
-        OwnResponse(status: status, body: Array(text.utf8))
+    private func response(_ status: Int, _ text: String = "") -> CatalogResponse {
+        CatalogResponse(status: status, body: Array(text.utf8))
     }
 
     @Test(arguments: [

@@ -4,7 +4,7 @@ import ConsulProtocol
 import SeededRandom
 import Testing
 
-@testable import LocalAgent
+@testable import AgentState
 
 @Suite struct CheckTableTests {
     private let services: [ByteString] = ["a", "b", "c"]
@@ -55,7 +55,8 @@ import Testing
                     of: target,
                     on: "m1",
                     exists: exists,
-                    all.map(\.definition)
+                    checks: all.map(\.definition),
+                    outputBytesMax: 4_096
                 )
                 #expect(alias.definition.status == health.status, "step \(step)")
                 #expect(alias.definition.output == health.output, "step \(step)")

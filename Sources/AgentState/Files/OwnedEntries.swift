@@ -7,7 +7,7 @@ import ConsulProtocol
 /// ```
 /// owned.json   {"Services":["ID",...],"Checks":["ID",...]}
 /// ```
-struct OwnedEntries: Equatable {
+struct OwnedEntries: Equatable, Sendable {
     var services: Set<ByteString> = []
     var checks: Set<ByteString> = []
 

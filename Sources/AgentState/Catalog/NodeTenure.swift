@@ -2,7 +2,7 @@
 ///
 /// While they do not, it sends no heartbeats, makes no sessions and does not leave: servers of
 /// 0.6.0 would take all that for the other machine's.
-struct NodeTenure {
+package struct NodeTenure {
     enum Change: Equatable {
         case none
         case refused(reason: String)
@@ -10,10 +10,10 @@ struct NodeTenure {
     }
 
     /// Why the node's last registration was refused, and what to do about it.
-    private(set) var refusal: String?
+    package private(set) var refusal: String?
 
     /// Takes the response to a registration of the node itself.
-    mutating func registered(_ response: OwnResponse) -> Change {
+    mutating func registered(_ response: CatalogResponse) -> Change {
         if response.status == 200 { return refusal.take() == nil ? .none : .admitted }
         guard let reason = Self.conflict(in: response), reason != refusal else { return .none }
         refusal = reason
@@ -21,9 +21,10 @@ struct NodeTenure {
     }
 
     /// Nil unless the response says that another machine has the name or the ID.
-    static func conflict(in response: OwnResponse) -> String? {
+    static func conflict(in response: CatalogResponse) -> String? {
         // The state machine's own refusal is a 500, as in Consul.
-        guard [409, 500].contains(response.status), response.text.contains(" is reserved by node ")
+        guard response.status == 409 || response.status == 500,
+            response.text.contains(" is reserved by node ")
         else { return nil }
         let advice =
             response.text.hasPrefix("Node ID ")

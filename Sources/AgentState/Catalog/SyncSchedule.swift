@@ -1,13 +1,13 @@
 /// When the local state is compared with the whole catalog, beside each change that is written at
 /// once. Large clusters compare less often, and never all at once (agent/ae/ae.go).
 struct SyncSchedule {
-    private let limits: AgentLimits
+    private let limits: AgentStateLimits
     private let random: () -> UInt64
     /// Nodes in the catalog.
     var clusterSize = 1
     private var failures = 0
 
-    init(_ limits: AgentLimits, random: @escaping () -> UInt64) {
+    init(_ limits: AgentStateLimits, random: @escaping () -> UInt64) {
         self.limits = limits
         self.random = random
     }
@@ -48,13 +48,15 @@ struct SyncSchedule {
 
 /// Counts the elements of a JSON array while it arrives, so that a list of all nodes needs no
 /// memory.
-struct ElementCount {
-    private(set) var count = 0
+package struct ElementCount {
+    package private(set) var count = 0
     private var depth = 0
     private var isInString = false
     private var isEscaped = false
 
-    mutating func add(_ bytes: some Sequence<UInt8>) {
+    package init() {}
+
+    package mutating func add(_ bytes: some Sequence<UInt8>) {
         for byte in bytes {
             if isInString {
                 if isEscaped {

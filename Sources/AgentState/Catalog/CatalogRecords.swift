@@ -1,31 +1,31 @@
-import Bytes
-import Commands
-import ConsulProtocol
+package import Bytes
+package import Commands
+package import ConsulProtocol
 
 /// Reads records that a server, or an agent of another version, wrote. Unknown fields are ignored,
 /// and a field of another type counts as absent.
 extension JSONValue {
-    subscript(_ name: String) -> JSONValue? {
+    package subscript(_ name: String) -> JSONValue? {
         guard case .object(let members) = self else { return nil }
         return members.last { $0.name == name }?.value
     }
 
-    var text: ByteString? {
+    package var text: ByteString? {
         if case .string(let text) = self { text } else { nil }
     }
 
-    var integer: Int? {
+    package var integer: Int? {
         if case .number(let text) = self { Int(text) } else { nil }
     }
 
-    var isTrue: Bool { self == .bool(true) }
+    package var isTrue: Bool { self == .bool(true) }
 
-    var elements: [JSONValue] {
+    package var elements: [JSONValue] {
         if case .array(let elements) = self { elements } else { [] }
     }
 
     /// A `map[string]string`, sorted by key.
-    var pairs: [Metadatum] {
+    package var pairs: [Metadatum] {
         guard case .object(let members) = self else { return [] }
         return members.map { Metadatum(key: ByteString($0.name), value: $0.value.text ?? "") }
             .sorted { $0.key < $1.key }
@@ -33,7 +33,7 @@ extension JSONValue {
 }
 
 extension NodeDefinition {
-    init?(record json: JSONValue) {
+    package init?(record json: JSONValue) {
         guard let name = json["Node"]?.text else { return nil }
         self.init(
             id: json["ID"]?.text ?? "",
@@ -50,7 +50,7 @@ extension NodeDefinition {
 
 extension ServiceDefinition {
     /// `structs.NodeService`. Lists are never nil.
-    init?(record json: JSONValue) {
+    package init?(record json: JSONValue) {
         guard let id = json["ID"]?.text, !id.bytes.isEmpty, let name = json["Service"]?.text else {
             return nil
         }
@@ -105,7 +105,7 @@ extension ServiceDefinition {
 
 extension CheckDefinition {
     /// `structs.HealthCheck`, without its `Definition`.
-    init?(record json: JSONValue) {
+    package init?(record json: JSONValue) {
         guard let id = json["CheckID"]?.text, !id.bytes.isEmpty else { return nil }
         self.init(
             node: json["Node"]?.text ?? "",

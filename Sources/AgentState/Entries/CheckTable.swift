@@ -1,10 +1,10 @@
-import Bytes
+package import Bytes
 import Commands
 import ConsulProtocol
 
 /// The checks of this machine by their IDs, with indexes by which the work for one check does not
 /// grow with the number of the others.
-struct CheckTable {
+package struct CheckTable {
     private let node: ByteString
     private var entries = EntryTable<LocalCheck>()
     /// IDs by their service; "": the node.
@@ -20,10 +20,10 @@ struct CheckTable {
 
     init(node: ByteString) { self.node = node }
 
-    var all: [ByteString: LocalCheck] { entries.all }
+    package var all: [ByteString: LocalCheck] { entries.all }
     var firstUnsynced: LocalCheck? { entries.firstUnsynced }
 
-    subscript(id: ByteString) -> LocalCheck? {
+    package internal(set) subscript(id: ByteString) -> LocalCheck? {
         get { entries[id] }
         set {
             let old = entries[id]
@@ -62,14 +62,18 @@ struct CheckTable {
         if index[key]?.isEmpty == true { index[key] = nil }
     }
 
+    func namesake(of id: ByteString) -> ByteString? { entries.namesake(of: id) }
+
+    func ids(ofService id: ByteString) -> Set<ByteString> { byService[id] ?? [] }
+
     // MARK: Lists, sorted by ID
 
-    var sorted: [LocalCheck] { entries.sorted(all.keys) }
+    package var sorted: [LocalCheck] { entries.sorted(all.keys) }
 
-    func of(service id: ByteString) -> [LocalCheck] { entries.sorted(byService[id] ?? []) }
+    package func of(service id: ByteString) -> [LocalCheck] { entries.sorted(byService[id] ?? []) }
 
     /// Those that decide a service's health: its own and the node's.
-    func concerning(service id: ByteString) -> [LocalCheck] {
+    package func concerning(service id: ByteString) -> [LocalCheck] {
         entries.sorted((byService[id] ?? []).union(byService[""] ?? []))
     }
 

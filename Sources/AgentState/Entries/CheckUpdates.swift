@@ -15,7 +15,12 @@ extension LocalState {
         guard var check = checks[id], check.definition.ttlMilliseconds > 0 else { return nil }
         check.expiresAt = now.monotonic + check.definition.ttlMilliseconds
         checks[id] = check
-        return update(id, status, output, now: now)
+        let isNew = check.definition.status != status
+        let changes = update(id, status, output, now: now)
+        (check.definition.status, check.definition.output) = (status, output)
+        // An older status must not come back with a power failure.
+        let memory = CheckMemory(check, boot: boot, now: now)
+        return changes + [FileChange(memory, isDurable: isNew)]
     }
 
     /// Records a result. A new status or a first output is due in the catalog at once, another
@@ -40,28 +45,22 @@ extension LocalState {
         let hadStatus = check.definition.status == status
         let hadOutput = check.definition.output == output
         let isFirstOutput = check.definition.output.bytes.isEmpty && !hadOutput
-        if hadStatus, hadOutput {
-            guard check.needsStoring(now: now) else { return [] }
-        } else {
-            check.revision = nextRevision()
-            check.definition.status = status
-            check.definition.output = output
-        }
+        if hadStatus, hadOutput { return [] }
+        check.revision = nextRevision()
+        check.definition.status = status
+        check.definition.output = output
         if status != .critical { check.criticalSince = nil }
         if status == .critical, check.criticalSince == nil { check.criticalSince = now.monotonic }
-        if !hadStatus || isFirstOutput || !hadOutput && limits.outputMilliseconds == 0 {
+        if !hadStatus || isFirstOutput || limits.outputMilliseconds == 0 {
             check.isInSync = false
             check.outputDueAt = nil
-        } else if !hadOutput, check.outputDueAt == nil {
+        } else if check.outputDueAt == nil {
             let spread = Int64(random() % UInt64(limits.outputMilliseconds))
             check.outputDueAt = now.monotonic + limits.outputMilliseconds / 2 + spread
         }
-        // A new output of a probe is not worth a write: the next run finds it again.
-        let isStored = !hadStatus || check.needsStoring(now: now)
-        let memory = CheckMemory(check, boot: boot, now: now)
-        if isStored { check.storedUntil = memory.expires }
         checks[id] = check
-        return isStored ? [FileChange(memory)] : []
+        // A new output of a probe is not worth a write: the next run finds it again.
+        return hadStatus ? [] : [FileChange(CheckMemory(check, boot: boot, now: now))]
     }
 
     // MARK: Time
@@ -93,7 +92,7 @@ extension LocalState {
             }
             if let time = check.expiresAt, time <= now.monotonic {
                 checks[id]?.expiresAt = nil
-                let output = Self.expiryOutput(after: check.definition.output)
+                let output = LocalCheck.expiryOutput(after: check.definition.output)
                 result.changes += record(id, .critical, output, now: now)
             }
         }
@@ -126,13 +125,6 @@ extension LocalState {
         }
     }
 
-    /// The text of Consul's agent (checks/check.go).
-    private static func expiryOutput(after last: ByteString) -> ByteString {
-        let text = "TTL expired"
-        if last.bytes.isEmpty { return ByteString(text) }
-        return ByteString(Array("\(text) (last output before timeout follows): ".utf8) + last.bytes)
-    }
-
     // MARK: Aliases
 
     /// Gives alias checks the status of what they stand for, if that is on this node. An alias of
@@ -146,45 +138,14 @@ extension LocalState {
                     of: service,
                     on: node,
                     exists: service.bytes.isEmpty || services[service] != nil,
-                    checks.concerning(service: service).map(\.definition)
-                        .filter { $0.id != alias.definition.id }
+                    checks: checks.concerning(service: service).map(\.definition)
+                        .filter { $0.id != alias.definition.id },
+                    outputBytesMax: limits.http.checkOutputBytesMax
                 )
-                // Aliases of a node quote each other, and would grow with each pass.
-                let output = Array(result.output.bytes.prefix(limits.http.checkOutputBytesMax))
-                changes += record(alias.definition.id, result.status, ByteString(output), now: now)
+                changes += record(alias.definition.id, result.status, result.output, now: now)
             }
         }
         return changes
-    }
-}
-
-/// The health of a service with its node, as an alias check reports it (checks/alias.go).
-struct AliasedHealth: Equatable {
-    var status = CheckStatus.passing
-    var output: ByteString = "No checks found."
-
-    /// - Parameter checks: those of the node.
-    init(
-        of service: ByteString,
-        on node: ByteString,
-        exists: Bool,
-        _ checks: [CheckDefinition]
-    ) {
-        guard exists else {
-            status = .critical
-            output = ByteString("Service \(service) could not be found on node \(node)")
-            return
-        }
-        for check in checks where check.serviceID.bytes.isEmpty || check.serviceID == service {
-            guard check.status == .critical || check.status == .warning else {
-                if status == .passing { output = "All checks passing." }
-                continue
-            }
-            status = check.status
-            let name = Strconv.quoted(check.name.text)
-            output = ByteString("Aliased check \(name) failing: \(check.output)")
-            if status == .critical { return }
-        }
     }
 }
 
@@ -210,9 +171,14 @@ extension LocalCheck {
         return criticalSince.map { $0 + after }
     }
 
-    /// Whether its stored state ends soon. It is written twice in the time of a TTL, not with each
-    /// heartbeat.
-    fileprivate func needsStoring(now: Moment) -> Bool {
-        definition.ttlMilliseconds > 0 && storedUntil - now.wall < definition.ttlMilliseconds / 2
+    /// Whether a runner makes its results.
+    var isProbed: Bool { !["ttl", "alias", ""].contains(probe.type) }
+
+    /// The text of Consul's agent (checks/check.go).
+    static func expiryOutput(after last: ByteString) -> ByteString {
+        let text = Array("TTL expired".utf8)
+        if last.bytes.isEmpty { return ByteString(text) }
+        if last.bytes.starts(with: text) { return last }
+        return ByteString(text + Array(" (last output before timeout follows): ".utf8) + last.bytes)
     }
 }

@@ -3,7 +3,7 @@ import Commands
 import ConsulProtocol
 import Testing
 
-@testable import LocalAgent
+@testable import AgentState
 
 @Suite struct CatalogComparisonTests {
     private var state = LocalState.sample()
@@ -125,6 +125,8 @@ import Testing
         restarted.compare(with: try rows([Self.web], [Self.check("passing")]), own: .own)
         #expect(restarted.dueWrites() == [.removedService("web")])
         restarted.settleAll()
+        restarted.compare(with: try rows([], []), own: .own, forgets: false)
+        #expect(restarted.owned == OwnedEntries(services: ["web"], checks: ["c"]))
         restarted.compare(with: try rows([], []), own: .own)
         #expect(restarted.owned == OwnedEntries())
     }
@@ -132,8 +134,10 @@ import Testing
     @Test mutating func `a service that comes back without its check loses it`() throws {
         state.compare(with: CatalogRows(), own: .own)
         registerWeb()
+        state.settleAll()
         _ = state.deregisterService("web", now: .after(0))
         _ = state.register(.named("web"), now: .after(0))
+        #expect(state.dueWrites() == [.removedCheck("c"), .service("web")])
         state.compare(with: try rows([Self.web], [Self.check("passing")]), own: .own)
         #expect(state.dueWrites() == [.removedCheck("c")])
     }
@@ -179,7 +183,7 @@ import Testing
     }
 
     @Test func `failures are tried again soon at first`() {
-        var schedule = SyncSchedule(AgentLimits(), random: { 0 })
+        var schedule = SyncSchedule(AgentStateLimits(), random: { 0 })
         let pauses = (0..<6).map { _ in schedule.failed() }
         #expect(pauses == [1_000, 2_000, 4_000, 8_000, 15_000, 15_000])
         #expect(schedule.succeeded() == 60_000)
@@ -194,14 +198,22 @@ import Testing
     }
 
     @Test func `a heartbeat's response says what to do`() {
-        var state = HeartbeatState()
-        #expect(state.received(404, at: 0, ttl: 10) == .register)
-        #expect(state.received(404, at: 3, ttl: 10) == .none)
-        #expect(state.received(200, at: 6, ttl: 10) == .none)
-        #expect(state.received(nil, at: 9, ttl: 10) == .warn)
-        #expect(state.received(500, at: 12, ttl: 10) == .none)
-        #expect(state.received(200, at: 16, ttl: 10) == .compare)
-        #expect(state.received(404, at: 19, ttl: 10) == .register)
-        #expect(state.received(409, at: 22, ttl: 10) == .compare)
+        var state = Heartbeat()
+        func action(_ status: Int?, _ text: String = "", at time: Int64) -> Heartbeat.Action {
+            state.received(
+                CatalogResponse(status: status, body: Array(text.utf8)),
+                at: time,
+                ttl: 10
+            )
+        }
+        #expect(action(404, at: 0) == .register)
+        #expect(action(404, at: 3) == .none)
+        #expect(action(200, at: 6) == .none)
+        #expect(action(nil, at: 9) == .warn)
+        #expect(action(500, at: 12) == .none)
+        #expect(action(200, at: 16) == .compare)
+        #expect(action(404, "Unknown agent", at: 19) == .register)
+        #expect(action(404, "Unknown agent", at: 22) == .register)
+        #expect(action(409, at: 25) == .compare)
     }
 }

@@ -1,6 +1,6 @@
-import Bytes
+package import Bytes
 import Commands
-import ConsulProtocol
+package import ConsulProtocol
 
 /// What the catalog has of this node.
 struct CatalogRows: Equatable {
@@ -31,14 +31,13 @@ struct CatalogRows: Equatable {
 
 /// Compares the local state with the catalog: what differs is written, and what the agent has
 /// registered earlier is removed. Unlike Consul's agent, it leaves what others registered.
-///
-/// The rows may be a little old. Then something is written or removed once more, which changes
-/// nothing.
 extension LocalState {
-    static let serverService: ByteString = "consul"
+    package static let serverService: ByteString = "consul"
 
-    /// - Parameter own: this node's entry as it should be.
-    mutating func compare(with rows: CatalogRows, own: NodeDefinition) {
+    /// - Parameters:
+    ///   - own: this node's entry as it should be.
+    ///   - forgets: false while a late write may still add what is gone now.
+    mutating func compare(with rows: CatalogRows, own: NodeDefinition, forgets: Bool = true) {
         let liveness = rows.checks[CheckDefinition.ofAgent]
         isNodeInSync =
             rows.node.map { Self.isSame($0, own) } ?? false
@@ -48,10 +47,10 @@ extension LocalState {
         let kept = isForeign ? CatalogRows() : rows
         for id in services.all.keys { compare(service: id, with: kept.services[id]) }
         for id in checks.all.keys { compare(check: id, with: kept.checks[id]) }
-        if !isIncomplete { removeLeftovers(in: rows, isForeign: isForeign) }
+        if !isIncomplete { removeLeftovers(in: rows, isForeign: isForeign, forgets: forgets) }
     }
 
-    private mutating func removeLeftovers(in rows: CatalogRows, isForeign: Bool) {
+    private mutating func removeLeftovers(in rows: CatalogRows, isForeign: Bool, forgets: Bool) {
         var earlier = owned ?? Self.inherited(rows)
         if isForeign {
             // A refused agent writes nothing, so its removals would pile up.
@@ -67,14 +66,21 @@ extension LocalState {
             checks: Set(checks.all.filter(\.value.isConfigured).keys)
         )
         for id in earlier.services where services[id] == nil && rows.services[id] != nil {
-            removedServices[id] = removedServices[id] ?? ""
+            removedServices[id] = removedServices[id] ?? ServiceRemoval()
         }
         for id in earlier.checks where checks[id] == nil {
             guard let check = rows.checks[id] else { continue }
             left.checks.insert(id)
             // It goes with its service.
-            if removedServices[check.serviceID] != nil { continue }
-            removedChecks[id] = removedChecks[id] ?? ""
+            if removedServices[check.serviceID] != nil {
+                removedServices[check.serviceID]?.checks.insert(id)
+            } else {
+                removedChecks[id] = removedChecks[id] ?? ""
+            }
+        }
+        if !forgets, let owned {
+            left.services.formUnion(owned.services)
+            left.checks.formUnion(owned.checks)
         }
         left.services.formUnion(removedServices.keys)
         left.checks.formUnion(removedChecks.keys)
@@ -89,6 +95,19 @@ extension LocalState {
             services: Set(rows.services.keys).subtracting([serverService]),
             checks: Set(rows.checks.keys).subtracting([CheckDefinition.ofAgent])
         )
+    }
+
+    /// Bounds of the responses that list the services and the checks. JSON takes up to six bytes
+    /// for one.
+    var serviceBytes: Int {
+        services.all.values.reduce(0) { $0 + RegistrationBody.size(of: $1.definition) }
+    }
+
+    var checkBytes: Int {
+        checks.all.values.reduce(0) { sum, check in
+            let tagBytes = services[check.definition.serviceID]?.definition.tagBytes ?? 0
+            return sum + RegistrationBody.size(of: check.definition) + 6 * tagBytes
+        }
     }
 
     /// Other programs may add addresses or metadata of the node, which stay.
@@ -128,13 +147,13 @@ extension LocalCheck {
 }
 
 /// A server, as an instance of the service "consul".
-struct ServerRecord: Equatable {
+package struct ServerRecord: Equatable {
     /// Its ports are those of the servers in the configuration.
-    let host: String
+    package let host: String
 
     /// Nil if there is no address, or one of the server's own machine, where the agent would find
     /// itself.
-    init?(_ json: JSONValue) {
+    package init?(_ json: JSONValue) {
         let service = json["ServiceAddress"]?.text?.text ?? ""
         host = service.isEmpty ? json["Address"]?.text?.text ?? "" : service
         if host.isEmpty || host.hasPrefix("127.") || host == "::1" || host == "localhost" {

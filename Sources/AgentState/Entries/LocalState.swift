@@ -1,77 +1,81 @@
-import Bytes
-import Commands
-import ConsulProtocol
-
-/// The time in milliseconds.
-struct Moment: Equatable, Sendable {
-    /// Continues while the machine sleeps.
-    var monotonic: Int64
-    /// Since 1970.
-    var wall: Int64
-}
+package import Bytes
+package import Commands
+package import ConsulProtocol
 
 /// A service of this machine.
-struct LocalService: LocalEntry, Equatable {
-    var definition: ServiceDefinition
+package struct LocalService: LocalEntry, Equatable, Sendable {
+    package var definition: ServiceDefinition
     /// The secret that its catalog entries are written with; "": the agent's default.
-    var token: ByteString = ""
+    package var token: ByteString = ""
     /// From the configuration, and therefore not stored.
-    var isConfigured = false
+    package var isConfigured = false
     /// Whether the catalog has it as it is.
-    var isInSync = false
-    /// Grows with each change.
+    package var isInSync = false
+    /// That of the state at its last change.
     var revision = 0
+    /// The number of the client's request that defined it; 0: none of this process.
+    var registration = 0
 }
 
 /// A health check of this machine.
-struct LocalCheck: LocalEntry, Equatable {
+package struct LocalCheck: LocalEntry, Equatable, Sendable {
     /// Its status and output are the current ones.
-    var definition: CheckDefinition
-    var probe: CheckProbe
-    var token: ByteString = ""
-    var isConfigured = false
-    var isInSync = false
+    package var definition: CheckDefinition
+    package var probe: CheckProbe
+    package var token: ByteString = ""
+    package var isConfigured = false
+    package var isInSync = false
     var revision = 0
+    var registration = 0
+    /// Whether the catalog may have it under another service.
+    var hasMoved = false
     /// When a TTL check becomes critical; monotonic, as all times here.
     var expiresAt: Int64?
     var criticalSince: Int64?
     /// When a changed output is written to the catalog, if the status does not change before.
     var outputDueAt: Int64?
-    /// Until when the stored state of a TTL check counts.
-    var storedUntil: Int64 = 0
+}
+
+/// A service that the catalog may still have.
+struct ServiceRemoval {
+    /// Its registrant's; "": the agent's own.
+    var token: ByteString = ""
+    /// The catalog removes them with it.
+    var checks: Set<ByteString> = []
 }
 
 /// Services and checks that this machine's programs registered: what the catalog has to say of this
 /// node. Decides nothing about files, servers or timers; every change returns the files to write.
-struct LocalState {
-    let node: ByteString
-    let limits: AgentLimits
+package struct LocalState {
+    package let node: ByteString
+    let limits: AgentStateLimits
     /// The kernel's random ID of this boot.
     let boot: String
     let random: () -> UInt64
 
-    var services = EntryTable<LocalService>()
-    var checks: CheckTable
-    /// What the catalog may still have, with the token to remove it.
-    var removedServices: [ByteString: ByteString] = [:]
+    package internal(set) var services = EntryTable<LocalService>()
+    package internal(set) var checks: CheckTable
+    var removedServices: [ByteString: ServiceRemoval] = [:]
+    /// Checks that the catalog may still have, with the token to remove each.
     var removedChecks: [ByteString: ByteString] = [:]
     /// Nil until the first comparison, if no earlier process has stored them.
     var owned: OwnedEntries? { didSet { isOwnedStored = false } }
     private var isOwnedStored = true
     /// Whether the catalog has the node itself, alive.
-    var isNodeInSync = false
+    package internal(set) var isNodeInSync = false
     /// Whether a stored file could not be read. What the catalog has beyond this state may then be
     /// right, and is left alone.
     var isIncomplete = false
     /// Checks that came, went or were defined anew since `takeRedefinedChecks`.
     private var redefinedChecks: Set<ByteString> = []
-    private var revision = 0
+    /// Grows with each change.
+    private(set) var revision = 0
     /// Results from before the agent's start, until their checks are there.
     private var memories: [ByteString: CheckMemory] = [:]
 
     init(
         node: ByteString,
-        limits: AgentLimits = AgentLimits(),
+        limits: AgentStateLimits = AgentStateLimits(),
         boot: String = "",
         random: @escaping () -> UInt64 = { 0 }
     ) {
@@ -100,7 +104,7 @@ struct LocalState {
     }
 
     /// Sorted by ID.
-    var sortedServices: [LocalService] { services.sorted(services.all.keys) }
+    package var sortedServices: [LocalService] { services.sorted(services.all.keys) }
 
     // MARK: Services
 
@@ -114,16 +118,24 @@ struct LocalState {
         let id = service.definition.id
         var service = service
         service.revision = nextRevision()
-        if let old = services[id], old.definition == service.definition {
-            service.isInSync = old.isInSync
+        // A client's registration is always written: others may have removed the entry.
+        if service.isConfigured, let old = services[id], old.definition == service.definition {
+            service.isInSync = old.isInSync && old.token == service.token
+        }
+        var changes: [FileChange] = []
+        // Only the configuration has its way against an ID in another case.
+        if service.isConfigured, let other = services.namesake(of: id) {
+            changes += deregisterService(other, now: now)
         }
         services[id] = service
         checks.touch(id)
-        removedServices[id] = nil
+        if let removal = removedServices.removeValue(forKey: id) {
+            for check in removal.checks where checks[check] == nil {
+                removedChecks[check] = removal.token
+            }
+        }
         if service.isConfigured { owned?.services.insert(id) }
-        var changes: [FileChange] = [
-            service.isConfigured ? .removed(service: id) : FileChange(service)
-        ]
+        changes.append(service.isConfigured ? .removed(service: id) : FileChange(service))
         if replacesChecks {
             let kept = Set(given.map(\.definition.id))
             for check in checks.of(service: id) where !kept.contains(check.definition.id) {
@@ -154,13 +166,16 @@ struct LocalState {
     mutating func deregisterService(_ id: ByteString, now: Moment) -> [FileChange] {
         guard let service = services[id] else { return [] }
         services[id] = nil
-        removedServices[id] = service.token
+        removedServices[id] = ServiceRemoval(
+            token: service.token,
+            checks: checks.ids(ofService: id)
+        )
         owned?.services.insert(id)
         checks.touch(id)
         var changes = [FileChange.removed(service: id)]
         for check in checks.of(service: id) {
-            // The catalog removes them with the service.
             checks[check.definition.id] = nil
+            if check.hasMoved { removedChecks[check.definition.id] = check.token }
             redefinedChecks.insert(check.definition.id)
             owned?.checks.insert(check.definition.id)
             changes += FileChange.removed(check: check.definition.id)
@@ -170,7 +185,8 @@ struct LocalState {
 
     // MARK: Checks
 
-    /// A check that exists keeps its status and output.
+    /// A check that exists keeps its status and output. A client's registration begins its TTL
+    /// anew; the configuration's does not.
     mutating func register(_ given: LocalCheck, now: Moment) -> [FileChange] {
         var check = given
         let id = check.definition.id
@@ -180,32 +196,30 @@ struct LocalState {
             check.definition.serviceName = service.definition.name
             check.definition.serviceTags = service.definition.tags
         }
+        var changes: [FileChange] = []
+        if check.isConfigured, let other = checks.namesake(of: id) {
+            changes += deregisterCheck(other, now: now)
+        }
+        let ttl = check.definition.ttlMilliseconds
+        check.expiresAt = ttl > 0 ? now.monotonic + ttl : nil
         if let old = checks[id] {
-            check.definition.status = old.definition.status
-            check.definition.output = old.definition.output
-            check.criticalSince = old.criticalSince
-            check.outputDueAt = old.outputDueAt
-            check.isInSync = old.isInSync && old.definition == check.definition
-        } else if let memory = memories.removeValue(forKey: id),
-            memory.holds(for: check.definition, boot: boot, now: now)
-        {
-            check.definition.status = memory.status
-            check.definition.output = memory.output
+            check.succeed(old)
+        } else if let memory = memories.removeValue(forKey: id) {
+            check.recall(memory, boot: boot, now: now)
         }
         if check.definition.status == .critical, check.criticalSince == nil {
             check.criticalSince = now.monotonic
         }
-        let ttl = check.definition.ttlMilliseconds
-        check.expiresAt = ttl > 0 ? now.monotonic + ttl : nil
-        let memory = CheckMemory(check, boot: boot, now: now)
-        check.storedUntil = memory.expires
         checks[id] = check
-        removedChecks[id] = nil
+        // The catalog may have it under the service that it had.
+        if removedChecks.removeValue(forKey: id) != nil { checks[id]?.hasMoved = true }
         if check.isConfigured { owned?.checks.insert(id) }
         redefinedChecks.insert(id)
         if check.isAlias(on: node) { checks.touch(check.probe.aliasService) }
-        let changes = check.isConfigured ? FileChange.removed(check: id) : [FileChange(check)]
-        return changes + [FileChange(memory)] + refreshAliases(now: now)
+        changes.append(check.isConfigured ? .removed(definitionOf: id) : FileChange(check))
+        let memory = CheckMemory(check, boot: boot, now: now)
+        changes.append(FileChange(memory, isDurable: ttl > 0 && !check.isConfigured))
+        return changes + refreshAliases(now: now)
     }
 
     mutating func deregisterCheck(_ id: ByteString, now: Moment) -> [FileChange] {
@@ -226,20 +240,32 @@ struct LocalState {
         _ configuredChecks: [LocalCheck],
         now: Moment
     ) -> [FileChange] {
-        isIncomplete = !stored.damaged.isEmpty
+        isIncomplete = stored.damaged.contains(where: \.isDefinition)
         memories = stored.memories
         owned = stored.owned
-        for service in stored.services { _ = register(service, now: now) }
-        var changes: [FileChange] = []
-        for check in stored.checks where hasService(of: check) {
-            // The definition is there as it is; the result counts anew from now on.
-            changes += register(check, now: now).filter { !$0.isDurable }
+        for (id, service) in stored.services.sorted(by: { $0.key < $1.key }) {
+            services[id] = service
         }
-        changes += configure(configuredServices, configuredChecks, now: now)
+        var changes = stored.renames
+        // First, since stored checks may belong to them.
+        for service in configuredServices { changes += register(service, now: now) }
+        let configuredIDs = Set(configuredChecks.map(\.definition.id))
+        for (id, check) in stored.checks.sorted(by: { $0.key < $1.key }) {
+            if !hasService(of: check) {
+                // It would come back with the next service of that ID.
+                if !isIncomplete { changes += FileChange.removed(check: id) }
+            } else if !configuredIDs.contains(id) {
+                // Its files are there as they are.
+                _ = register(check, now: now)
+            }
+        }
+        for check in configuredChecks where hasService(of: check) {
+            changes += register(check, now: now)
+        }
         // What is left belongs to no check.
-        let leftovers = memories.keys.map { FileChange.removed(memory: $0) }
+        changes += memories.keys.sorted().map { FileChange.removed(memory: $0) }
         memories = [:]
-        return stored.changes + changes + leftovers
+        return changes
     }
 
     /// Replaces the definitions of the configuration.
@@ -267,8 +293,44 @@ struct LocalState {
     }
 
     /// The catalog refuses the check of a service that does not exist.
-    private func hasService(of check: LocalCheck) -> Bool {
+    func hasService(of check: LocalCheck) -> Bool {
         let id = check.definition.serviceID
         return id.bytes.isEmpty || services[id] != nil
+    }
+}
+
+extension LocalCheck {
+    /// Takes over from the check that it replaces.
+    fileprivate mutating func succeed(_ old: LocalCheck) {
+        definition.status = old.definition.status
+        definition.output = old.definition.output
+        criticalSince = old.criticalSince
+        outputDueAt = old.outputDueAt
+        hasMoved = old.hasMoved || old.definition.serviceID != definition.serviceID
+        guard isConfigured else { return }
+        isInSync = old.isInSync && old.definition == definition && old.token == token
+        if old.definition.ttlMilliseconds == definition.ttlMilliseconds {
+            expiresAt = old.expiresAt
+        }
+    }
+
+    /// Takes over from an earlier process. A heartbeat counts until its deadline; the result of a
+    /// probe until the machine is restarted, since the agent soon has a new one.
+    fileprivate mutating func recall(_ memory: CheckMemory, boot: String, now: Moment) {
+        let isSameBoot = !boot.isEmpty && boot == memory.boot
+        let ttl = definition.ttlMilliseconds
+        let left = min(memory.expires - now.wall, ttl)
+        if ttl == 0 {
+            guard isSameBoot, !probe.type.isEmpty else { return }
+            (definition.status, definition.output) = (memory.status, memory.output)
+        } else if left > 0 {
+            (definition.status, definition.output) = (memory.status, memory.output)
+            expiresAt = now.monotonic + left
+        } else if isSameBoot || !isConfigured {
+            // After a boot, a check of the configuration begins with the status that is given.
+            definition.status = .critical
+            definition.output = Self.expiryOutput(after: memory.output)
+            expiresAt = nil
+        }
     }
 }

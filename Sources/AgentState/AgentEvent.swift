@@ -1,0 +1,124 @@
+package import Bytes
+package import Commands
+package import ConsulProtocol
+
+/// What happens to an agent.
+package enum AgentEvent {
+    /// The first event.
+    case start(StoredState, AgentSettings)
+    case reload(AgentSettings)
+    /// Answered by one `AgentEffect.reply`.
+    case change(LocalChange, ReplyID)
+    /// A probe has a result.
+    case checked(ByteString, status: CheckStatus, output: ByteString)
+    case responded(RequestID, CatalogResponse)
+    /// The files of the last `AgentEffect.write` are written, but for these paths, each with why.
+    case stored(failures: [String: String])
+    /// The time of the last `AgentEffect.wake` has come.
+    case woke
+    /// Removes the node from the catalog. Answered by `AgentEffect.left`.
+    case leave
+    /// The last event.
+    case stop
+}
+
+/// The time in milliseconds.
+package struct Moment: Equatable, Sendable {
+    /// Continues while the machine sleeps.
+    package var monotonic: Int64
+    /// Since 1970.
+    package var wall: Int64
+
+    package init(monotonic: Int64, wall: Int64) {
+        self.monotonic = monotonic
+        self.wall = wall
+    }
+}
+
+/// What stays as it is until the process ends.
+package struct MachineIdentity {
+    var name: ByteString
+    var id: ByteString
+    var datacenter: ByteString
+    var address: String
+    var boot: String
+
+    /// - Parameters:
+    ///   - address: "": the one that this machine has towards the servers.
+    ///   - boot: the kernel's random ID of this boot.
+    package init(
+        name: ByteString,
+        id: ByteString,
+        datacenter: ByteString,
+        address: String,
+        boot: String
+    ) {
+        self.name = name
+        self.id = id
+        self.datacenter = datacenter
+        self.address = address
+        self.boot = boot
+    }
+}
+
+/// The part of the configuration that a reload replaces.
+package struct AgentSettings {
+    /// Each with its own token; "": none.
+    package var services: [(body: ServiceBody, token: ByteString)] = []
+    package var checks: [(body: CheckBody, token: ByteString)] = []
+    package var metadata: [Metadatum] = []
+    package var tokens = AgentTokens()
+    /// Whether tokens that are set by the API are stored.
+    package var persistsTokens = false
+
+    package init() {}
+}
+
+/// Names a client's change until it is answered.
+package struct ReplyID: Hashable, Sendable {
+    package let number: Int
+
+    package init(_ number: Int) { self.number = number }
+}
+
+/// What came of a `CatalogRequest`.
+package struct CatalogResponse: Equatable, Sendable {
+    /// Nil: no server responded, and the request may have been executed.
+    package var status: Int?
+    /// X-Consul-Index; 0: none.
+    package var index: UInt64 = 0
+    /// Without a status: the reason.
+    package var body: [UInt8]
+    /// In place of the body of `CatalogRequest.Kind.counted`.
+    package var elementCount = 0
+    /// This machine's, on the connection.
+    package var localAddress: String?
+
+    package init(status: Int?, body: [UInt8] = []) {
+        self.status = status
+        self.body = body
+    }
+
+    private static let textBytesMax = 500
+
+    var text: String { String(decoding: body.prefix(Self.textBytesMax), as: UTF8.self) }
+
+    /// For messages about a request that did not succeed.
+    var failureText: String { status.map { "HTTP \($0): \(text)" } ?? text }
+
+    /// Nil unless it is a success with JSON.
+    func json(_ limits: AgentStateLimits) -> JSONValue? {
+        guard status == 200 else { return nil }
+        return try? JSONParser.parse(body.rawSpan, depthMax: limits.http.jsonDepthMax)
+    }
+
+    /// Whether the servers take no request at present, whatever it is.
+    var isOutage: Bool {
+        guard let status else { return true }
+        let signs = [
+            "No cluster leader", "timed out", "agent is shutting down", "disk full", "rpc",
+        ]
+        return status == 429 || status == 503
+            || status == 500 && signs.contains(where: text.hasPrefix)
+    }
+}

@@ -1,0 +1,280 @@
+import Bytes
+package import Commands
+import ConsulProtocol
+
+/// All that an agent knows and decides: its services and checks, its tokens, what the catalog has
+/// of them, and whether the node is its own. Events go in, effects come out.
+///
+/// It must never read a clock, a file or a socket, and its effects never depend on the order of a
+/// dictionary: `roost agent` and the simulator perform them.
+///
+/// Map: `AgentEvent` and `AgentEffect` are its interface, `LocalChange` is what clients ask for,
+/// and `PendingReply` says when they are answered. `Entries` has the services and checks, `Files`
+/// their formats and the order of writing, `Catalog` the requests to the servers: comparisons,
+/// writes, heartbeats, aliases and the leave. `TokenStore` chooses among the tokens.
+package struct AgentMachine {
+    package internal(set) var state: LocalState
+    package internal(set) var tenure = NodeTenure()
+    let identity: MachineIdentity
+    let limits: AgentStateLimits
+    private var metadata: [Metadatum] = []
+    /// This machine's, towards the servers.
+    private var localAddress: String?
+    var tokenStore = TokenStore()
+    var files = FileQueue()
+    var sync: CatalogSync
+    var heartbeat = Heartbeat()
+    var aliases = RemoteAliases()
+    /// In the order of their arrival.
+    var replies: [PendingReply] = []
+    var phase = Phase.created
+    /// Of the event that is being handled.
+    private(set) var now = Moment(monotonic: 0, wall: 0)
+    private var requests: [RequestID: (purpose: Purpose, sentAt: Int64)] = [:]
+    private var requestCount = 0
+    private var wakesAt: Int64?
+    private var effects: [AgentEffect] = []
+
+    enum Phase {
+        case created, running
+        /// Waits for its last write, which would register the node again.
+        case leaving
+        /// Has asked the servers to remove the node.
+        case left
+        case stopped
+    }
+
+    /// Why a request was sent.
+    enum Purpose {
+        case comparison(CatalogSync.Step)
+        case write(CatalogWrite)
+        case heartbeat
+        case alias(ByteString, RemoteAliases.Part)
+        case leave, deregistration
+    }
+
+    package init(
+        _ identity: MachineIdentity,
+        limits: AgentStateLimits = AgentStateLimits(),
+        random: @escaping () -> UInt64
+    ) {
+        self.identity = identity
+        self.limits = limits
+        state = LocalState(node: identity.name, limits: limits, boot: identity.boot, random: random)
+        sync = CatalogSync(schedule: SyncSchedule(limits, random: random))
+    }
+
+    package var tokens: AgentTokens { tokenStore.current }
+    package var counts: SyncCounts { sync.counts }
+
+    /// The query parameter with which servers act only if the node is this agent's.
+    package var claim: String { "node-id=\(identity.id)" }
+
+    /// This node's entry in the catalog.
+    package var node: NodeDefinition {
+        let address = identity.address.isEmpty ? localAddress ?? "127.0.0.1" : identity.address
+        let segment = Metadatum(key: "consul-network-segment", value: "")
+        return NodeDefinition(
+            id: identity.id,
+            name: identity.name,
+            address: ByteString(address),
+            datacenter: identity.datacenter,
+            taggedAddresses: NodeAddress.tagged(address),
+            metadata: ([segment] + metadata).sorted { $0.key < $1.key }
+        )
+    }
+
+    // MARK: Events
+
+    /// - Returns: what to do, in this order.
+    package mutating func handle(_ event: AgentEvent, now: Moment) -> [AgentEffect] {
+        guard phase != .stopped else { return [] }
+        self.now = now
+        switch event {
+        case .start(let stored, let settings): start(from: stored, with: settings)
+        case .reload(let settings): reload(settings)
+        case .change(let change, let id): perform(change, for: id)
+        case .checked(let id, let status, let output): report(id, status: status, output: output)
+        case .responded(let id, let response): received(response, to: id)
+        case .stored(let failures): stored(failures: failures)
+        case .woke: woke()
+        case .leave: beginLeaving()
+        case .stop: stop()
+        }
+        if phase != .stopped { proceed() }
+        defer { effects = [] }
+        return effects
+    }
+
+    private mutating func start(from stored: StoredState, with settings: AgentSettings) {
+        phase = .running
+        for file in stored.damaged {
+            let message =
+                file.isDefinition
+                ? "ignored damaged file; register its service or check again, or remove it"
+                : "ignored damaged file"
+            log(.error, message, ["file": file.path, "reason": file.reason])
+        }
+        tokenStore = TokenStore(stored: stored.tokens)
+        let (services, checks) = adopt(settings)
+        store(state.restore(stored, services, checks, now: now))
+        // An earlier process may have left a write on its way.
+        sync.doubtsUntil = now.monotonic + limits.lateWriteMilliseconds
+        heartbeat.dueAt = now.monotonic + limits.heartbeatMilliseconds
+        compare()
+    }
+
+    private mutating func reload(_ settings: AgentSettings) {
+        let (services, checks) = adopt(settings)
+        store(state.configure(services, checks, now: now))
+        sync.rewritesNode = true
+        tokensChanged()
+    }
+
+    /// - Returns: the definitions of the configuration. Invalid ones are named and left out.
+    private mutating func adopt(_ settings: AgentSettings) -> ([LocalService], [LocalCheck]) {
+        metadata = settings.metadata
+        tokenStore.load(settings.tokens, persists: settings.persistsTokens)
+        let found = ConfiguredEntries(settings, limits: limits)
+        for ignored in found.ignored {
+            log(
+                .error,
+                "ignored invalid definition of the configuration",
+                [ignored.kind: ignored.name.text, "reason": ignored.reason]
+            )
+        }
+        return (found.services, found.checks)
+    }
+
+    /// What was refused for lack of a right may be allowed now.
+    mutating func tokensChanged() {
+        followAliases()
+        compare()
+    }
+
+    mutating func report(_ id: ByteString, status: CheckStatus, output: ByteString) {
+        guard let before = state.checks[id]?.definition.status else { return }
+        store(state.update(id, status, output, now: now))
+        guard before != status else { return }
+        log(.info, "check changed", ["check": id.text, "status": status.text.text])
+    }
+
+    private mutating func received(_ response: CatalogResponse, to id: RequestID) {
+        guard let (purpose, sentAt) = requests.removeValue(forKey: id) else { return }
+        localAddress = response.localAddress ?? localAddress
+        let milliseconds = now.monotonic - sentAt
+        if response.status == nil, milliseconds >= limits.silenceMilliseconds {
+            sync.isResponsive = false
+        }
+        switch purpose {
+        case .comparison(let step): compared(step, response: response)
+        case .write(let write): written(write, response: response, after: milliseconds)
+        case .heartbeat: heartbeatAnswered(response)
+        case .alias(let check, let part): aliasAnswered(check, part: part, response: response)
+        case .leave: leaveAnswered(response)
+        case .deregistration: finishLeaving(response)
+        }
+    }
+
+    private mutating func woke() {
+        wakesAt = nil
+        if isDue(state.nextDeadline) {
+            let result = state.advance(to: now)
+            for reaped in result.reaped {
+                log(
+                    .notice,
+                    "deregistered service that stayed critical",
+                    ["service": reaped.service.text, "check": reaped.check.text]
+                )
+            }
+            store(result.changes)
+        }
+        if isDue(files.retriesAt) { files.retryAll() }
+        if isDue(heartbeat.dueAt) { sendHeartbeat() }
+        if isDue(sync.comparesAt) { compare() }
+        if isDue(aliases.retriesAt) { retryAliases() }
+    }
+
+    private mutating func stop() {
+        phase = .stopped
+        for id in requests.keys.sorted() { cancel(id) }
+        let rest = files.takeQueued()
+        if !rest.isEmpty { emit(.write(rest)) }
+    }
+
+    /// Begins what the event has made possible.
+    private mutating func proceed() {
+        followChecks()
+        if let changes = files.takeBatch(now: now.monotonic) { emit(.write(changes)) }
+        continueSync()
+        continueLeaving()
+        sendReplies()
+        let times = [
+            state.nextDeadline, files.retriesAt, heartbeat.dueAt, sync.comparesAt, heldUntil,
+            aliases.retriesAt, replyDeadline,
+        ]
+        guard let time = times.compactMap({ $0 }).min(), time < wakesAt ?? .max else { return }
+        wakesAt = time
+        emit(.wake(at: time))
+    }
+
+    private mutating func followChecks() {
+        let ids = state.takeRedefinedChecks().sorted()
+        guard !ids.isEmpty else { return }
+        let probes = ids.compactMap { state.checks[$0] }.filter(\.isProbed)
+        emit(.run(probes, ending: ids.filter { state.checks[$0]?.isProbed != true }))
+        followAliases()
+    }
+
+    // MARK: Files
+
+    mutating func store(_ changes: [FileChange]) {
+        let owned = state.takeOwnedChange()
+        files.add(owned + changes)
+        // Each deregistration makes the file longer, until a comparison finds its entry gone.
+        sync.ownedChangeCount += owned.count
+        guard sync.ownedChangeCount >= limits.ownedChangesMax else { return }
+        sync.ownedChangeCount = 0
+        compare()
+    }
+
+    private mutating func stored(failures: [String: String]) {
+        if let (path, reason) = failures.min(by: { $0.key < $1.key }) {
+            log(
+                .error,
+                "failed to store a change",
+                ["error": reason, "file": path, "files": "\(failures.count)"]
+            )
+        }
+        for place in replies.indices { replies[place].stored(files.batch, failures: failures) }
+        files.finish(failures: failures, retryAt: now.monotonic + limits.retryMillisecondsMax)
+    }
+
+    // MARK: Effects
+
+    func isDue(_ time: Int64?) -> Bool { time ?? .max <= now.monotonic }
+
+    mutating func emit(_ effect: AgentEffect) { effects.append(effect) }
+
+    mutating func log(_ level: AgentNotice.Level, _ message: String, _ fields: [String: String]) {
+        emit(.log(AgentNotice(level: level, message: message, fields: fields)))
+    }
+
+    @discardableResult
+    mutating func send(_ request: CatalogRequest, for purpose: Purpose) -> RequestID {
+        requestCount += 1
+        let id = RequestID(requestCount)
+        requests[id] = (purpose, now.monotonic)
+        emit(.send(request, id))
+        return id
+    }
+
+    mutating func cancel(_ id: RequestID?) {
+        if let id, requests.removeValue(forKey: id) != nil { emit(.cancel(id)) }
+    }
+
+    /// A request of the agent itself, with its token.
+    func request(_ method: String, _ target: String) -> CatalogRequest {
+        CatalogRequest(method: method, target: target, token: tokens.own)
+    }
+}

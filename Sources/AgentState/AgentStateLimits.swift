@@ -1,0 +1,61 @@
+package import ConsulProtocol
+
+/// Limits and timings of an agent's state, with the values of Consul's agent where it has them.
+package struct AgentStateLimits: Sendable {
+    /// Of the HTTP API, which an agent and a server have in common.
+    package var http = ConsulLimits()
+
+    // MARK: Checks
+
+    /// `check_update_interval`: how long a check's new output waits here while its status stays.
+    package var outputMilliseconds: Int64 = 300_000
+    /// An agent that is later than this was paused, and could not hear its clients meanwhile.
+    package var pauseMilliseconds: Int64 = 1_000
+    /// How long an alias's query waits for a change, and the longest pause after it has failed.
+    package var aliasMilliseconds: Int64 = 60_000
+
+    // MARK: Liveness
+
+    /// The TTL of this node's `serfHealth` check.
+    package var livenessMilliseconds: Int64 = 10_000
+    /// How long a silent node stays in the catalog, as Consul's `reconnect_timeout`.
+    package var absenceMilliseconds: Int64 = 259_200_000
+
+    var heartbeatMilliseconds: Int64 { max(1, livenessMilliseconds / 3) }
+
+    // MARK: The catalog
+
+    /// Time between two comparisons with the catalog, in a cluster of up to `nodesPerInterval`.
+    package var syncMilliseconds: Int64 = 60_000
+    package var nodesPerInterval = 128
+    /// Changes of `OwnedEntries` after which the catalog is compared at once.
+    package var ownedChangesMax = 256
+    /// Pause after a failure: the first, and the longest.
+    package var retryMilliseconds: Int64 = 1_000
+    package var retryMillisecondsMax: Int64 = 15_000
+    /// How often the nodes of the cluster are counted.
+    package var countMilliseconds: Int64 = 3_600_000
+    /// How long after its timeout a write is still expected to arrive.
+    package var lateWriteMilliseconds: Int64 = 60_000
+    /// A long response has more time, at this speed.
+    package var bytesPerMillisecondMin = 1_000
+    /// A service takes checks along up to this size; the others are written one by one.
+    package var writeBytesMax = 524_288
+    /// Room in a write for the node, and for the output that a check will have.
+    package var reservedBytes = 65_536
+    /// The tags of a service times its checks: the catalog repeats them in each.
+    package var repeatedTagBytesMax = 16 << 20
+
+    // MARK: Waiting
+
+    /// How long a client waits for the catalog to have its change.
+    package var catalogWaitMilliseconds: Int64 = 5_000
+    /// After a request that was unanswered for so long, clients do not wait for the catalog.
+    package var silenceMilliseconds: Int64 = 500
+    /// How long the catalog, and a check's heartbeat, wait for the disk.
+    package var diskWaitMilliseconds: Int64 = 3_000
+    /// A change that is not on the disk after this time has failed.
+    package var storeMillisecondsMax: Int64 = 30_000
+
+    package init() {}
+}

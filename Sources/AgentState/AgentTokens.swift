@@ -1,0 +1,136 @@
+package import Bytes
+import ConsulProtocol
+
+/// Secrets of an agent's ACL tokens; "": none.
+package struct AgentTokens: Equatable, Sendable {
+    package enum Kind: Int, CaseIterable, Sendable {
+        case fallback, agent, recovery, replication, registration, dns
+
+        /// In /v1/agent/token/ and in `acl-tokens.json`; today's name is first.
+        var names: [String] {
+            switch self {
+            case .fallback: ["default", "acl_token"]
+            case .agent: ["agent", "acl_agent_token"]
+            case .recovery: ["agent_recovery", "agent_master", "acl_agent_master_token"]
+            case .replication: ["replication", "acl_replication_token"]
+            case .registration: ["config_file_service_registration"]
+            case .dns: ["dns", "dns_token"]
+            }
+        }
+
+        package init?(route: String) {
+            guard let kind = Self.allCases.first(where: { $0.names.contains(route) }) else {
+                return nil
+            }
+            self = kind
+        }
+    }
+
+    private var secrets = [ByteString](repeating: "", count: Kind.allCases.count)
+
+    package init(fallback: ByteString = "", agent: ByteString = "") {
+        self[.fallback] = fallback
+        self[.agent] = agent
+    }
+
+    /// As it was set.
+    package subscript(kind: Kind) -> ByteString {
+        get { secrets[kind.rawValue] }
+        set { secrets[kind.rawValue] = Self.trimmed(newValue) }
+    }
+
+    /// For clients that send none.
+    package var fallback: ByteString {
+        get { self[.fallback] }
+        set { self[.fallback] = newValue }
+    }
+
+    package var agent: ByteString {
+        get { self[.agent] }
+        set { self[.agent] = newValue }
+    }
+
+    /// Opens the agent's own routes without a server.
+    package var recovery: ByteString {
+        get { self[.recovery] }
+        set { self[.recovery] = newValue }
+    }
+
+    /// For the agent's own requests.
+    package var own: ByteString { orFallback(.agent) }
+
+    /// For DNS queries.
+    package var dns: ByteString {
+        get { orFallback(.dns) }
+        set { self[.dns] = newValue }
+    }
+
+    /// For an entry: its registrant's or a default, so that no program gets the agent's rights.
+    func token(given: ByteString, isConfigured: Bool) -> ByteString {
+        if !given.bytes.isEmpty { return given }
+        return isConfigured ? orFallback(.registration) : fallback
+    }
+
+    private func orFallback(_ kind: Kind) -> ByteString {
+        self[kind].bytes.isEmpty ? fallback : self[kind]
+    }
+
+    /// Files and variables often leave a blank or a line's end around a secret.
+    private static func trimmed(_ secret: ByteString) -> ByteString {
+        var rest = secret.bytes.drop { " \t\r\n".utf8.contains($0) }
+        while let last = rest.last, " \t\r\n".utf8.contains(last) { rest.removeLast() }
+        return ByteString(Array(rest))
+    }
+}
+
+/// ```
+/// acl-tokens.json   {"default":"...","agent":"...",...}, as Consul's
+/// ```
+extension AgentTokens {
+    static let path = "acl-tokens.json"
+
+    init?(_ json: JSONValue) {
+        guard case .object = json else { return nil }
+        self.init()
+        for kind in Kind.allCases {
+            self[kind] = kind.names.compactMap { json[$0]?.text }.first ?? ""
+        }
+    }
+
+    var contents: [UInt8] {
+        var json = JSONWriter()
+        json.beginObject()
+        for kind in Kind.allCases where !self[kind].bytes.isEmpty {
+            json.member(kind.names[0], self[kind])
+        }
+        json.endObject()
+        return json.bytes
+    }
+}
+
+/// Chooses between the tokens of the configuration and those of the API, as Consul does
+/// (agent/token): one of the API wins, until the next reload or, if it is stored, for good.
+struct TokenStore {
+    private(set) var current = AgentTokens()
+    /// What the file has.
+    private var stored: AgentTokens
+    private var persists = false
+
+    init(stored: AgentTokens = AgentTokens()) { self.stored = stored }
+
+    mutating func load(_ configured: AgentTokens, persists: Bool) {
+        self.persists = persists
+        current = configured
+        guard persists else { return }
+        for kind in AgentTokens.Kind.allCases where !stored[kind].bytes.isEmpty {
+            current[kind] = stored[kind]
+        }
+    }
+
+    mutating func set(_ kind: AgentTokens.Kind, to secret: ByteString) -> [FileChange] {
+        current[kind] = secret
+        guard persists else { return [] }
+        stored[kind] = secret
+        return [FileChange(stored)]
+    }
+}

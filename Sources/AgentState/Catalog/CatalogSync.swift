@@ -1,0 +1,297 @@
+import Bytes
+import Commands
+import ConsulProtocol
+
+/// Brings the catalog in line with the local state: each change at once, and everything at
+/// intervals (`SyncSchedule`), since others may write to the catalog too. One request is on its way
+/// at a time.
+struct CatalogSync {
+    enum Activity {
+        /// Before the first comparison, and after a failure. Nothing is written then: the first
+        /// response tells this machine's address, and later ones whether there is a server.
+        case paused
+        case comparing
+        /// Changes are written as they come.
+        case ready
+        /// An entry that reached the catalog before its file would, after a crash, look like
+        /// another's.
+        case holding(CatalogWrite, batch: Int)
+        case writing
+    }
+
+    /// The reads of a comparison, in their order.
+    enum Step {
+        case nodes, servers, services
+        case checks(services: JSONValue)
+
+        var readsRows: Bool {
+            switch self {
+            case .nodes, .servers: false
+            case .services, .checks: true
+            }
+        }
+    }
+
+    var schedule: SyncSchedule
+    var activity = Activity.paused
+    var comparesAt: Int64?
+    /// A comparison begins when the request on its way is done.
+    var isComparisonDue = false
+    /// Whether a client has cut the pause short.
+    var isHurried = false
+    /// Whether an entry was refused since the last comparison, for a reason that may pass.
+    var wasRefused = false
+    /// The agent's token may not write the node. Registrants' tokens may write their entries.
+    var skipsNode = false
+    /// The node is written even if a comparison finds no difference: that does not see all of it.
+    var rewritesNode = false
+    /// False from a long wait for the servers until their next success.
+    var isResponsive = true
+    /// Until then, a write that was given up may still arrive.
+    var doubtsUntil = Int64.min
+    var countedAt: Int64?
+    var ownedChangeCount = 0
+    var counts = SyncCounts()
+}
+
+package struct SyncCounts {
+    package internal(set) var comparisons: UInt64 = 0
+    package internal(set) var writes: UInt64 = 0
+    package internal(set) var failures: UInt64 = 0
+}
+
+// MARK: Comparing
+
+extension AgentMachine {
+    /// Compares with the whole catalog as soon as possible.
+    mutating func compare() {
+        sync.comparesAt = nil
+        sync.isComparisonDue = phase == .running
+        sync.isHurried = false
+    }
+
+    /// A client waits, and the servers may be back before the pause is over.
+    mutating func hurry() {
+        guard case .paused = sync.activity, !sync.isComparisonDue else { return }
+        sync.isComparisonDue = true
+        sync.isHurried = true
+    }
+
+    private mutating func beginComparison() {
+        (sync.activity, sync.isComparisonDue) = (.comparing, false)
+        // The interval depends on the cluster's size, which changes slowly.
+        let isCounted = sync.countedAt.map { now.monotonic - $0 < limits.countMilliseconds }
+        read(isCounted == true ? .servers : .nodes)
+    }
+
+    /// The node's own rows are read consistently: an older state that equals the local one would
+    /// hide a difference.
+    private mutating func read(_ step: CatalogSync.Step) {
+        let name = URLEscape.escapedPath(state.node.bytes)
+        var request = self.request("GET", "")
+        switch step {
+        case .nodes: (request.target, request.kind) = ("/v1/catalog/nodes?stale", .counted)
+        case .servers: request.target = "/v1/catalog/service/\(LocalState.serverService)?stale"
+        case .services:
+            request.target = "/v1/catalog/node-services/\(name)?consistent"
+            request.expectedBytes = state.serviceBytes
+        case .checks:
+            request.target = "/v1/health/node/\(name)?consistent"
+            request.expectedBytes = state.checkBytes
+        }
+        send(request, for: .comparison(step))
+    }
+
+    mutating func compared(_ step: CatalogSync.Step, response: CatalogResponse) {
+        guard phase == .running else { return }
+        // Rows may be too many to arrive in time; the reads before them have shown a server.
+        let isTooSlow = response.status == nil && step.readsRows
+        if response.isOutage, !isTooSlow { return failed(response.failureText, response: response) }
+        switch step {
+        case .nodes:
+            if response.status == 200 {
+                (sync.schedule.clusterSize, sync.countedAt) = (response.elementCount, now.monotonic)
+            }
+            read(.servers)
+        case .servers:
+            // Servers may have joined or left since the agent's start.
+            if let records = response.json(limits) { emit(.learnServers(records.elements)) }
+            read(.services)
+        case .services:
+            guard let services = response.json(limits) else { return skipComparison(response) }
+            read(.checks(services: services))
+        case .checks(let services):
+            guard let checks = response.json(limits),
+                let rows = CatalogRows(services: services, checks: checks)
+            else { return skipComparison(response) }
+            sync.counts.comparisons += 1
+            state.compare(with: rows, own: node, forgets: isDue(sync.doubtsUntil))
+            // Only a registration ends a refusal.
+            if tenure.refusal != nil || sync.rewritesNode { state.isNodeInSync = false }
+            if state.isNodeInSync { sendFirstHeartbeat() }
+            store([])
+            beginWriting()
+        }
+    }
+
+    /// Rows that cannot be read, as with too many of others, do not keep changes from the catalog.
+    private mutating func skipComparison(_ response: CatalogResponse) {
+        sync.counts.failures += 1
+        let reason = response.status == 200 ? "unexpected response" : response.failureText
+        log(.warning, "failed to compare with the catalog", ["reason": reason])
+        if sync.rewritesNode { state.isNodeInSync = false }
+        beginWriting()
+        sync.wasRefused = response.status != 403
+    }
+
+    private mutating func beginWriting() {
+        sync.activity = .ready
+        (sync.comparesAt, sync.isHurried, sync.wasRefused, sync.skipsNode) = (
+            nil, false, false, false
+        )
+    }
+
+    private mutating func failed(_ reason: String, response: CatalogResponse) {
+        sync.activity = .paused
+        sync.counts.failures += 1
+        // An election is worth waiting for, and so is a node that is registered again at once.
+        let isLost = response.status == 404 && !sync.skipsNode
+        if response.status == nil || !response.isOutage && !isLost { stopWaitingForCatalog() }
+        if sync.isHurried, sync.comparesAt != nil, !isAwaited { return }
+        let pause = isAwaited ? limits.retryMilliseconds : sync.schedule.failed()
+        sync.comparesAt = now.monotonic + pause
+        log(
+            .warning,
+            "failed to bring the catalog up to date, retrying",
+            ["reason": reason, "pause_ms": "\(pause)"]
+        )
+    }
+
+    private var isAwaited: Bool { replies.contains { !$0.subjects.isEmpty } }
+}
+
+// MARK: Writing
+
+extension AgentMachine {
+    /// When the disk counts as hanging; nil: it has nothing to do.
+    var diskStallsAt: Int64? { files.writingSince.map { $0 + limits.diskWaitMilliseconds } }
+
+    var heldUntil: Int64? {
+        if case .holding = sync.activity, phase == .running { diskStallsAt } else { nil }
+    }
+
+    mutating func continueSync() {
+        guard phase == .running else { return }
+        switch sync.activity {
+        case .comparing, .writing: break
+        case .holding(let write, let batch): offer(write, after: batch)
+        case .paused: if sync.isComparisonDue { beginComparison() }
+        case .ready where sync.isComparisonDue: beginComparison()
+        case .ready:
+            guard let write = state.nextWrite(node, skipsNode: sync.skipsNode) else {
+                return scheduleComparison()
+            }
+            offer(write, after: files.definitionBatch)
+        }
+    }
+
+    private mutating func scheduleComparison() {
+        if sync.wasRefused {
+            sync.wasRefused = false
+            sync.comparesAt = min(sync.comparesAt ?? .max, now.monotonic + sync.schedule.failed())
+        } else if sync.comparesAt == nil {
+            sync.comparesAt = now.monotonic + sync.schedule.succeeded()
+        }
+    }
+
+    private mutating func offer(_ write: CatalogWrite, after batch: Int) {
+        guard files.hasFinished(batch) || isDue(diskStallsAt) else {
+            return sync.activity = .holding(write, batch: batch)
+        }
+        sync.activity = .writing
+        var request = self.request("PUT", "\(write.path)?\(claim)")
+        request.body = write.body
+        request.token = token(of: write)
+        send(request, for: .write(write))
+    }
+
+    private func token(of write: CatalogWrite) -> ByteString {
+        switch write.subject {
+        case .service, .check: tokens.token(given: write.token, isConfigured: write.isConfigured)
+        case .node, .removedService, .removedCheck:
+            write.token.bytes.isEmpty ? tokens.own : write.token
+        }
+    }
+
+    mutating func written(_ write: CatalogWrite, response: CatalogResponse, after time: Int64) {
+        sync.activity = .ready
+        // A slow one may have been repeated at a second server.
+        if response.isOutage || time >= limits.silenceMilliseconds {
+            sync.doubtsUntil = now.monotonic + limits.lateWriteMilliseconds
+        }
+        guard phase == .running else { return }
+        if write.subject == .node {
+            log(tenure.registered(response))
+            if response.status == 200 { sync.rewritesNode = false }
+            if NodeTenure.conflict(in: response) != nil { return awaitVacancy() }
+        }
+        // With ACLs, servers say so if there is nothing to remove.
+        let isGone =
+            write.subject.isRemoval && response.status == 500 && response.text.hasPrefix("Unknown ")
+        if response.status == 200 || isGone {
+            sync.counts.writes += 1
+            sync.isResponsive = true
+            log(.info, "catalog updated", ["what": write.text])
+            state.settle(write)
+            delivered(write.subjects, revision: write.revision)
+        } else if response.status == 403, write.subject.isRemoval, token(of: write) != tokens.own {
+            // The registrant's token may have been deleted, as when its lease has ended.
+            var again = write
+            again.token = ""
+            offer(again, after: 0)
+        } else {
+            refused(write, response: response)
+        }
+    }
+
+    private mutating func refused(_ write: CatalogWrite, response: CatalogResponse) {
+        // Nothing else can be written while the node is missing or another's.
+        guard let status = response.status, !response.isOutage, status != 404, status != 409,
+            write.subject != .node || status == 403
+        else { return failed("\(write.text): \(response.failureText)", response: response) }
+        sync.counts.failures += 1
+        log(
+            .warning,
+            "catalog refused an update",
+            ["what": write.text, "status": "\(status)", "reason": response.text]
+        )
+        // Trying an entry again soon does not help against a missing right.
+        sync.wasRefused = sync.wasRefused || status != 403 || write.subject == .node
+        guard write.subject != .node else { return sync.skipsNode = true }
+        state.settle(write)
+        if [400, 403, 413].contains(status) {
+            takeBack(write, failure: .refused(status: status, text: response.text))
+        }
+    }
+
+    /// Asks again at the pace of heartbeats, to take over soon after the other machine is silent.
+    private mutating func awaitVacancy() {
+        sync.activity = .paused
+        sync.counts.failures += 1
+        sync.comparesAt = now.monotonic + limits.heartbeatMilliseconds
+        stopWaitingForCatalog()
+    }
+
+    private mutating func log(_ change: NodeTenure.Change) {
+        switch change {
+        case .none: break
+        case .refused(let reason):
+            log(
+                .error,
+                "another machine has this node; nothing is registered from here",
+                ["reason": reason]
+            )
+        case .admitted: log(.notice, "took over the node", [:])
+        }
+    }
+}

@@ -1,0 +1,248 @@
+import Bytes
+import Commands
+import ConsulProtocol
+
+/// A request that brings the catalog closer to the local state.
+struct CatalogWrite {
+    enum Subject: Hashable {
+        case node
+        case service(ByteString)
+        case check(ByteString)
+        case removedService(ByteString)
+        case removedCheck(ByteString)
+
+        var isRemoval: Bool {
+            switch self {
+            case .removedService, .removedCheck: true
+            case .node, .service, .check: false
+            }
+        }
+    }
+
+    var subject: Subject
+    var path = "/v1/catalog/register"
+    var body: [UInt8]
+    /// The secret of whoever registered it; "": the default.
+    var token: ByteString = ""
+    /// Whether it is an entry of the configuration, which has a default token of its own.
+    var isConfigured = false
+    /// That of the state when it was made.
+    var revision = 0
+    /// The checks that it contains.
+    var checks: [ByteString] = []
+
+    var subjects: [Subject] { [subject] + checks.map { .check($0) } }
+
+    /// For the log.
+    var text: String {
+        switch subject {
+        case .node: "node"
+        case .service(let id): "service \(id)"
+        case .check(let id): "check \(id)"
+        case .removedService(let id): "removal of service \(id)"
+        case .removedCheck(let id): "removal of check \(id)"
+        }
+    }
+}
+
+extension LocalState {
+    /// The next difference that is known: the node first, then removals, services with their
+    /// checks, and the other checks. Nil: there is none.
+    func nextWrite(_ own: @autoclosure () -> NodeDefinition, skipsNode: Bool = false)
+        -> CatalogWrite?
+    {
+        var next: CatalogWrite?
+        if !isNodeInSync, !skipsNode {
+            next = write(own())
+        } else if let (id, removed) = removedServices.min(by: { $0.key < $1.key }) {
+            next = removal(.removedService(id), field: "ServiceID", id: id, token: removed.token)
+        } else if let (id, token) = removedChecks.min(by: { $0.key < $1.key }) {
+            next = removal(.removedCheck(id), field: "CheckID", id: id, token: token)
+        } else if let service = services.firstUnsynced {
+            next = write(service, own())
+        } else if let check = checks.firstUnsynced {
+            next = write(check, own())
+        }
+        next?.revision = revision
+        return next
+    }
+
+    /// Whether it is still to be written.
+    func isDue(_ subject: CatalogWrite.Subject) -> Bool {
+        switch subject {
+        case .node: !isNodeInSync
+        case .service(let id): services[id]?.isInSync == false
+        case .check(let id): checks[id]?.isInSync == false
+        case .removedService(let id): removedServices[id] != nil
+        case .removedCheck(let id): removedChecks[id] != nil
+        }
+    }
+
+    private func write(_ own: NodeDefinition) -> CatalogWrite {
+        let check = Self.liveness(of: node, limits)
+        let body = RegistrationBody(node: own, updatesNode: true, checks: [check])
+        return CatalogWrite(subject: .node, body: body.json)
+    }
+
+    /// The check by which the servers' leader notices that this node is silent: its TTL is renewed
+    /// by heartbeats, and after a long silence the node is deregistered.
+    static func liveness(of node: ByteString, _ limits: AgentStateLimits) -> CheckDefinition {
+        var probe = CheckProbe()
+        probe.ttl = GoDuration(milliseconds: limits.livenessMilliseconds)
+        probe.deregisterAfter = GoDuration(milliseconds: limits.absenceMilliseconds)
+        return CheckDefinition(
+            node: node,
+            id: CheckDefinition.ofAgent,
+            name: "Serf Health Status",
+            status: .passing,
+            output: "Agent alive and reachable",
+            definition: probe.definitionJSON()
+        )
+    }
+
+    /// A service takes along those of its checks that are written with the same token, and fit.
+    private func write(_ service: LocalService, _ own: NodeDefinition) -> CatalogWrite {
+        let id = service.definition.id
+        var room = limits.writeBytesMax - RegistrationBody.size(of: service.definition)
+        var due: [CheckDefinition] = []
+        for check in checks.of(service: id) where !check.isInSync {
+            guard check.token == service.token, check.isConfigured == service.isConfigured else {
+                continue
+            }
+            room -= RegistrationBody.size(of: check.definition)
+            if room < 0 { break }
+            due.append(check.definition)
+        }
+        return CatalogWrite(
+            subject: .service(id),
+            body: RegistrationBody(node: own, service: service.definition, checks: due).json,
+            token: service.token,
+            isConfigured: service.isConfigured,
+            checks: due.map(\.id)
+        )
+    }
+
+    private func write(_ check: LocalCheck, _ own: NodeDefinition) -> CatalogWrite {
+        CatalogWrite(
+            subject: .check(check.definition.id),
+            body: RegistrationBody(node: own, checks: [check.definition]).json,
+            token: check.token,
+            isConfigured: check.isConfigured,
+            checks: [check.definition.id]
+        )
+    }
+
+    private func removal(
+        _ subject: CatalogWrite.Subject,
+        field: String,
+        id: ByteString,
+        token: ByteString
+    ) -> CatalogWrite {
+        var json = JSONWriter()
+        json.beginObject()
+        json.member("Node", node)
+        json.member(field, id)
+        json.endObject()
+        return CatalogWrite(
+            subject: subject,
+            path: "/v1/catalog/deregister",
+            body: json.bytes,
+            token: token
+        )
+    }
+
+    /// The catalog has what was written, or refuses it for good, so that it is not tried again
+    /// before the next comparison. What changed meanwhile is still due.
+    mutating func settle(_ write: CatalogWrite) {
+        switch write.subject {
+        case .node: isNodeInSync = true
+        case .removedService(let id): removedServices[id] = nil
+        case .removedCheck(let id): removedChecks[id] = nil
+        case .service(let id):
+            if services[id]?.revision ?? .max <= write.revision { services[id]?.isInSync = true }
+        case .check: break
+        }
+        for id in write.checks {
+            guard var check = checks[id], check.revision <= write.revision else { continue }
+            (check.isInSync, check.hasMoved, check.outputDueAt) = (true, false, nil)
+            checks[id] = check
+        }
+    }
+}
+
+/// The body of /v1/catalog/register.
+struct RegistrationBody {
+    var node: NodeDefinition
+    /// Otherwise the node is only written if the catalog lacks it.
+    var updatesNode = false
+    var service: ServiceDefinition?
+    var checks: [CheckDefinition] = []
+
+    var json: [UInt8] {
+        var json = JSONWriter(reserving: 1_024)
+        json.beginObject()
+        json.member("Datacenter", node.datacenter)
+        json.member("ID", node.id)
+        json.member("Node", node.name)
+        json.member("Address", node.address)
+        Self.pairs(
+            "TaggedAddresses",
+            (node.taggedAddresses ?? []).map { ($0.name, $0.address) },
+            &json
+        )
+        Self.pairs("NodeMeta", (node.metadata ?? []).map { ($0.key, $0.value) }, &json)
+        json.member("SkipNodeUpdate", !updatesNode)
+        if let service {
+            json.name("Service")
+            json.entry(service)
+        }
+        if !checks.isEmpty {
+            json.name("Checks")
+            json.beginArray()
+            for check in checks { json.entry(check) }
+            json.endArray()
+        }
+        json.endObject()
+        return json.bytes
+    }
+
+    static func size(of service: ServiceDefinition) -> Int {
+        var json = JSONWriter()
+        json.entry(service)
+        return json.bytes.count
+    }
+
+    static func size(of check: CheckDefinition) -> Int {
+        var json = JSONWriter()
+        json.entry(check)
+        return json.bytes.count
+    }
+
+    private static func pairs(
+        _ name: String,
+        _ pairs: [(ByteString, ByteString)],
+        _ json: inout JSONWriter
+    ) {
+        json.name(name)
+        json.beginObject()
+        for (key, value) in pairs {
+            json.name(escaping: key)
+            json.string(value)
+        }
+        json.endObject()
+    }
+}
+
+/// Entries as they are sent and stored.
+extension JSONWriter {
+    mutating func entry(_ definition: ServiceDefinition) {
+        service(ServiceRecord(node: "", definition: definition, createIndex: 0, modifyIndex: 0))
+    }
+
+    /// Without the tags, which its reader takes from the service.
+    mutating func entry(_ definition: CheckDefinition) {
+        var record = CheckRecord(definition: definition, createIndex: 0, modifyIndex: 0)
+        record.definition.serviceTags = nil
+        check(record)
+    }
+}

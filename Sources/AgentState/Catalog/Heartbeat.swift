@@ -1,0 +1,82 @@
+import Bytes
+import ConsulProtocol
+
+/// Tells the servers that this machine is alive, three times in the TTL of its `serfHealth` check.
+struct Heartbeat {
+    enum Action: Equatable {
+        case none
+        case warn
+        /// The node is not in the catalog.
+        case register
+        /// The node was silent for so long that the servers called it critical, or is another's.
+        case compare
+    }
+
+    /// Nil while one is on its way, and after the leave.
+    var dueAt: Int64?
+    /// The last one.
+    var request: RequestID?
+    private var succeededAt: Int64?
+    private var isUnknown = false
+    private var hasFailed = false
+
+    mutating func received(_ response: CatalogResponse, at now: Int64, ttl: Int64) -> Action {
+        switch response.status {
+        case 200:
+            let isLate = succeededAt.map { now - $0 >= ttl } ?? hasFailed
+            (succeededAt, isUnknown, hasFailed) = (now, false, false)
+            return isLate ? .compare : .none
+        case 404:
+            // Servers that know no heartbeats give no reason, and are sent one registration.
+            defer { isUnknown = response.body.isEmpty }
+            return isUnknown ? .none : .register
+        case 409: return .compare
+        default:
+            defer { hasFailed = true }
+            return hasFailed ? .none : .warn
+        }
+    }
+}
+
+extension AgentMachine {
+    /// After a restart, most of the node's TTL may be over.
+    mutating func sendFirstHeartbeat() {
+        if heartbeat.request == nil { sendHeartbeat() }
+    }
+
+    mutating func sendHeartbeat() {
+        guard tenure.refusal == nil else {
+            return heartbeat.dueAt = now.monotonic + limits.heartbeatMilliseconds
+        }
+        let name = URLEscape.escapedQuery(state.node.bytes)
+        var request = self.request("PUT", "/v1/roost/agents/alive?node=\(name)&\(claim)")
+        request.kind = .urgent
+        // So that a second server can be told within the same interval.
+        request.timeoutMilliseconds = limits.heartbeatMilliseconds / 2
+        heartbeat.dueAt = nil
+        heartbeat.request = send(request, for: .heartbeat)
+    }
+
+    mutating func heartbeatAnswered(_ response: CatalogResponse) {
+        heartbeat.dueAt = now.monotonic + limits.heartbeatMilliseconds
+        switch heartbeat.received(response, at: now.monotonic, ttl: limits.livenessMilliseconds) {
+        case .none: break
+        case .warn:
+            log(
+                .warning,
+                "servers do not take heartbeats; this node will be critical",
+                ["response": response.failureText]
+            )
+        case .register where state.isNodeInSync:
+            log(.notice, "servers do not know this node; registering it", [:])
+            (state.isNodeInSync, sync.rewritesNode) = (false, true)
+            compare()
+        case .register: hurry()
+        case .compare: compare()
+        }
+        guard response.status == 200 else { return }
+        sync.isResponsive = true
+        // The servers are back, so what is due need not wait for the end of a pause.
+        if case .paused = sync.activity, state.nextWrite(node) != nil { hurry() }
+    }
+}

@@ -1,0 +1,51 @@
+import Bytes
+import ConsulProtocol
+
+/// Removes the node from the catalog, with all that it has there.
+extension AgentMachine {
+    mutating func beginLeaving() {
+        guard phase == .running else { return }
+        phase = .leaving
+        (heartbeat.dueAt, sync.comparesAt) = (nil, nil)
+        cancel(heartbeat.request)
+        stopWaitingForCatalog()
+    }
+
+    mutating func continueLeaving() {
+        guard phase == .leaving else { return }
+        if case .writing = sync.activity { return }
+        phase = .left
+        if let reason = tenure.refusal { return leaveNothing(reason: reason) }
+        let name = URLEscape.escapedPath(state.node.bytes)
+        var request = self.request("PUT", "/v1/agent/force-leave/\(name)?\(claim)")
+        request.kind = .urgent
+        send(request, for: .leave)
+    }
+
+    /// The servers show it as one that left. Older ones only know how to deregister it.
+    mutating func leaveAnswered(_ response: CatalogResponse) {
+        if response.status == 200 { return finishLeaving(response) }
+        if response.status == 409 { return leaveNothing(reason: response.text) }
+        var json = JSONWriter()
+        json.beginObject()
+        json.member("Node", state.node)
+        json.endObject()
+        var request = self.request("PUT", "/v1/catalog/deregister?\(claim)")
+        (request.body, request.kind) = (json.bytes, .urgent)
+        send(request, for: .deregistration)
+    }
+
+    mutating func finishLeaving(_ response: CatalogResponse) {
+        if response.status == 200 {
+            log(.notice, "left the catalog", [:])
+        } else {
+            log(.warning, "failed to leave the catalog", ["result": response.failureText])
+        }
+        emit(.left)
+    }
+
+    private mutating func leaveNothing(reason: String) {
+        log(.notice, "node is another machine's, and stays in the catalog", ["reason": reason])
+        emit(.left)
+    }
+}

@@ -1,0 +1,162 @@
+import Bytes
+import Commands
+import ConsulProtocol
+
+/// A file to write or to remove in the data directory.
+///
+/// The folders and the JSON are those of Consul's agent, so that an agent that is started on the
+/// data directory of a Consul client takes its services over:
+///
+/// ```
+/// services/ID       {"Token":"...","Service":{structs.NodeService},"Source":"remote"}
+/// checks/ID         {"Token":"...","Check":{structs.HealthCheck},"ChkType":{structs.CheckType},
+///                    "Source":"remote"}
+/// checks/state/ID   {"CheckID":"...","Output":"...","Status":"...","Expires":SECONDS,
+///                    "ExpiresMilliseconds":MILLISECONDS,"Boot":"..."}
+/// ```
+/// Consul names the files by a hash, Roost by the escaped ID.
+package struct FileChange: Equatable, Sendable {
+    /// In the order of writing. After a crash between two files, an entry is still named in one,
+    /// and no service lacks a check that it was registered with.
+    enum Role: Comparable, Sendable { case top, removedService, memory, check, service }
+
+    /// Relative to the data directory.
+    package let path: String
+    /// Nil: the file is removed.
+    package let contents: [UInt8]?
+    /// Whether it must be synced. A check's heartbeats are written too often for that; they survive
+    /// a crash of the agent, not of the machine.
+    package private(set) var isDurable = true
+    /// Files of the same entry in the same folder, under names that another program chose. They are
+    /// removed once the disk has this change.
+    package internal(set) var formerPaths: [String] = []
+    let role: Role
+
+    static let serviceFolder = "services"
+    static let checkFolder = "checks"
+    static let memoryFolder = "checks/state"
+
+    private init(_ role: Role, path: String, contents: [UInt8]?, isDurable: Bool = true) {
+        self.role = role
+        self.path = path
+        self.contents = contents
+        self.isDurable = isDurable
+    }
+
+    init(_ service: LocalService) {
+        var json = JSONWriter()
+        json.beginObject()
+        json.member("Token", service.token)
+        json.name("Service")
+        json.entry(service.definition)
+        json.member("Source", Self.source)
+        json.endObject()
+        self.init(.service, path: Self.path(service: service.definition.id), contents: json.bytes)
+    }
+
+    init(_ check: LocalCheck) {
+        var json = JSONWriter()
+        json.beginObject()
+        json.member("Token", check.token)
+        json.name("Check")
+        json.entry(check.definition)
+        json.name("ChkType")
+        let probe = check.probe.definitionJSON()
+        // Consul takes an empty one for a check that is invalid.
+        if probe.isEmpty { json.null() } else { json.raw(probe) }
+        json.member("Source", Self.source)
+        json.endObject()
+        self.init(.check, path: Self.path(check: check.definition.id), contents: json.bytes)
+    }
+
+    /// Without it, Consul would run a client's script as one of its own files.
+    private static let source: ByteString = "remote"
+
+    init(_ owned: OwnedEntries) {
+        self.init(.top, path: OwnedEntries.path, contents: owned.contents)
+    }
+
+    init(_ tokens: AgentTokens) {
+        self.init(.top, path: AgentTokens.path, contents: tokens.contents)
+    }
+
+    init(_ memory: CheckMemory, isDurable: Bool = false) {
+        var json = JSONWriter()
+        json.beginObject()
+        json.member("CheckID", memory.id)
+        json.member("Output", memory.output)
+        json.member("Status", memory.status.text)
+        json.member("Expires", Int(memory.expires / 1_000))
+        json.member("ExpiresMilliseconds", Int(memory.expires))
+        json.member("Boot", ByteString(memory.boot))
+        json.endObject()
+        let path = Self.path(Self.memoryFolder, memory.id)
+        self.init(.memory, path: path, contents: json.bytes, isDurable: isDurable)
+    }
+
+    static func removed(service id: ByteString) -> FileChange {
+        FileChange(.removedService, path: path(service: id), contents: nil)
+    }
+
+    static func removed(check id: ByteString) -> [FileChange] {
+        [removed(definitionOf: id), removed(memory: id)]
+    }
+
+    static func removed(definitionOf check: ByteString) -> FileChange {
+        FileChange(.check, path: path(check: check), contents: nil)
+    }
+
+    static func removed(memory id: ByteString) -> FileChange {
+        FileChange(.memory, path: path(memoryFolder, id), contents: nil, isDurable: false)
+    }
+
+    /// Takes the place of a change of the same file that the disk does not have.
+    mutating func supersede(_ older: FileChange) {
+        isDurable = isDurable || older.isDurable
+        formerPaths = older.formerPaths + formerPaths
+    }
+
+    static func path(service id: ByteString) -> String { path(serviceFolder, id) }
+
+    static func path(check id: ByteString) -> String { path(checkFolder, id) }
+
+    /// File names have at most 255 bytes; long ones end in a hash.
+    private static let nameBytesMax = 200
+
+    static func path(_ folder: String, _ id: ByteString) -> String {
+        let name = URLEscape.escapedQuery(id.bytes) + ".json"
+        guard name.utf8.count > nameBytesMax else { return "\(folder)/\(name)" }
+        let hash = Hexadecimal.text(XXH64.hash(id.bytes))
+        return "\(folder)/\(name.prefix(nameBytesMax - 32))-\(hash).json"
+    }
+}
+
+/// The last result of a check, for the agent's next start.
+struct CheckMemory: Equatable, Sendable {
+    var id: ByteString
+    var status: CheckStatus
+    var output: ByteString
+    /// Until when a heartbeat counts; milliseconds since 1970.
+    var expires: Int64
+    /// The kernel's random ID of the boot.
+    var boot: String
+
+    init(_ check: LocalCheck, boot: String, now: Moment) {
+        id = check.definition.id
+        status = check.definition.status
+        output = check.definition.output
+        expires = now.wall + (check.expiresAt ?? now.monotonic) - now.monotonic
+        self.boot = boot
+    }
+
+    init?(_ json: JSONValue) {
+        guard let id = json["CheckID"]?.text, let status = json["Status"]?.text else { return nil }
+        self.id = id
+        self.status = CheckStatus(status)
+        output = json["Output"]?.text ?? ""
+        let seconds = Int64(json["Expires"]?.integer ?? 0)
+        let exact = json["ExpiresMilliseconds"]?.integer.map { Int64(max($0, 0)) }
+        expires = exact ?? min(max(seconds, 0), .max / 1_000) * 1_000
+        boot = json["Boot"]?.text?.text ?? ""
+    }
+}

@@ -1,0 +1,78 @@
+/// The changes that the disk does not have yet. One batch is written at a time. Of those that wait,
+/// only the last for each file is kept, so a disk that hangs costs no more memory than the state.
+struct FileQueue {
+    /// What a client waits for.
+    struct Need {
+        var batch: Int
+        var isDurable: Bool
+    }
+
+    /// These three by path.
+    private var queued: [String: FileChange] = [:]
+    private var writing: [String: FileChange] = [:]
+    private var failed: [String: FileChange] = [:]
+    /// The number of the last batch that was handed out.
+    private(set) var batch = 0
+    /// Nil: no batch is being written.
+    private(set) var writingSince: Int64?
+    /// The last batch that says which entries are the agent's; it may be the next one.
+    private(set) var definitionBatch = 0
+    private(set) var retriesAt: Int64?
+
+    func hasFinished(_ number: Int) -> Bool { number <= (writingSince == nil ? batch : batch - 1) }
+
+    /// The paths of files that are still to be removed.
+    var removals: [String] {
+        [queued, writing, failed].flatMap(\.values).filter { $0.contents == nil }.map(\.path)
+            .sorted()
+    }
+
+    mutating func add(_ changes: [FileChange]) {
+        for var change in changes {
+            if let older = queued[change.path] ?? failed.removeValue(forKey: change.path) {
+                change.supersede(older)
+            }
+            queued[change.path] = change
+            if change.role != .memory { definitionBatch = batch + 1 }
+        }
+    }
+
+    /// Nil if the disk has the file as it should be. One that has failed is tried again.
+    mutating func need(of path: String) -> Need? {
+        if let change = failed.removeValue(forKey: path) { queued[path] = change }
+        let isDurable = queued[path]?.isDurable == true || writing[path]?.isDurable == true
+        if queued[path] != nil { return Need(batch: batch + 1, isDurable: isDurable) }
+        return writing[path] == nil ? nil : Need(batch: batch, isDurable: isDurable)
+    }
+
+    mutating func retryAll() {
+        queued.merge(failed) { newer, _ in newer }
+        (failed, retriesAt) = ([:], nil)
+    }
+
+    /// Nil if there is nothing to write, or the last batch is not finished.
+    mutating func takeBatch(now: Int64) -> [FileChange]? {
+        guard writingSince == nil, !queued.isEmpty else { return nil }
+        batch += 1
+        (writing, writingSince) = (queued, now)
+        return takeQueued()
+    }
+
+    mutating func takeQueued() -> [FileChange] {
+        defer { queued = [:] }
+        return queued.values.sorted { ($0.role, $0.path) < ($1.role, $1.path) }
+    }
+
+    mutating func finish(failures: [String: String], retryAt time: Int64) {
+        for (path, change) in writing {
+            guard failures[path] != nil else { continue }
+            if queued[path] == nil {
+                failed[path] = change
+            } else {
+                queued[path]?.supersede(change)
+            }
+        }
+        (writing, writingSince) = ([:], nil)
+        retriesAt = failed.isEmpty ? nil : retriesAt ?? time
+    }
+}

@@ -1,0 +1,113 @@
+import Bytes
+import Commands
+import ConsulProtocol
+
+/// What an earlier process, of Roost or of Consul, stored in the data directory; see `FileChange`
+/// for the format.
+package struct StoredState: Sendable {
+    /// These three by ID.
+    var services: [ByteString: LocalService] = [:]
+    var checks: [ByteString: LocalCheck] = [:]
+    var memories: [ByteString: CheckMemory] = [:]
+    var owned: OwnedEntries?
+    var tokens = AgentTokens()
+    /// Files that are not as they were written. They are left where they are.
+    private(set) var damaged: [DamagedFile] = []
+    /// Renames files that have another program's names; by the new path.
+    private var renamed: [String: FileChange] = [:]
+    private let limits: AgentStateLimits
+
+    struct DamagedFile: Equatable {
+        var path: String
+        var reason: String
+
+        /// Whether it stood for an entry of the catalog.
+        var isDefinition: Bool {
+            path != AgentTokens.path && !path.hasPrefix("\(FileChange.memoryFolder)/")
+        }
+    }
+
+    /// Files at the top of the directory; any may be missing.
+    package static let files = [OwnedEntries.path, AgentTokens.path]
+    package static let folders = [
+        FileChange.serviceFolder, FileChange.checkFolder, FileChange.memoryFolder,
+    ]
+    package static let fileBytesMax = 16 << 20
+
+    package init(limits: AgentStateLimits = AgentStateLimits()) { self.limits = limits }
+
+    /// False for the rest of an interrupted write, and for folders, of which one is Consul's own.
+    package static func isFile(_ path: String) -> Bool {
+        !path.hasSuffix(".tmp") && path != FileChange.memoryFolder && path != "services/configs"
+    }
+
+    var renames: [FileChange] { renamed.values.sorted { $0.path < $1.path } }
+
+    /// - Parameter path: relative to the data directory.
+    package mutating func add(path: String, contents: [UInt8]) {
+        guard !contents.isEmpty else { return add(unreadable: path, reason: "the file is empty") }
+        do throws(DecodeError) {
+            let json = try JSONParser.parse(contents.rawSpan, depthMax: limits.http.jsonDepthMax)
+            try add(path: path, json: json)
+        } catch { add(unreadable: path, reason: error.text) }
+    }
+
+    package mutating func add(unreadable path: String, reason: String) {
+        damaged.append(DamagedFile(path: path, reason: reason))
+    }
+
+    private mutating func add(path: String, json: JSONValue) throws(DecodeError) {
+        if path == OwnedEntries.path {
+            guard let found = OwnedEntries(json) else { throw DecodeError("it has no IDs") }
+            owned = found
+        } else if path == AgentTokens.path {
+            guard let found = AgentTokens(json) else { throw DecodeError("it has no tokens") }
+            tokens = found
+        } else if path.hasPrefix("\(FileChange.memoryFolder)/") {
+            guard let memory = CheckMemory(json) else { throw DecodeError("it has no status") }
+            if admits(FileChange(memory), foundAt: path) { memories[memory.id] = memory }
+        } else if path.hasPrefix("\(FileChange.checkFolder)/") {
+            let check = try check(json)
+            if admits(FileChange(check), foundAt: path) { checks[check.definition.id] = check }
+        } else {
+            guard let record = json["Service"], let definition = ServiceDefinition(record: record)
+            else { throw DecodeError("it has no service") }
+            let service = LocalService(definition: definition, token: json["Token"]?.text ?? "")
+            if admits(FileChange(service), foundAt: path) { services[definition.id] = service }
+        }
+    }
+
+    /// Of two files of one entry, that with another program's name counts: Roost would have renamed
+    /// it if it had run later.
+    private mutating func admits(_ own: FileChange, foundAt path: String) -> Bool {
+        guard own.path != path else { return renamed[path] == nil }
+        var change = own
+        change.formerPaths = (renamed[own.path]?.formerPaths ?? []) + [path]
+        renamed[own.path] = change
+        return true
+    }
+
+    private func check(_ json: JSONValue) throws(DecodeError) -> LocalCheck {
+        guard let record = json["Check"], let definition = CheckDefinition(record: record),
+            let type = json["ChkType"]
+        else { throw DecodeError("it has no check") }
+        var probe = try CheckBody(json: Self.setFields(of: type), form: .agent, isNested: true)
+            .probe
+        // In a registration, absent means true.
+        probe.h2pingUsesTLS = probe.h2pingUsesTLS ?? false
+        var check = LocalCheck(definition: definition, probe: probe)
+        check.token = json["Token"]?.text ?? ""
+        // Until it has been made again, unless its last result still counts.
+        check.definition.status = .critical
+        check.definition.output = ""
+        check.adoptTimes(limits)
+        return check
+    }
+
+    /// Consul stores all fields of its version, also those that no registration may have.
+    private static func setFields(of json: JSONValue) -> JSONValue {
+        guard case .object(let members) = json else { return json }
+        let unset: [JSONValue] = [.null, .bool(false), .string(""), .number("0")]
+        return .object(members.filter { !unset.contains($0.value) })
+    }
+}

@@ -1,0 +1,95 @@
+/// A client's change that has taken effect, and is answered when the disk and the catalog have it.
+///
+/// The disk must have it. The catalog is waited for while a server responds, and only for a time:
+/// it gets the change later otherwise.
+struct PendingReply {
+    let id: ReplyID
+    let since: Int64
+    /// Writes that were made from this revision of the state on include the change.
+    let revision: Int
+    /// By their paths.
+    var files: [String: FileQueue.Need] = [:]
+    /// What the catalog still lacks.
+    var subjects: Set<CatalogWrite.Subject> = []
+    var undo: Undo?
+    var failure: ChangeFailure?
+
+    mutating func stored(_ batch: Int, failures: [String: String]) {
+        for (path, need) in files.sorted(by: { $0.key < $1.key }) where need.batch <= batch {
+            files[path] = nil
+            if need.isDurable, let reason = failures[path] {
+                failure = failure ?? .notStored(reason)
+            }
+        }
+    }
+
+    /// When it stops waiting for something.
+    func deadline(_ limits: AgentStateLimits) -> Int64 {
+        let isOptional = files.values.contains { !$0.isDurable }
+        let disk = isOptional ? limits.diskWaitMilliseconds : limits.storeMillisecondsMax
+        return since + (subjects.isEmpty ? disk : min(disk, limits.catalogWaitMilliseconds))
+    }
+}
+
+extension AgentMachine {
+    var mayWaitForCatalog: Bool { phase == .running && sync.isResponsive && tenure.refusal == nil }
+
+    var replyDeadline: Int64? { replies.lazy.map { [limits] in $0.deadline(limits) }.min() }
+
+    mutating func sendReplies() {
+        var waiting: [PendingReply] = []
+        for var reply in replies {
+            limitWait(of: &reply)
+            if reply.files.isEmpty, reply.subjects.isEmpty {
+                emit(.reply(reply.id, reply.failure))
+            } else {
+                waiting.append(reply)
+            }
+        }
+        replies = waiting
+    }
+
+    private mutating func limitWait(of reply: inout PendingReply) {
+        let waited = now.monotonic - reply.since
+        reply.subjects = reply.subjects.filter(state.isDue)
+        if !reply.subjects.isEmpty, waited >= limits.catalogWaitMilliseconds {
+            reply.subjects = []
+            sync.isResponsive = false
+        }
+        if waited >= limits.diskWaitMilliseconds || isDue(diskStallsAt) {
+            reply.files = reply.files.filter(\.value.isDurable)
+        }
+        if !reply.files.isEmpty, waited >= limits.storeMillisecondsMax {
+            reply.files = [:]
+            reply.failure = reply.failure ?? .notStored("the disk does not respond")
+        }
+    }
+
+    /// The catalog cannot be written at present.
+    mutating func stopWaitingForCatalog() {
+        for place in replies.indices { replies[place].subjects = [] }
+    }
+
+    /// The catalog has these as they were at the revision, even if they have changed again.
+    mutating func delivered(_ subjects: [CatalogWrite.Subject], revision: Int) {
+        for place in replies.indices where replies[place].revision <= revision {
+            replies[place].subjects.subtract(subjects)
+        }
+    }
+
+    /// Takes back the registration that the catalog has refused, if its client still waits.
+    mutating func takeBack(_ write: CatalogWrite, failure: ChangeFailure) {
+        for place in replies.indices where replies[place].revision <= write.revision {
+            guard let undo = replies[place].undo, undo.subject == write.subject,
+                let changes = state.takeBack(undo, now: now)
+            else { continue }
+            store(changes)
+            replies[place].subjects = []
+            replies[place].failure = failure
+            for change in changes {
+                replies[place].files[change.path] = files.need(of: change.path)
+            }
+            return
+        }
+    }
+}

@@ -1,0 +1,27 @@
+import AgentState
+import Disk
+
+extension StoredState {
+    /// - Throws: if a folder cannot be read. A missing one is empty.
+    static func read(_ directory: String, limits: AgentStateLimits) throws(DiskError) -> Self {
+        var paths = files
+        for folder in folders {
+            do throws(DiskError) {
+                paths += try FileSystem.list("\(directory)/\(folder)").map { "\(folder)/\($0)" }
+            } catch {
+                if !error.isMissing { throw error }
+            }
+        }
+        var state = StoredState(limits: limits)
+        for path in paths.filter(isFile).sorted() {
+            do throws(DiskError) {
+                let contents = try FileSystem.contents(
+                    "\(directory)/\(path)",
+                    bytesMax: fileBytesMax
+                )
+                if let contents { state.add(path: path, contents: contents) }
+            } catch { state.add(unreadable: path, reason: error.reason) }
+        }
+        return state
+    }
+}
