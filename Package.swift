@@ -253,7 +253,7 @@ let package = Package(
             "DNSServer",
             [
                 "DNSProtocol", "Replica", "StateMachine", "Commands", "Bytes", "ServerMetrics",
-                "Console", "Disk", "Watches", deque, logging, nioCore, nioPosix,
+                "Console", "Disk", "Watches", "ConsulACL", deque, logging, nioCore, nioPosix,
             ]
         ),
         module(
