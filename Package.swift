@@ -217,6 +217,7 @@ let package = Package(
         module("AgentAPI", ["ConsulProtocol", "ConsulACL", "Commands", "Bytes"]),
         module("ZooKeeperAuth", ["HCL", crypto]),
         module("GSSAPI", ["CGSSAPI", "ZooKeeperAuth"]),
+        module("AgentState", ["ConsulProtocol", "Commands", "Bytes"]),
         module("DNSProtocol", ["Bytes"]),
         module("Settings"),
         module(
@@ -325,7 +326,7 @@ let package = Package(
                 "HealthChecks", "ConsulProtocol", "Commands", "Bytes", "Disk", "Console",
                 "DNSServer", "ServerMetrics", "UnixSockets", "AcceptControl", "TransportSecurity",
                 "ClientPorts", "Daemon", "ConsulACL", "DNSProtocol", "AgentAPI", "Multiplexing",
-                logging, nioCore, nioPosix, nioSSL, nioTLS, nioHPACK, nioHTTP2,
+                "AgentState", logging, nioCore, nioPosix, nioSSL, nioTLS, nioHPACK, nioHTTP2,
             ]
         ),
         module("Console", ["CSpawn", "Disk"]),
@@ -334,9 +335,9 @@ let package = Package(
         command(
             "roost",
             [
-                "NodeMetrics", "RequestTracing", "SafeText", "Settings",
-                "RoostServer", "ConsulConfiguration", "LocalAgent", "TransportSecurity", "Backup",
-                "Commands", "ConsulProtocol", "RaftStore", "Raft", "Console", "Disk", "Bytes",
+                "NodeMetrics", "RequestTracing", "SafeText", "Settings", "RoostServer",
+                "ConsulConfiguration", "LocalAgent", "TransportSecurity", "Backup", "Commands",
+                "ConsulProtocol", "RaftStore", "Raft", "Console", "Disk", "Bytes", "AgentState",
                 argumentParser, asyncHTTPClient, coreMetrics, crypto, logging, nioCore, nioHTTP1,
                 nioPosix, nioSSL, swiftASN1, x509,
             ],
@@ -548,10 +549,14 @@ let package = Package(
             ]
         ),
         tests(
+            "AgentStateTests",
+            ["AgentState", "ConsulProtocol", "Commands", "Bytes", "SeededRandom"]
+        ),
+        tests(
             "LocalAgentTests",
             [
-                "LocalAgent", "ConsulProtocol", "Commands", "Bytes", "Disk", "SeededRandom",
-                "AgentAPI", "ConsulACL", logging, nioCore, nioEmbedded, nioPosix, nioHPACK,
+                "LocalAgent", "ConsulProtocol", "Commands", "Bytes", "Disk", "AgentAPI",
+                "ConsulACL", "AgentState", logging, nioCore, nioEmbedded, nioPosix, nioHPACK,
                 nioHTTP2,
             ]
         ),

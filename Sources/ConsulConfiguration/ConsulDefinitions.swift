@@ -22,7 +22,7 @@ package struct ConsulDefinitions: Equatable, Sendable {
 
     package var services: [Service] = []
     package var checks: [Check] = []
-    /// `acl.tokens.config_file_service_registration`, or else `acl.tokens.default`.
+    /// `acl.tokens.config_file_service_registration`; "": the default token.
     package var registrationToken = ""
 
     /// Parts that are left out: sidecars.

@@ -42,8 +42,7 @@ package struct ConsulFiles {
     package var definitions: ConsulDefinitions {
         var definitions = found
         definitions.registrationToken =
-            keys.text("acl.tokens.config_file_service_registration")
-            ?? keys.text("acl.tokens.default") ?? ""
+            keys.text("acl.tokens.config_file_service_registration") ?? ""
         return definitions
     }
 

@@ -1,3 +1,4 @@
+package import AgentState
 package import Bytes
 import ClientPorts
 package import Commands
@@ -39,7 +40,10 @@ package struct AgentConfiguration: Sendable {
     /// The address of this machine in the catalog; "": the one that it has towards the servers.
     package var advertise = ""
     package var metadata: [Metadatum] = []
+    /// `AgentLoop.tokens` has those in use.
     package var tokens = AgentTokens()
+    /// Whether tokens that are set by the API outlast a reload and a restart.
+    package var persistsTokens = false
     /// Nil: the servers are asked without TLS.
     package var security: ServerSecurity?
     /// TLS and the cluster's key at the servers' peer ports; nil: neither.
@@ -70,7 +74,7 @@ package struct AgentConfiguration: Sendable {
 
     package struct Service: Sendable {
         package var body: ServiceBody
-        /// The secret to register it with; "": `AgentTokens.fallback`.
+        /// The secret to register it with; "": the one for files' services, or the default.
         package var token: ByteString
 
         package init(_ body: ServiceBody, token: ByteString = "") {
@@ -106,28 +110,6 @@ package struct AgentConfiguration: Sendable {
     }
 
     private static let loopbacks = ["127.0.0.1", "::1", "localhost"]
-}
-
-/// Secrets of ACL tokens; "": none.
-package struct AgentTokens: Sendable {
-    /// For clients that send none.
-    package var fallback: ByteString = "" { didSet { fallback = Self.trimmed(fallback) } }
-    /// For the agent's own requests; "": `fallback`.
-    package var agent: ByteString = "" { didSet { agent = Self.trimmed(agent) } }
-
-    package init(fallback: ByteString = "", agent: ByteString = "") {
-        self.fallback = Self.trimmed(fallback)
-        self.agent = Self.trimmed(agent)
-    }
-
-    /// Files and variables often leave a blank or a line's end around a secret.
-    private static func trimmed(_ secret: ByteString) -> ByteString {
-        var rest = secret.bytes.drop { " \t\r\n".utf8.contains($0) }
-        while let last = rest.last, " \t\r\n".utf8.contains(last) { rest.removeLast() }
-        return ByteString(Array(rest))
-    }
-
-    var own: ByteString { agent.bytes.isEmpty ? fallback : agent }
 }
 
 /// Addresses of servers as operators write them: HOST or HOST:PORT, with or without http://.

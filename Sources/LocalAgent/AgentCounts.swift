@@ -1,3 +1,4 @@
+import AgentState
 import DNSServer
 import ServerMetrics
 
@@ -11,7 +12,7 @@ struct AgentCounts {
     var local: UInt64 = 0
 
     func metrics(_ agent: AgentLoop) -> [Metric] {
-        let sync = agent.sync.counts
+        let sync = agent.driver.machine.counts
         let dns = agent.dns?.counts ?? DNSCounts()
         return [
             .gauge(

@@ -1,36 +1,16 @@
+package import AgentState
 package import ConsulProtocol
 
 /// Limits and timings of an agent, with the values of Consul's agent where it has them.
 package struct AgentLimits: Sendable {
+    /// Of its checks, its heartbeats and its entries in the catalog.
+    package var state = AgentStateLimits()
+
     /// Of the HTTP API, which an agent and a server have in common.
-    package var http = ConsulLimits()
-
-    // MARK: Checks
-
-    /// `check_update_interval`: how long a check's new output waits here while its status stays.
-    package var outputMilliseconds: Int64 = 300_000
-    /// An event loop that is later than this was paused, and could not hear its clients meanwhile.
-    package var pauseMilliseconds: Int64 = 1_000
-
-    // MARK: Liveness
-
-    /// The TTL of this node's `serfHealth` check. Heartbeats are sent three times as often.
-    package var livenessMilliseconds: Int64 = 10_000
-    /// How long a silent node stays in the catalog, as Consul's `reconnect_timeout`.
-    package var absenceMilliseconds: Int64 = 259_200_000
-
-    // MARK: The catalog
-
-    /// Time between two comparisons with the catalog, in a cluster of up to `nodesPerInterval`.
-    package var syncMilliseconds: Int64 = 60_000
-    package var nodesPerInterval = 128
-    /// Changes of `OwnedEntries` after which the catalog is compared at once.
-    package var ownedChangesMax = 256
-    /// Pause after a failure: the first, and the longest.
-    package var retryMilliseconds: Int64 = 1_000
-    package var retryMillisecondsMax: Int64 = 15_000
-    /// How often the nodes of the cluster are counted.
-    package var countMilliseconds: Int64 = 3_600_000
+    package var http: ConsulLimits {
+        get { state.http }
+        set { state.http = newValue }
+    }
 
     // MARK: Servers
 

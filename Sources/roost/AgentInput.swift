@@ -1,3 +1,4 @@
+import AgentState
 import Bytes
 import Commands
 import ConsulConfiguration
@@ -47,6 +48,8 @@ extension AgentConfiguration {
         metadata = common.node.metadata
         tokens.fallback = ByteString(common.access.defaultToken)
         tokens.agent = ByteString(settings.text(.aclAgentToken))
+        tokens.dns = ByteString(settings.text(.aclDnsToken))
+        persistsTokens = settings.bool(.aclEnableTokenPersistence)
         checksTokens = common.access.isEnabled
         enableScriptChecks = settings.bool(.enableScriptChecks)
         enableLocalScriptChecks = settings.bool(.enableLocalScriptChecks)
@@ -98,11 +101,9 @@ extension AgentConfiguration {
     }
 
     private mutating func add(_ definitions: ConsulDefinitions) {
-        func token(_ own: String) -> ByteString {
-            ByteString(own.isEmpty ? definitions.registrationToken : own)
-        }
-        services = definitions.services.map { .init($0.body, token: token($0.token)) }
-        checks = definitions.checks.map { .init($0.body, token: token($0.token)) }
+        tokens[.registration] = ByteString(definitions.registrationToken)
+        services = definitions.services.map { .init($0.body, token: ByteString($0.token)) }
+        checks = definitions.checks.map { .init($0.body, token: ByteString($0.token)) }
     }
 
     private static func addresses(_ text: String, port: Int) throws(CommandFailure) -> [HostPort] {

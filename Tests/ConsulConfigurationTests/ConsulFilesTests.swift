@@ -110,7 +110,7 @@ import Testing
     /// As for a reload.
     @Test func `definitions are read again`() throws {
         let text = """
-            acl { tokens { default = "t" } }
+            acl { tokens { config_file_service_registration = "t" } }
             service { name = "web" }
             check { id = "disk", ttl = "1m" }
             """

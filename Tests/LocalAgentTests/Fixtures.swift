@@ -1,3 +1,4 @@
+import AgentState
 import Bytes
 import Commands
 import ConsulProtocol
@@ -10,77 +11,6 @@ extension Moment {
     /// Both clocks advance together.
     static func after(_ milliseconds: Int64) -> Moment {
         Moment(monotonic: 1_000 + milliseconds, wall: 1_800_000_000_000 + milliseconds)
-    }
-}
-
-extension LocalState {
-    static func sample() -> LocalState { LocalState(node: "m1", boot: "b1") }
-
-    /// As if the catalog had everything.
-    mutating func settleAll(_ own: NodeDefinition = .own) {
-        while let write = nextWrite(own) { settle(write) }
-    }
-
-    /// What the agent would write, in its order.
-    func dueWrites(_ own: NodeDefinition = .own) -> [CatalogWrite.Subject] {
-        var copy = self
-        var subjects: [CatalogWrite.Subject] = []
-        while let write = copy.nextWrite(own) {
-            subjects.append(write.subject)
-            copy.settle(write)
-        }
-        return subjects
-    }
-}
-
-extension NodeDefinition {
-    static let own = NodeDefinition(
-        id: "b6251bce-3eed-5bfd-8e06-b84f693bf9b7",
-        name: "m1",
-        address: "10.0.0.9",
-        datacenter: "dc1",
-        taggedAddresses: NodeAddress.tagged("10.0.0.9"),
-        metadata: []
-    )
-}
-
-extension LocalService {
-    static func named(_ name: ByteString, port: Int32 = 80, token: ByteString = "") -> LocalService
-    {
-        LocalService(
-            definition: ServiceDefinition(id: name, name: name, port: port),
-            token: token
-        )
-    }
-}
-
-extension LocalCheck {
-    static func ttl(
-        _ id: ByteString,
-        of service: ByteString = "",
-        milliseconds: Int64 = 10_000,
-        deregisterAfter: Int64 = 0
-    ) -> LocalCheck {
-        var probe = CheckProbe()
-        probe.ttl = GoDuration(milliseconds: milliseconds)
-        probe.deregisterAfter = GoDuration(milliseconds: deregisterAfter)
-        let definition = CheckDefinition(
-            node: "m1",
-            id: id,
-            name: id,
-            serviceID: service,
-            type: "ttl"
-        )
-        var check = LocalCheck(definition: definition, probe: probe)
-        check.adoptTimes(AgentLimits())
-        return check
-    }
-
-    static func alias(_ id: ByteString, of service: ByteString) -> LocalCheck {
-        var probe = CheckProbe()
-        probe.aliasService = service
-        let definition = CheckDefinition(node: "m1", id: id, name: id, type: "alias")
-        return LocalCheck(definition: definition, probe: probe)
     }
 }
 

@@ -1,3 +1,4 @@
+import AgentState
 import Bytes
 import ConsulProtocol
 import NIOCore

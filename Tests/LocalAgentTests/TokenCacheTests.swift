@@ -1,4 +1,5 @@
 import AgentAPI
+import AgentState
 import Bytes
 import ConsulACL
 import ConsulProtocol

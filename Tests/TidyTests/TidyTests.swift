@@ -101,7 +101,7 @@ import Testing
             "Bytes", "Commands", "Raft", "StateMachine", "Watches", "Replica", "ZooKeeperProtocol",
             "ConsulACL", "HCL", "PolicyLanguage", "AgentAPI", "AgentState", "ZooKeeperAuth",
             "ConsulProtocol", "LMDB", "Disk", "RaftStore", "ServerMetrics", "Backup", "Membership",
-            "ConsulConfiguration", "DNSProtocol", "SafeText", "Settings",
+            "AgentState", "ConsulConfiguration", "DNSProtocol", "SafeText", "Settings",
         ]
         let banned = ["NIO", "Foundation", "Dispatch"]
         let found = tree.lines(in: "Sources/") { code in

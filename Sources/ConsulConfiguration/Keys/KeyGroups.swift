@@ -226,10 +226,6 @@ extension KeyGroup {
             text: "build_date revision version version_metadata version_prerelease",
             trueFlag: "disable_anonymous_signature disable_update_check"
         ),
-        KeyGroup(
-            .absent("tokens that are set by the API last until a restart"),
-            flag: "acl.enable_token_persistence"
-        ),
         KeyGroup(.absent("send SIGHUP after a change"), flag: "auto_reload_config"),
         KeyGroup(.absent("no watch handlers are run here"), anything: "watches"),
         KeyGroup(

@@ -1,3 +1,4 @@
+import AgentState
 import DNSServer
 import Disk
 import Logging

@@ -1,3 +1,4 @@
+import AgentState
 import Bytes
 import ConsulProtocol
 import DNSServer
@@ -35,10 +36,7 @@ final class CatalogReader {
         self.agent = agent
     }
 
-    var token: ByteString {
-        let given = agent.configuration.dns?.access.dnsToken ?? ""
-        return given.bytes.isEmpty ? agent.configuration.tokens.fallback : given
-    }
+    var token: ByteString { agent.tokens.dns }
 
     /// - Returns: what cancels the read.
     func send(_ read: CatalogRead, done: @escaping (CatalogReply) -> Void) -> () -> Void {

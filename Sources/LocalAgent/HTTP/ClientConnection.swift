@@ -1,4 +1,5 @@
 import AgentAPI
+import AgentState
 import Bytes
 import Commands
 import ConsulProtocol
@@ -201,7 +202,7 @@ final class ClientConnection: ChannelInboundHandler {
     private func pass(_ request: ClientRequest) {
         var forwarded = ForwardedRequest(
             node: agent.state.node,
-            token: agent.configuration.tokens.fallback
+            token: agent.tokens.fallback
         )
         if forwarded.createsOwnSession(request) {
             if let reason = agent.tenure.refusal { return respond(.text(409, reason)) }

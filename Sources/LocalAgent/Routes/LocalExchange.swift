@@ -1,4 +1,5 @@
 import AgentAPI
+import AgentState
 import Bytes
 import Commands
 import ConsulProtocol
@@ -60,7 +61,7 @@ final class LocalExchange {
 
     private func resolveToken(then proceed: @escaping (AgentCaller) -> Void) {
         guard agent.configuration.checksTokens else { return proceed(.unrestricted) }
-        let secret = token.bytes.isEmpty ? agent.configuration.tokens.fallback : token
+        let secret = token.bytes.isEmpty ? agent.tokens.fallback : token
         let stop = agent.tokenWatches.resolve(secret) { [self] decision in
             stopWaiting = nil
             switch decision {
@@ -131,7 +132,7 @@ final class LocalExchange {
             case .notTTL(let id): finish(.withoutTTL(check: id))
             case .invalid(let text): finish(.text(400, text))
             case .refused(let status, let text): finish(.text(status, text))
-            case .notStored(let text): finish(.text(500, text))
+            case .notStored(let text): finish(.text(500, "changed, but not stored: \(text)"))
             }
         }
     }

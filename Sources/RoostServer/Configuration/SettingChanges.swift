@@ -21,7 +21,8 @@ package struct SettingChanges: Sendable {
                 + Setting.authenticationRows.filter { $0 != .zookeeperPortUnification }
         case .agent:
             // An agent takes other files, but does not turn TLS on or off.
-            [.logLevel, .aclDefaultToken, .aclAgentToken, .nodeMeta] + Self.keys
+            [.logLevel, .nodeMeta, .aclEnableTokenPersistence] + Self.keys
+                + [.aclDefaultToken, .aclAgentToken, .aclDnsToken]
                 + (Self.usesTLS(started) == Self.usesTLS(new) ? Self.tlsFiles : [])
         }
     }
