@@ -1,3 +1,4 @@
+import AgentState
 import NIOCore
 
 /// A whole response of a server.
@@ -85,8 +86,8 @@ struct CacheEntry {
             agesSince = agesSince ?? now
             defer { failures += 1 }
             let pause = min(
-                limits.retryMilliseconds << min(failures, 16),
-                limits.retryMillisecondsMax
+                limits.state.retryMilliseconds << min(failures, 16),
+                limits.state.retryMillisecondsMax
             )
             return isRefreshed ? .fetch(afterMilliseconds: pause) : .rest
         }
@@ -96,7 +97,7 @@ struct CacheEntry {
         (response, agesSince, failures) = (new, isRefreshed ? nil : now, 0)
         guard isRefreshed else { return .rest }
         // A server that does not wait must not be asked without a pause.
-        let pause = hasChanged ? 0 : max(0, sentAt + limits.retryMilliseconds - now)
+        let pause = hasChanged ? 0 : max(0, sentAt + limits.state.retryMilliseconds - now)
         return .fetch(afterMilliseconds: pause)
     }
 }
