@@ -249,7 +249,8 @@ def test_no_secret_is_in_a_log_a_dump_or_a_state(guarded):
     for verb in (["dump"], ["dump", "--json"], ["state"], ["state", "--json"], ["verify"]):
         done = subprocess.run([tool, *verb, "--data-dir", server.data], capture_output=True, text=True, check=False, timeout=60)
         assert done.returncode == 0, done
-        assert verb == ["verify"] or all(word in done.stdout for word in ("a-policy", "a-role", "expiresAt")), verb
+        expiry = "ttl" if verb[0] == "dump" else "expiresAt"
+        assert verb == ["verify"] or all(word in done.stdout for word in ("a-policy", "a-role", expiry)), verb
         said += done.stdout + done.stderr
     assert made["AccessorID"] in said and "seen again" in said
     for secret in (made["SecretID"], linked["SecretID"], recorder.said["root"]):
