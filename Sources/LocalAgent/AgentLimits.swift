@@ -22,6 +22,9 @@ package struct AgentLimits: Sendable {
     package var probeMilliseconds: Int64 = 60_000
     /// How often an agent that uses another server than its own asks that one.
     package var returnMilliseconds: Int64 = 10_000
+    /// Open streams of a connection; further ones get another. The end of a stream takes
+    /// swift-nio-http2 time in proportion to their number, here and on the server.
+    package var streamsPerConnectionMax = 2_048
     /// Open streams of a connection from which on urgent requests get another.
     package var streamsBeforeUrgentMax = 16
     /// A connection on which requests wait gets a PING after so many ticks of silence, which is

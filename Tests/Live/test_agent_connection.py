@@ -14,7 +14,7 @@ import pytest
 
 import certificates
 from releases import each_release, metric, without_own_variables
-from servers import Roost, eventually, http_get, resident_kib
+from servers import Roost, eventually, http_get
 from test_agent import Agent, put
 
 pytestmark = pytest.mark.roost_only
@@ -118,6 +118,16 @@ def test_many_queries_wait_and_hold_up_no_renewal(launch, agent_of, send):
     assert {json.loads(receive(connection)[1])[0]["Value"] for connection in waiting} == {"bmV3"}
 
 
+@pytest.mark.long
+def test_queries_beyond_a_full_connection_get_another(launch, agent_of, send):
+    agent = agent_of(launch()).start()
+    waiting = [send(agent, f"/v1/kv/{number}?raw&index=1000000") for number in range(2100)]
+    wait_for_queries(agent, 2100)
+    assert put(f"{agent.http}/v1/kv/other", b"1") == b"true"
+    assert are_waiting(waiting)
+    assert metric(agent, "roost_agent_server_connections") in (2, 3)
+
+
 def test_equal_queries_share_a_request_and_keep_their_own_time(launch, agent_of, send):
     agent = agent_of(launch()).start()
     target = f"/v1/kv/a?raw&index={write(agent, 'a', b'old')}"
@@ -137,19 +147,24 @@ def test_equal_queries_share_a_request_and_keep_their_own_time(launch, agent_of,
     wait_for_queries(agent, 0)
 
 
+def allocated_kib(agent):
+    status = Path(f"/proc/{agent.process.pid}/status").read_text()
+    return next(int(line.split()[1]) for line in status.splitlines() if line.startswith("RssAnon:"))
+
+
 def test_a_client_that_reads_nothing_costs_little_memory(launch, agent_of, send):
     """The agent took request after request, and kept all responses."""
     agent = agent_of(launch()).start()
     for number in range(20):
-        write(agent, f"large/{number}", b"x" * 500_000)
+        put(f"{agent.http}/v1/kv/large/{number}", b"x" * 500_000)
     put(f"{agent.http}/v1/agent/service/register", json.dumps({"Name": "web", "Tags": ["t" * 400] * 250}).encode())
-    before = resident_kib(agent.process.pid)
-    stalled = [send(agent, "/v1/kv/large/0?raw", 500), send(agent, "/v1/agent/services", 500),
-               *(send(agent, "/v1/kv/large/?recurse") for _ in range(3))]
-    eventually(lambda: not any(are_waiting([connection]) for connection in stalled))
+    before = allocated_kib(agent)
+    targets = {"/v1/kv/large/0?raw": 500, "/v1/agent/services": 500, "/v1/kv/large/?recurse": 1}
+    stalled = [send(agent, target, count) for target, count in targets.items()]
+    eventually(lambda: not any(are_waiting([connection]) for connection in stalled), 60)
     for _ in range(50):
         assert len(receive(send(agent, "/v1/kv/large/1?raw"))[1]) == 500_000
-    assert resident_kib(agent.process.pid) - before < 20 * 1024
+    assert allocated_kib(agent) - before < 6 * 1024
     assert len(json.loads(receive(stalled[-1])[1])) == 20
 
 

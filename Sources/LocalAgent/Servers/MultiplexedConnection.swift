@@ -24,7 +24,8 @@ final class MultiplexedConnection: ChannelInboundHandler {
     private var streams: [HTTP2StreamID: ServerStream] = [:]
     private var nextID = 1
     /// Takes no more streams, and closes after the last.
-    private var isRetired = false
+    private(set) var isRetired = false
+    private let streamsMax: Int
     private var peer = HTTP2PeerLimits()
     private var window = ConnectionWindow()
     /// Streams that got a part of their response in this turn of the event loop.
@@ -40,12 +41,13 @@ final class MultiplexedConnection: ChannelInboundHandler {
         self.opened = opened
         eventLoop = link.pool.eventLoop
         idleSince = link.pool.now
+        streamsMax = link.pool.limits.streamsPerConnectionMax
         silence = SilenceWatch(link.pool.limits)
     }
 
     var streamCount: Int { streams.count }
 
-    var hasRoom: Bool { !isRetired && streams.count < peer.streamsMax }
+    var hasRoom: Bool { !isRetired && streams.count < min(streamsMax, peer.streamsMax) }
 
     // MARK: Streams
 

@@ -5,9 +5,9 @@ import NIOCore
 
 /// The connections to one server.
 ///
-/// One connection of HTTP/2 carries all requests. While it carries many, urgent ones get a second:
-/// in one socket they would wait behind whatever was written before them. A server that speaks only
-/// HTTP/1 gets `PlainConnections`, and is asked again now and then.
+/// One connection of HTTP/2 carries all requests, until it is full. While it carries many, urgent
+/// ones get another: in one socket they would wait behind whatever was written before them. A
+/// server that speaks only HTTP/1 gets `PlainConnections`, and is asked again now and then.
 final class ServerLink {
     let server: HostPort
     let pool: ServerPool
@@ -83,7 +83,7 @@ final class ServerLink {
     func open() {
         guard opening == nil, !pool.isStopped else { return }
         probedAt = pool.now
-        let known = multiplexed.contains(where: \.hasRoom) ? multiplexedPort : nil
+        let known = multiplexed.allSatisfy(\.isRetired) ? nil : multiplexedPort
         opening = Opening(ports: known.map { [$0] } ?? pool.dialler.ports(of: server))
         tryNextPort()
     }
@@ -127,7 +127,7 @@ final class ServerLink {
     private func becameSlow() {
         opening?.isSlow = true
         for exchange in waiting where exchange.awaits(server) { exchange.passOverIfPossible() }
-        if !multiplexed.contains(where: \.hasRoom), !isPlain { pool.postpone(server) }
+        if multiplexed.allSatisfy(\.isRetired), !isPlain { pool.postpone(server) }
     }
 
     private func handle(_ outcome: ProtocolProbe.Outcome, at port: ServerPort) {
