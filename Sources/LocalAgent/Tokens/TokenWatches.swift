@@ -1,4 +1,5 @@
 import AgentAPI
+import AgentState
 import Bytes
 import Commands
 import ConsulACL
@@ -34,6 +35,10 @@ final class TokenWatches {
         _ secret: ByteString,
         done: @escaping (TokenCache.Decision) -> Void
     ) -> (() -> Void)? {
+        if isRecoveryToken(secret) {
+            done(.granted(recovery))
+            return nil
+        }
         let lookup = cache.lookUp(secret, isReachable: agent.pool.isReachable, now: agent.now())
         if let decision = lookup.decision {
             if lookup.asks, queries[secret] == nil { ask(secret, index: 0, as: Query()) }
@@ -66,12 +71,56 @@ final class TokenWatches {
         query.exchange.take()?.cancel()
     }
 
+    // MARK: acl.tokens.agent_recovery
+
+    /// As in Consul, it may change this agent and read nodes.
+    private lazy var recovery = AgentCaller(
+        accessor: ByteString("agent-recovery:\(agent.state.node)"),
+        rights: Rights(
+            [
+                AccessRule(.agent, name: agent.state.node, isPrefix: false, level: .write),
+                AccessRule(.node, name: "", isPrefix: true, level: .read),
+            ],
+            allowsByDefault: false
+        )
+    )
+
+    /// The time that it takes does not tell how much of a secret is right.
+    private func isRecoveryToken(_ secret: ByteString) -> Bool {
+        let own = agent.tokens.recovery.bytes
+        guard !own.isEmpty, own.count == secret.bytes.count else { return false }
+        return zip(own, secret.bytes).reduce(UInt8(0)) { $0 | ($1.0 ^ $1.1) } == 0
+    }
+
     // MARK: Queries
 
     /// - Parameter index: 0: the query does not block.
     private func ask(_ secret: ByteString, index: UInt64, as query: Query) {
         queries[secret] = query
-        probe(secret, as: query)
+        var request = agent.request("GET", "/v1/internal/acl/rights")
+        if index > 0 {
+            let wait = agent.configuration.limits.tokenWaitMilliseconds
+            request.target += "?index=\(index)&wait=\(wait)ms"
+            request.timeoutMilliseconds = nil
+        }
+        send(request, of: secret, as: query) { [weak self] response in
+            guard response.status == 404 else { return Self.reply(to: response) }
+            self?.probe(secret, as: query)
+            return nil
+        }
+    }
+
+    private static func reply(to response: OwnResponse) -> TokenCache.Reply {
+        if response.status == 401 { return .unrestricted }
+        guard response.status == 200 else { return failure(response) }
+        let body = response.body
+        do throws(DecodeError) {
+            let token = try RightsBody.decode(body.rawSpan)
+            let caller = AgentCaller(accessor: token.accessor, rights: token.rights)
+            return .rights(caller, expiresAt: token.expiresAt, index: response.index)
+        } catch {
+            return .refused(.text(500, "invalid rights from a server: \(error.text)"))
+        }
     }
 
     /// Servers of 0.6.0 and earlier cannot name a token's rights. In their clusters a token that
