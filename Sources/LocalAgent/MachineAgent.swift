@@ -22,8 +22,8 @@ import NIOPosix
 /// Map: `AgentConfiguration` has the settings, `AgentLoop` connects the parts on one event loop.
 /// `State` performs the effects of module AgentState, which decides on services, checks and
 /// heartbeats; `Servers` the choice of a server, and connections; `Sharing` equal reads and the
-/// cache; `HTTP` the clients; `Routes` the agent's own part of the API; `DNS` the DNS port and its
-/// reads; `AgentPorts` the listening sockets.
+/// cache; `HTTP` the clients; `Tokens` the rights of clients; `Routes` the agent's own part of the
+/// API; `DNS` the DNS port and its reads; `AgentPorts` the listening sockets.
 package struct MachineAgent: Sendable {
     private let configuration: AgentConfiguration
     private let logger: Logger

@@ -50,7 +50,9 @@ extension AgentConfiguration {
         tokens.agent = ByteString(settings.text(.aclAgentToken))
         tokens.dns = ByteString(settings.text(.aclDnsToken))
         persistsTokens = settings.bool(.aclEnableTokenPersistence)
+        tokens.recovery = ByteString(settings.text(.aclAgentRecoveryToken))
         checksTokens = common.access.isEnabled
+        downPolicy = DownPolicy(rawValue: settings.text(.aclDownPolicy)) ?? .deny
         enableScriptChecks = settings.bool(.enableScriptChecks)
         enableLocalScriptChecks = settings.bool(.enableLocalScriptChecks)
         leavesOnStop = settings.bool(.leaveOnTerminate)

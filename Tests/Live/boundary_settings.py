@@ -35,7 +35,7 @@ TEXT_SETTINGS = {
     **dict.fromkeys(words("name datacenter fourLetterWords logLevel logFormat nodeId syslogFacility"), TEXTS),
     **dict.fromkeys(words("httpsClientAuth zookeeperClientAuth peerTls peerKey tlsMinVersion tlsCipherSuites"), TEXTS),
     **dict.fromkeys(words("aclDefaultPolicy aclInitialManagementToken"), TEXTS),
-    **dict.fromkeys(words("aclDefaultToken aclDnsToken aclAgentToken"), TEXTS),
+    **dict.fromkeys(words("aclDefaultToken aclDnsToken aclAgentToken aclAgentRecoveryToken aclDownPolicy"), TEXTS),
     **dict.fromkeys(words("dnsDomain dnsAltDomain dnsRecursorStrategy"), TEXTS),
     **dict.fromkeys(words("httpSocketUser httpSocketGroup httpSocketMode"), TEXTS + digits()),
     **dict.fromkeys(words("nodeMeta taggedAddresses"), TEXTS + framed("a:{}")),

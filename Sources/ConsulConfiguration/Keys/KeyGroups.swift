@@ -203,16 +203,9 @@ extension KeyGroup {
             integer: "retry_max"
         ),
         KeyGroup(
-            .absent("the servers judge each token, and there are no policies to cache"),
-            text: """
-                acl.disabled_ttl acl.down_policy acl.policy_ttl acl.role_ttl acl.token_ttl
-                acl_disabled_ttl
-                """,
+            .absent("a change of a token or policy takes effect at once"),
+            text: "acl.disabled_ttl acl.policy_ttl acl.role_ttl acl.token_ttl acl_disabled_ttl",
             trueFlag: "acl_enforce_version_8"
-        ),
-        KeyGroup(
-            .absent("it opens nothing here; use a management token"),
-            text: "acl.tokens.agent_recovery"
         ),
         KeyGroup(
             .absent("not written to this node's entry in the catalog"),

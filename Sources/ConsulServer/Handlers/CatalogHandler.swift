@@ -19,13 +19,33 @@ enum CatalogHandler {
         return body
     }
 
+    /// The right to each part: the service and the one that it replaces, the node if it changes,
+    /// and each check's service or node.
     static func registrationRequirement(
         _ body: RegisterBody,
         for request: Request,
         on loop: ConsulLoop
-    ) -> Requirement {
-        if let name = body.service?.name { return .right(AccessRight(.service, .write, on: name)) }
-        return .right(AccessRight(.node, .write, on: body.node.name))
+    ) throws(StateError) -> Requirement {
+        let node = body.node.name
+        let nodeRight = AccessRight(.node, .write, on: node)
+        let rights = try loop.replica.read { view throws(StateError) -> [AccessRight] in
+            var rights: [AccessRight] = []
+            let service = body.service?.definition()
+            if let service {
+                let old = try view.service(node: node, id: service.id)?.definition ?? service
+                rights = [service, old].map { AccessRight(.service, .write, on: $0.name) }
+            }
+            let stored = try view.node(node)?.definition
+            var given = body.node
+            given.datacenter = ByteString(loop.settings.datacenter)
+            if stored == nil || !body.skipNodeUpdate && stored != given { rights.append(nodeRight) }
+            for check in body.checks where check.serviceID != service?.id {
+                let owner = try view.service(node: node, id: check.serviceID)?.definition.name
+                rights.append(owner.map { AccessRight(.service, .write, on: $0) } ?? nodeRight)
+            }
+            return rights
+        }
+        return .right(rights.first { !request.allows($0) } ?? rights.first ?? nodeRight)
     }
 
     static func register(

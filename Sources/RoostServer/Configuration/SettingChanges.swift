@@ -22,7 +22,7 @@ package struct SettingChanges: Sendable {
         case .agent:
             // An agent takes other files, but does not turn TLS on or off.
             [.logLevel, .nodeMeta, .aclEnableTokenPersistence] + Self.keys
-                + [.aclDefaultToken, .aclAgentToken, .aclDnsToken]
+                + [.aclDefaultToken, .aclAgentToken, .aclDnsToken, .aclAgentRecoveryToken]
                 + (Self.usesTLS(started) == Self.usesTLS(new) ? Self.tlsFiles : [])
         }
     }

@@ -1,7 +1,7 @@
 extension Setting {
     static let agentRows: [Setting] = [
         servers, dnsServers, aclAgentToken, aclEnableTokenPersistence, leaveOnTerminate,
-        skipLeaveOnInterrupt,
+        skipLeaveOnInterrupt, aclAgentRecoveryToken, aclDownPolicy,
     ]
 
     package static let servers = Setting(
@@ -55,5 +55,24 @@ extension Setting {
         for: .agents,
         consul: .key("skip_leave_on_interrupt"),
         help: "true: stay in the catalog at SIGINT; false: leave it. Unless set: as at SIGTERM."
+    )
+
+    package static let aclAgentRecoveryToken = Setting(
+        "aclAgentRecoveryToken",
+        topic: .agent,
+        kind: .text(""),
+        for: .agents,
+        trait: .secret,
+        consul: .key("acl.tokens.agent_recovery"),
+        help: "Secret that may read and change this agent, also while no server answers."
+    )
+
+    package static let aclDownPolicy = Setting(
+        "aclDownPolicy",
+        topic: .agent,
+        kind: .choice(["extend-cache", "async-cache", "allow", "deny"]),
+        for: .agents,
+        consul: .key("acl.down_policy"),
+        help: "Tokens' rights while no server answers: extend-cache, async-cache, allow or deny."
     )
 }
