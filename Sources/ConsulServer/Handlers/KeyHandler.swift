@@ -42,8 +42,8 @@ enum KeyHandler {
         guard case .read(let read) = input else {
             return .right(AccessRight(.key, .write, on: request.suffixName))
         }
-        guard case .key(let key, _) = read.query.subject else { return .rows(of: .key) }
-        return .right(AccessRight(.key, .read, on: key))
+        let right = read.query.subject.requiredRight(loop.settings.tokens)
+        return right.map { .right($0) } ?? .rows(of: .key)
     }
 
     static func handle(_ input: Input, for request: Request, on loop: ConsulLoop) -> HandlerAction {

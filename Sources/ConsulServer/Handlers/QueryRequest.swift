@@ -9,7 +9,7 @@ struct QueryRequest {
     /// Asks for what the client may see.
     func action(for request: Request) -> HandlerAction {
         var query = query
-        if let authorizer = request.authorizer { query.restrict(to: authorizer) }
+        query.client = QueryClient(request)
         return .ask(query, options)
     }
 

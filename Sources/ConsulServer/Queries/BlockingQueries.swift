@@ -1,3 +1,4 @@
+import Bytes
 import ConsulProtocol
 import NIOCore
 import Replica
@@ -10,6 +11,10 @@ import Watches
 /// accept the plain form. As in Consul since 1.12, a query keeps waiting while it still finds
 /// nothing; a query of the catalog also while its result is the same. One that takes long is
 /// evaluated less often; see `QueryThrottle`.
+///
+/// A query includes the rights that filter its rows. A client's token is looked up again when it,
+/// a policy or a role changes, when it expires, and before the client gets a result. If the query
+/// is another one by then, the wait ends with that one's result, or with a 403.
 final class BlockingQueries {
     /// One query and its clients.
     private struct Entry {
@@ -29,6 +34,7 @@ final class BlockingQueries {
     private var throttle = QueryThrottle()
     /// Queries to evaluate when they are no longer throttled.
     private var postponed: Set<BlockingQueryID> = []
+    private var tokens = TokenWatches()
     private var timer: Scheduled<Void>?
 
     var count: Int { byQuery.count }
@@ -42,12 +48,16 @@ final class BlockingQueries {
         var minIndex: UInt64
         /// Whether the query was evaluated since the client asked.
         var isEvaluated: Bool
+        var client: QueryClient?
     }
 
     // MARK: Evaluating
 
     /// The result for a client that may wait; nil while the query is throttled.
-    func evaluateUnlessThrottled(_ query: StateQuery, on loop: ConsulLoop) -> QueryResult? {
+    func evaluateUnlessThrottled(_ asked: StateQuery, on loop: ConsulLoop) -> QueryResult? {
+        guard let query = try? asked.authorized(on: loop) else {
+            return Evaluator.evaluate(asked, on: loop)
+        }
         if throttle.end(of: query, now: loop.replica.clock.monotonic()) != nil { return nil }
         if !postponed.isEmpty, let id = byQuery[query], postponed.contains(id) { return nil }
         return evaluate(query, on: loop)
@@ -73,18 +83,21 @@ final class BlockingQueries {
 
     /// Makes a client wait for a result whose index exceeds `minIndex`.
     /// - Parameter latest: the current result, which was not new enough; nil: it is throttled.
-    /// - Returns: false if there are too many queries.
+    /// - Returns: false if there are too many queries, or the client is refused.
     func wait(
         _ connection: ConsulConnection,
-        for query: StateQuery,
+        for asked: StateQuery,
         above minIndex: UInt64,
         milliseconds: Int64,
         latest: QueryResult?,
         on loop: ConsulLoop
     ) -> Bool {
-        guard let id = identifier(of: query, latest: latest, on: loop) else { return false }
+        guard let query = try? asked.authorized(on: loop),
+            let id = identifier(of: query, latest: latest, on: loop)
+        else { return false }
         let now = loop.replica.clock.monotonic()
-        let deadline = now + milliseconds
+        let untilExpired = asked.client?.expiresAt.map { $0 - loop.replica.clock.wall() + 1 }
+        let deadline = now + min(milliseconds, untilExpired ?? .max)
         if latest == nil { postpone(id, until: throttle.end(of: query, now: now) ?? now, on: loop) }
         guard var entry = removeEntry(id) else { return false }
         connection.queryPosition = Position(
@@ -92,8 +105,10 @@ final class BlockingQueries {
             waiterIndex: entry.waiters.count,
             parkedIndex: parked.count,
             minIndex: minIndex,
-            isEvaluated: latest != nil
+            isEvaluated: latest != nil,
+            client: asked.client
         )
+        if let client = asked.client { tokens.add(connection, accessor: client.accessor, on: loop) }
         entry.waiters.append(connection)
         entries[Int(id.rawValue)] = entry
         parked.append(connection)
@@ -129,6 +144,9 @@ final class BlockingQueries {
         guard let position = connection.queryPosition else { return }
         connection.queryPosition = nil
         unpark(position.parkedIndex)
+        if let client = position.client {
+            tokens.remove(connection, accessor: client.accessor, on: loop)
+        }
         guard var entry = removeEntry(position.query) else { return }
         if let last = entry.waiters.popLast(), last !== connection {
             entry.waiters[position.waiterIndex] = last
@@ -160,7 +178,34 @@ final class BlockingQueries {
     /// handle calls it once per batch, with an open snapshot.
     func wake(_ woken: [BlockingQueryID], on loop: ConsulLoop) {
         loop.refreshStatus()
+        respondIfRightsChanged(tokens.clients(of: woken), on: loop)
         for id in woken { wake(id, on: loop) }
+    }
+
+    /// Ends the wait of those whose rights no longer lead to the query that they wait for.
+    private func respondIfRightsChanged(_ waiters: [ConsulConnection], on loop: ConsulLoop) {
+        var changed: [ConsulConnection] = []
+        var confirmed: (query: BlockingQueryID, secret: ByteString)?
+        for waiter in waiters {
+            guard let position = waiter.queryPosition, let client = position.client else {
+                continue
+            }
+            if let confirmed, confirmed == (position.query, client.secret) { continue }
+            let current = try? query(at: position)?.authorized(on: loop)
+            if let current, current == entries[Int(position.query.rawValue)]?.query {
+                confirmed = (position.query, client.secret)
+            } else {
+                changed.append(waiter)
+            }
+        }
+        if !changed.isEmpty { respondInSnapshot(changed, on: loop) }
+    }
+
+    /// The query as one client asked it.
+    private func query(at position: Position) -> StateQuery? {
+        var query = entries[Int(position.query.rawValue)]?.query
+        query?.client = position.client
+        return query
     }
 
     private func wake(_ id: BlockingQueryID, on loop: ConsulLoop) {
@@ -175,7 +220,10 @@ final class BlockingQueries {
         let evaluation = evaluate(entry.query, on: loop)
         let isSame = entry.known.map { evaluation.content.isKnown(from: $0) } ?? false
         entries[Int(id.rawValue)]?.known = evaluation.content
-        let ready = entry.waiters.filter { isNew(evaluation, isSame: isSame, to: $0) }
+        var ready = entry.waiters.filter { isNew(evaluation, isSame: isSame, to: $0) }
+        // The snapshot may be ahead of the changes that were delivered.
+        respondIfRightsChanged(ready, on: loop)
+        ready.removeAll { $0.queryPosition == nil }
         guard !ready.isEmpty else { return }
         let shared = SharedResponse(evaluation.response, loop)
         for waiter in ready { remove(waiter, on: loop) }
@@ -240,17 +288,20 @@ final class BlockingQueries {
         guard loop.beginReading() else { return }
         defer { loop.replica.end() }
         loop.refreshStatus()
+        respondInSnapshot(due, on: loop)
+    }
+
+    private func respondInSnapshot(_ due: [ConsulConnection], on loop: ConsulLoop) {
         let time = loop.replica.clock.microseconds()
-        var shared: [BlockingQueryID: SharedResponse] = [:]
+        var shared: [StateQuery: SharedResponse] = [:]
         for waiter in due {
             // Opening the snapshot may have delivered a change that answered it.
-            guard let position = waiter.queryPosition,
-                let entry = entries[Int(position.query.rawValue)]
-            else { continue }
+            guard let asked = waiter.queryPosition.flatMap(self.query(at:)) else { continue }
+            // Evaluating a query that is not authorized gives the refusal.
+            let query = (try? asked.authorized(on: loop)) ?? asked
             let response =
-                shared[position.query]
-                ?? SharedResponse(Evaluator.evaluate(entry.query, on: loop).response, loop)
-            shared[position.query] = response
+                shared[query] ?? SharedResponse(Evaluator.evaluate(query, on: loop).response, loop)
+            shared[query] = response
             remove(waiter, on: loop)
             waiter.unblock(response, at: time)
         }

@@ -199,6 +199,7 @@ enum CatalogEvaluation {
     static func agentService(
         _ id: ByteString,
         on node: ByteString,
+        for query: StateQuery,
         in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
         let index = try view.nodeIndex(node)
@@ -208,6 +209,10 @@ enum CatalogEvaluation {
                 index: index,
                 isMissing: true
             )
+        }
+        // While a client waits, its rights may change, and so may the name behind the ID.
+        guard query.rows.mayRead(service: service.definition.name) else {
+            return QueryResult(refusal: .text(403, "Permission denied"))
         }
         let datacenter = try view.node(node)?.definition.datacenter
         let response = ServiceDescription.response(service.definition, datacenter: datacenter)

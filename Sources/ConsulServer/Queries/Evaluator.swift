@@ -12,6 +12,11 @@ enum Evaluator {
             return QueryResult(response: .text(500, reason), index: 0)
         }
         var query = query
+        do throws(Response) {
+            query = try query.authorized(on: loop)
+        } catch {
+            return QueryResult(refusal: error)
+        }
         query.bytesMax = loop.limits.responseBytesMax
         do throws(StateError) {
             var evaluation = try loop.replica.read { view throws(StateError) in
@@ -60,7 +65,7 @@ enum Evaluator {
         case .state(let state, let selection):
             try HealthEvaluation.state(state, selection: selection, for: query, in: view)
         case .agentService(let node, let id):
-            try CatalogEvaluation.agentService(id, on: node, in: view)
+            try CatalogEvaluation.agentService(id, on: node, for: query, in: view)
         case .usage(let datacenter): try CatalogEvaluation.usage(datacenter, in: view)
         case .acl(let query): try TokenEvaluation.evaluate(query, in: view, on: loop)
         }

@@ -1,17 +1,73 @@
 import Bytes
+import Commands
 import ConsulACL
+import ConsulProtocol
+import StateMachine
 
-/// How a client's rights bear on a query.
+/// Who asks a query. Its token is looked up for each result, since a query may have waited.
+struct QueryClient: Hashable {
+    let secret: ByteString
+    let accessor: ByteString
+    /// Milliseconds since 1970.
+    let expiresAt: Int64?
+    private let hasIndexOnDenial: Bool
+
+    /// nil if ACLs are disabled, or the endpoint needs no right.
+    init?(_ request: Request) {
+        guard let authorizer = request.authorizer else { return nil }
+        secret = authorizer.secret
+        accessor = authorizer.accessor ?? TokenDefinition.anonymous
+        expiresAt = authorizer.expiresAt
+        hasIndexOnDenial = request.hasIndexOnDenial
+    }
+
+    fileprivate func denial(_ text: String) -> Response {
+        hasIndexOnDenial ? .textWithIndex(403, text) : .text(403, text)
+    }
+}
+
 extension StateQuery {
+    /// The query with its client's rights, as the open snapshot has them, in place of the client.
     /// Clients that may read all rows get equal queries, whatever else their rights are.
-    mutating func restrict(to authorizer: Authorizer) {
-        let showsAll = subject.isWhollyReadable(by: authorizer.rights)
-        rights = showsAll ? nil : authorizer.rights
-        reportsFiltering = !showsAll && authorizer.reportsFiltering
+    /// - Throws: the response to a client that is refused.
+    func authorized(on loop: ConsulLoop) throws(Response) -> StateQuery {
+        guard let client else { return self }
+        let found: Authorizer?
+        do throws(StateError) {
+            found = try Authorizer.resolve(secret: client.secret, on: loop)
+        } catch {
+            throw Response.text(500, "\(error)")
+        }
+        guard let authorizer = found else { throw client.denial(ErrorTexts.unknownToken) }
+        if let right = subject.requiredRight(loop.settings.tokens), !authorizer.allows(right) {
+            throw client.denial(ErrorTexts.denied(authorizer.accessor, lacks: right))
+        }
+        var query = self
+        query.client = nil
+        if !subject.isWhollyReadable(by: authorizer.rights) {
+            query.rights = authorizer.rights
+            query.reportsFiltering = authorizer.reportsFiltering
+        }
+        return query
     }
 }
 
 extension StateQuery.Subject {
+    /// The right without which a client gets 403, not fewer rows.
+    func requiredRight(_ settings: TokenSettings) -> AccessRight? {
+        switch self {
+        case .key(let key, _): AccessRight(.key, .read, on: key)
+        case .tree(let prefix), .keys(let prefix, _):
+            settings.enablesKeyListPolicy ? AccessRight(.key, .list, on: prefix) : nil
+        case .usage: AccessRight(.operator, .read)
+        case .session, .nodeSessions, .sessions, .nodes, .services, .serviceInstances, .node,
+            .nodeServices, .address, .nodeHealth, .serviceChecks, .serviceHealth, .state:
+            nil
+        // Their evaluations decide.
+        case .agentService, .acl: nil
+        }
+    }
+
     fileprivate func isWhollyReadable(by rights: Rights) -> Bool {
         func covers(_ resource: AccessRight.Resource) -> Bool {
             rights.coverage(.read, resource) == .all
@@ -29,4 +85,9 @@ extension StateQuery.Subject {
         case .key, .usage, .acl: return true
         }
     }
+}
+
+extension QueryResult {
+    /// Ends a wait, whatever index the client has seen.
+    init(refusal: Response) { self.init(response: refusal, index: .max) }
 }

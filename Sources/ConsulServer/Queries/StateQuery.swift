@@ -58,6 +58,8 @@ struct StateQuery: Hashable {
     /// Consistency named in the response headers; nil for KV and sessions, which name none.
     var effective: Consistency?
     var isCached = false
+    /// Who asks; `authorized(on:)` replaces it by `rights` and `reportsFiltering`.
+    var client: QueryClient?
     /// What decides on each row; nil: the client may read all that the subject can have.
     var rights: Rights?
     /// The client has a token and is told that rows were hidden from it; an anonymous one is not.

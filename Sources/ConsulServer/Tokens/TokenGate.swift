@@ -58,9 +58,12 @@ enum TokenGate {
     }
 
     private static func denial(of request: Request, text: String) -> Response {
-        let sendsIndex =
-            request.method == .get
-            && !request.endpoint.flags.isDisjoint(with: [.indexOnError, .indexOnDenial])
-        return sendsIndex ? .textWithIndex(403, text) : .text(403, text)
+        request.hasIndexOnDenial ? .textWithIndex(403, text) : .text(403, text)
+    }
+}
+
+extension Request {
+    var hasIndexOnDenial: Bool {
+        method == .get && !endpoint.flags.isDisjoint(with: [.indexOnError, .indexOnDenial])
     }
 }

@@ -3,7 +3,7 @@ internal import Commands
 internal import LMDB
 
 extension StateView {
-    /// Compares the indexes of level 3 with what the rows call for. Below that level there are none.
+    /// Compares the indexes with what the rows call for. Below level 3 there must be none.
     func catalogIndexFlaws() throws(StateError) -> [StateFlaw] {
         var expected = try expectedIndexRecords()
         var flaws: [StateFlaw] = []
