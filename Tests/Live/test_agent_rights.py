@@ -128,7 +128,8 @@ def test_each_route_needs_its_rights_and_no_others(server, agent_of):
         for method, path, body, rights in routes:
             for right in rights:
                 resource, name, level = right.replace("NODE", node).split()
-                reply = ask(process, method, f"agent/{path}", body, token_with(server, all_but(right), node)["SecretID"])
+                secret = token_with(server, all_but(right), node)["SecretID"]
+                reply = ask(process, method, f"agent/{path}", body, secret)
                 lacks = f"lacks permission '{resource}:{level}'" + ("" if name == "-" else f' on "{name}"')
                 assert (reply.status_code, lacks in reply.text) == (403, True), (node, path, reply.text)
             assert ask(process, method, f"agent/{path}", body, "unknown").text == "ACL not found", (node, path)

@@ -92,7 +92,9 @@ def test_a_remote_alias_reads_with_the_token_of_its_registrant(stack, tmp_path):
     start(stack, agent, ROOST_ACL_AGENT_TOKEN=MANAGEMENT)
     alias = {"Name": "alias", "AliasNode": "n1", "AliasService": "db"}
 
-    put(agent, "/v1/agent/check/register", alias)
+    identity = {"NodeIdentities": [{"NodeName": "m1", "Datacenter": "dc1"}]}
+    weak = json.loads(ask(server, "PUT", f"/v1/acl/token?token={MANAGEMENT}", identity)[1])["SecretID"]
+    put(agent, f"/v1/agent/check/register?token={weak}", alias)
     assert "private" not in eventually(lambda: shown(agent, "alias")["Output"], 20, "the alias has an output")
     put(agent, f"/v1/agent/check/register?token={MANAGEMENT}", alias)
     eventually(lambda: "private" in shown(agent, "alias")["Output"], 20, "the alias quotes the check")
