@@ -1,0 +1,142 @@
+import Bytes
+import Commands
+import ConsulACL
+import ConsulProtocol
+import Replica
+import StateMachine
+
+/// /v1/internal/acl/explain: the decisions of /v1/internal/acl/authorize, with their reasons.
+///
+/// A token may ask about itself. `?accessor=` names another, and needs the right to read ACLs.
+enum ExplanationHandler {
+    static func explain(
+        _ request: Request,
+        on loop: ConsulLoop
+    ) throws(StateError) -> HandlerAction {
+        var questions: [(asked: AuthorizationRequest, right: AccessRight)] = []
+        do throws(Response) {
+            for asked in try RightsHandler.questions(of: request, on: loop) {
+                questions.append((asked, try right(of: asked)))
+            }
+        } catch { return .respond(error) }
+        // An operator asks right after changing a policy.
+        if !request.parameters.has("stale"), let wait = request.wait(for: .leader, on: loop) {
+            return wait
+        }
+        guard let client = try Authorizer.resolve(request, on: loop), let own = client.accessor
+        else { return .respond(.text(403, ErrorTexts.unknownToken)) }
+        let named = ByteString(request.parameters.first("accessor")).lowercased
+        let accessor = request.parameters.has("accessor") ? named : own
+        let read = AccessRight(.acl, .read)
+        guard accessor == own || client.allows(read) else {
+            return .respond(.text(403, ErrorTexts.denied(own, lacks: read)))
+        }
+        guard UUIDText.parseError(accessor.bytes) == nil else {
+            return .respond(ACLWrite.badRequest("the accessor ID is not a UUID"))
+        }
+        guard let explainer = try explainer(of: accessor, on: loop) else {
+            return .respond(.text(403, ErrorTexts.missingToken))
+        }
+        var json = JSONWriter(reserving: 512 * questions.count)
+        json.beginArray()
+        for (asked, right) in questions {
+            json.beginObject()
+            json.member("AccessorID", accessor)
+            json.member("Resource", asked.resource)
+            if let name = right.name { json.member("Segment", name) }
+            json.member("Access", asked.access)
+            explainer.writeMembers(on: right, to: &json)
+            json.endObject()
+        }
+        json.endArray()
+        return .respond(.json(json.bytes))
+    }
+
+    private static func right(of asked: AuthorizationRequest) throws(Response) -> AccessRight {
+        do throws(DecodeError) { return try asked.right() } catch {
+            throw ACLWrite.badRequest(error.text)
+        }
+    }
+
+    /// Nil if the token does not exist or has expired.
+    private static func explainer(
+        of accessor: ByteString,
+        on loop: ConsulLoop
+    ) throws(StateError) -> Explainer? {
+        let (name, now) = (TokenName.accessor(accessor), loop.replica.clock.wall())
+        return try loop.replica.read { view throws(StateError) -> Explainer? in
+            guard let token = try loop.rights.resolve(name, at: now, in: view),
+                let links = try view.definition(of: name)?.links
+            else { return nil }
+            let sources = try view.ruleSources(of: links, in: loop.rights.scope.datacenter)
+            return Explainer(rights: token.rights, sources: sources)
+        }
+    }
+}
+
+/// Traces a token's decisions back to its policies and identities.
+private struct Explainer {
+    private typealias Finding = (source: RuleSource, rule: AccessRule)
+
+    private let rights: Rights
+    /// Each with what it would allow alone.
+    private let sources: [(source: RuleSource, alone: Rights)]
+
+    init(rights: Rights, sources: [RuleSource]) {
+        self.rights = rights
+        self.sources = sources.map { ($0, Rights($0.rules, allowsByDefault: false)) }
+    }
+
+    /// `DecidedBy` is empty if the default policy decides. `Overruled` has the rules that would
+    /// decide the other way, if their policy were the only one.
+    func writeMembers(on right: AccessRight, to json: inout JSONWriter) {
+        let decision = rights.decision(on: right)
+        var deciding: [Finding] = []
+        var overruled: [Finding] = []
+        for (source, alone) in sources {
+            let own = alone.decision(on: right)
+            if let rule = decision.rule, own.rule == rule || alone.rules.contains(rule) {
+                deciding.append((source, Self.written(rule, in: alone)))
+            } else if let rule = own.rule, own.isAllowed != decision.isAllowed {
+                overruled.append((source, Self.written(rule, in: alone)))
+            }
+        }
+        json.member("Allow", decision.isAllowed)
+        json.member("DefaultPolicy", ByteString(rights.allowsByDefault ? "allow" : "deny"))
+        for (name, findings) in [("DecidedBy", deciding), ("Overruled", overruled)] {
+            json.name(name)
+            json.beginArray()
+            for finding in findings { Self.write(finding, to: &json) }
+            json.endArray()
+        }
+    }
+
+    /// The rule as the policy has it: one for intentions may only follow from its service's.
+    private static func written(_ rule: AccessRule, in policy: Rights) -> AccessRule {
+        guard rule.resource == .intention, !policy.rules.contains(rule) else { return rule }
+        return policy.rules.first {
+            $0.resource == .service && $0.name == rule.name && $0.isPrefix == rule.isPrefix
+        } ?? rule
+    }
+
+    private static func write(_ finding: Finding, to json: inout JSONWriter) {
+        func begin(kind: ByteString, name: ByteString) {
+            json.beginObject()
+            json.member("Kind", kind)
+            json.member("Name", name)
+        }
+        switch finding.source.origin {
+        case .policy(let id, let name):
+            begin(kind: "policy", name: name)
+            json.member("ID", id)
+        case .serviceIdentity(let name): begin(kind: "service-identity", name: name)
+        case .nodeIdentity(let name): begin(kind: "node-identity", name: name)
+        case .template(let template, let name):
+            let variable = template.needsName ? ":\(name.text)" : ""
+            begin(kind: "templated-policy", name: ByteString(template.rawValue + variable))
+        }
+        if let role = finding.source.role { json.member("Role", role) }
+        json.member("Rule", ByteString(finding.rule.text))
+        json.endObject()
+    }
+}
