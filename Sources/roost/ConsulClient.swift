@@ -82,12 +82,13 @@ struct ConsulClient {
     }
 
     enum Method {
-        case get, put, delete
+        case get, put, post, delete
 
         var name: HTTPMethod {
             switch self {
             case .get: .GET
             case .put: .PUT
+            case .post: .POST
             case .delete: .DELETE
             }
         }

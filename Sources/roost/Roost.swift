@@ -11,7 +11,7 @@ import ArgumentParser
 /// `ClientSecurity` has its TLS options. `KeyChanges` compares two listings, `KeyTree` arranges
 /// one. `NodeReport` is a server's status, `NodeScreen` formats it. `Terminal`, `Paint` and
 /// `LiveScreen` print. `LockWatch` guards a lock whose command `ChildProcess` (of Console) runs.
-/// `CommandFailure` has all errors with their exit codes.
+/// `ACLLinks` are what tokens and roles link. `CommandFailure` has all errors with their exit codes.
 @main
 struct Roost: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -47,7 +47,7 @@ struct Roost: AsyncParsableCommand {
             ServerCommand.self, KeyCommands.self, WatchCommand.self, SessionCommands.self,
             LockCommand.self, TreeCommand.self, StatusCommand.self, TopCommand.self,
             MembersCommand.self, RaftCommands.self, SnapshotCommands.self, LogLevelCommand.self,
-            TLSCommands.self, TokenFamily.self, ConfigCommands.self, ValidateCommand.self,
+            TLSCommands.self, ACLCommands.self, ConfigCommands.self, ValidateCommand.self,
             ReloadCommand.self, LeaveCommand.self, VersionCommand.self,
         ]
     )

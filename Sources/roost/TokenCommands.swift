@@ -1,52 +1,36 @@
 import ArgumentParser
+import Bytes
+import Commands
 import Foundation
-
-struct TokenFamily: AsyncParsableCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "acl",
-        abstract: "Manage ACL tokens for the HTTP API.",
-        discussion: """
-            Tokens are required if the server runs with --acl-enabled true.
-
-            EXAMPLES
-              roost acl bootstrap
-              roost acl token create --description ci --management --token-file admin.token
-              roost acl token list
-            """,
-        subcommands: [TokenBootstrap.self, TokenCommands.self]
-    )
-}
 
 struct TokenCommands: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "token",
-        abstract: "Create, list, read and delete tokens.",
+        abstract: "Create, list, read, update, clone and delete tokens.",
         discussion: """
             EXAMPLES
-              roost acl token create --description ci --management
+              roost acl token create --description ci --policy deploy
               roost acl token read self
             """,
-        subcommands: [TokenCreate.self, TokenList.self, TokenRead.self, TokenDelete.self]
+        subcommands: [
+            TokenCreate.self, TokenList.self, TokenRead.self, TokenUpdate.self, TokenClone.self,
+            TokenDelete.self,
+        ]
     )
 }
 
-/// A token in Consul's API.
-struct TokenDescription: Codable {
-    struct Policy: Codable {
-        var id: String?
-        var name: String?
+typealias TokenDescription = Linked<TokenFields>
 
-        enum CodingKeys: String, CodingKey {
-            case id = "ID"
-            case name = "Name"
-        }
-    }
-
-    var accessor: String
+struct TokenFields: LinkHolder {
+    var accessor = ""
     /// Missing in lists.
     var secret: String?
     var description: String?
-    var policies: [Policy]?
+    var isLocal: Bool?
+    var authMethod: String?
+    /// Only sent.
+    var lifetime: String?
+    var expirationTime: String?
     var createTime: String?
     var createIndex: UInt64?
     var modifyIndex: UInt64?
@@ -55,51 +39,63 @@ struct TokenDescription: Codable {
         case accessor = "AccessorID"
         case secret = "SecretID"
         case description = "Description"
-        case policies = "Policies"
+        case isLocal = "Local"
+        case authMethod = "AuthMethod"
+        case lifetime = "ExpirationTTL"
+        case expirationTime = "ExpirationTime"
         case createTime = "CreateTime"
         case createIndex = "CreateIndex"
         case modifyIndex = "ModifyIndex"
     }
 
-    private var policyNames: String {
-        (policies ?? []).map { $0.name ?? "" }.joined(separator: ",")
-    }
+    static let kind = "token"
 
-    func show(asJSON: Bool) throws {
-        if asJSON { return try Terminal.json(self) }
-        let lines = [
-            ("AccessorID:", accessor), ("SecretID:", secret ?? ""),
-            ("Description:", description ?? ""), ("Policies:", policyNames),
-            ("Create Time:", createTime ?? ""),
+    func fields(with links: [ACLField]) -> [ACLField] {
+        let first: [ACLField] = [
+            ("AccessorID", accessor), ("SecretID", secret), ("Description", description ?? ""),
         ]
-        for (name, value) in lines {
-            Terminal.line(name.padding(toLength: 15, withPad: " ", startingAt: 0) + value)
-        }
-    }
-
-    static func show(_ tokens: [TokenDescription], asJSON: Bool) throws {
-        if asJSON { return try tokens.forEach { try Terminal.json($0) } }
-        Terminal.table(
-            ["ACCESSOR", "POLICIES", "CREATED", "DESCRIPTION"],
-            tokens.map { token in
-                [
-                    token.accessor, token.policyNames.isEmpty ? "none" : token.policyNames,
-                    token.createTime ?? "", token.description ?? "",
-                ]
-            }
-        )
+        let last: [ACLField] = [
+            ("Create Time", createTime ?? ""), ("Expires", expirationTime),
+            ("Auth Method", authMethod),
+        ]
+        return first + links + last
     }
 }
 
-extension ConsulClient {
-    fileprivate func token(
-        _ method: Method,
-        _ path: String,
-        body: Data? = nil,
-        what: String
-    ) async throws(CommandFailure) -> TokenDescription {
-        let response = try await send(method, path, body: body, what: what)
-        return try Self.decode(TokenDescription.self, response, what: what)
+/// An accessor ID, or the word `anonymous`.
+struct AccessorArgument: ExpressibleByArgument {
+    let id: String
+
+    init(argument: String) {
+        id = argument == "anonymous" ? TokenDefinition.anonymous.text : argument
+    }
+
+    fileprivate var path: String { "/v1/acl/token/" + ConsulClient.escaped(id) }
+
+    fileprivate func read(with client: ConsulClient) async throws -> TokenDescription {
+        try await client.get(path, what: "reading token \(id)")
+    }
+}
+
+/// Options of the commands that print a token with its secret.
+struct SecretOptions: ParsableArguments {
+    @Flag(help: "Print only the secret, as --token-file reads it.") var secretOnly = false
+    @OptionGroup var client: ClientOptions
+
+    func validate() throws {
+        if secretOnly, client.json { throw ValidationError("give --secret-only or --json") }
+    }
+
+    /// Prints the token that the body returns.
+    func show(_ body: (ConsulClient) async throws -> TokenDescription) async throws {
+        try await client.perform { server in
+            let token = try await body(server)
+            guard secretOnly else { return try token.show(asJSON: client.json) }
+            guard let secret = token.own.secret, secret != "<hidden>" else {
+                throw CommandFailure.conditionNotMet("secrets are shown only with acl:write")
+            }
+            Terminal.line(secret)
+        }
     }
 }
 
@@ -113,16 +109,17 @@ struct TokenBootstrap: AsyncParsableCommand {
 
             EXAMPLES
               roost acl bootstrap
+              roost acl bootstrap --secret-only > admin.token
             """
     )
 
-    @OptionGroup var options: ClientOptions
+    @OptionGroup var options: SecretOptions
 
     func run() async throws {
-        try await options.perform { client in
+        try await options.show { client in
             let what = "bootstrapping ACLs"
-            try await client.token(.put, "/v1/acl/bootstrap", what: what)
-                .show(asJSON: options.json)
+            let response = try await client.send(.put, "/v1/acl/bootstrap", what: what)
+            return try ConsulClient.decode(TokenDescription.self, response, what: what)
         }
     }
 }
@@ -132,34 +129,38 @@ struct TokenCreate: AsyncParsableCommand {
         commandName: "create",
         abstract: "Create a token and print it with its secret.",
         discussion: """
+            A token without links has what the default policy allows.
+
             EXAMPLES
               roost acl token create --description ci --management
+              roost acl token create --role web --expires-after 8h
+              roost acl token create --node-identity m1:dc1 --secret-only > m1.token
             """
     )
 
     @Option(help: "Description.") var description = ""
-    @Flag(help: "Allow everything; default: what the default policy allows.")
-    var management = false
-    @OptionGroup var options: ClientOptions
+    @Flag(help: "Allow everything: link the policy global-management.") var management = false
+    @Option(help: ArgumentHelp("A role's name or ID. Repeatable.", valueName: "name"))
+    var role: [NamedLink] = []
+    @OptionGroup var given: LinkOptions
+    @Option(help: ArgumentHelp("Such as 30m or 8h; default: never.", valueName: "duration"))
+    var expiresAfter: String?
+    @OptionGroup var options: SecretOptions
 
-    private struct Wanted: Encodable {
-        var description: String
-        var policies: [TokenDescription.Policy]
-
-        enum CodingKeys: String, CodingKey {
-            case description = "Description"
-            case policies = "Policies"
+    func validate() throws {
+        // The server would take a duration of 0 for "never".
+        guard let expiresAfter, !expiresAfter.contains(where: { ("1"..."9").contains($0) }) else {
+            return
         }
+        throw ValidationError("--expires-after needs a duration above 0, such as 30m or 8h")
     }
 
     func run() async throws {
-        try await options.perform { client in
-            let policy = TokenDescription.Policy(name: "global-management")
-            let wanted = Wanted(description: description, policies: management ? [policy] : [])
-            let what = "creating a token"
-            let body = try JSONEncoder().encode(wanted)
-            try await client.token(.put, "/v1/acl/token", body: body, what: what)
-                .show(asJSON: options.json)
+        try await options.show { client in
+            var links = given.links(roles: role)
+            if management { links.policies = [.management] + given.policy }
+            let fields = TokenFields(description: description, lifetime: expiresAfter)
+            return try await client.put(Linked(fields, links: links), what: "creating a token")
         }
     }
 }
@@ -178,11 +179,24 @@ struct TokenList: AsyncParsableCommand {
 
     func run() async throws {
         try await options.perform { client in
-            let what = "listing tokens"
-            let response = try await client.send(.get, "/v1/acl/tokens", what: what)
-            var tokens = try ConsulClient.decode([TokenDescription].self, response, what: what)
-            for offset in tokens.indices { tokens[offset].secret = nil }
-            try TokenDescription.show(tokens, asJSON: options.json)
+            var tokens: [TokenDescription] =
+                try await client.get("/v1/acl/tokens", what: "listing tokens")
+            for offset in tokens.indices { tokens[offset].own.secret = nil }
+            if options.json { return try tokens.forEach { try Terminal.json($0) } }
+            let showsExpiry = tokens.contains { $0.own.expirationTime != nil }
+            func row(_ first: [String], expiry: String, _ last: String) -> [String] {
+                first + (showsExpiry ? [expiry, last] : [last])
+            }
+            Terminal.table(
+                row(["ACCESSOR", "POLICIES", "CREATED"], expiry: "EXPIRES", "DESCRIPTION"),
+                tokens.map { token in
+                    row(
+                        [token.own.accessor, token.links.summary, token.own.createTime ?? ""],
+                        expiry: token.own.expirationTime ?? "never",
+                        token.own.description ?? ""
+                    )
+                }
+            )
         }
     }
 }
@@ -197,14 +211,75 @@ struct TokenRead: AsyncParsableCommand {
             """
     )
 
-    @Argument(help: "Accessor ID, or self for the token in use.") var accessor: String
+    @Argument(help: "Accessor ID, anonymous, or self for the token in use.")
+    var accessor: AccessorArgument
+    @OptionGroup var options: SecretOptions
+
+    func run() async throws {
+        try await options.show { client in try await accessor.read(with: client) }
+    }
+}
+
+struct TokenUpdate: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "update",
+        abstract: "Change a token's links or description; what is not given stays.",
+        discussion: """
+            Its secret and expiry cannot be changed.
+
+            EXAMPLES
+              roost acl token update 7a6b1d2e-0c3f-4f5a-8b9c-1d2e3f4a5b6c --role web
+              roost acl token update anonymous --remove --policy open
+            """
+    )
+
+    @Argument(help: "Accessor ID, anonymous, or self for the token in use.")
+    var accessor: AccessorArgument
+    @Option(help: "Description.") var description: String?
+    @Flag var change = LinkChange.add
+    @Option(help: ArgumentHelp("A role's name or ID. Repeatable.", valueName: "name"))
+    var role: [NamedLink] = []
+    @OptionGroup var given: LinkOptions
     @OptionGroup var options: ClientOptions
 
     func run() async throws {
         try await options.perform { client in
-            let path = "/v1/acl/token/" + ConsulClient.escaped(accessor)
-            try await client.token(.get, path, what: "reading token \(accessor)")
-                .show(asJSON: options.json)
+            var token = try await accessor.read(with: client)
+            token.own.secret = nil
+            token.own.description = description ?? token.own.description
+            try token.links.apply(change, of: given.links(roles: role))
+            let id = token.own.accessor
+            token = try await client.put(token, id: id, what: "updating token \(id)")
+            token.own.secret = nil
+            try token.show(asJSON: options.json)
+        }
+    }
+}
+
+struct TokenClone: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "clone",
+        abstract: "Create a token with the links and expiry of another.",
+        discussion: """
+            EXAMPLES
+              roost acl token clone 7a6b1d2e-0c3f-4f5a-8b9c-1d2e3f4a5b6c
+            """
+    )
+
+    @Argument(help: "Accessor ID, or self for the token in use.") var accessor: AccessorArgument
+    @Option(help: "Description; default: that of the original.") var description = ""
+    @OptionGroup var options: SecretOptions
+
+    func run() async throws {
+        try await options.show { client in
+            let original = AccessorArgument(
+                argument: try await accessor.read(with: client).own.accessor
+            )
+            let what = "cloning token \(original.id)"
+            let body = try JSONEncoder().encode(["Description": description])
+            let response =
+                try await client.send(.put, original.path + "/clone", body: body, what: what)
+            return try ConsulClient.decode(TokenDescription.self, response, what: what)
         }
     }
 }
@@ -224,8 +299,7 @@ struct TokenDelete: AsyncParsableCommand {
 
     func run() async throws {
         try await options.perform { client in
-            let path = "/v1/acl/token/" + ConsulClient.escaped(accessor)
-            _ = try await client.send(.delete, path, what: "deleting token \(accessor)")
+            try await client.delete(TokenDescription.self, id: accessor)
         }
     }
 }

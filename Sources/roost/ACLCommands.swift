@@ -1,0 +1,80 @@
+import ArgumentParser
+import Foundation
+
+struct ACLCommands: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "acl",
+        abstract: "Manage the tokens, policies and roles of the HTTP API.",
+        discussion: """
+            Tokens are required if the server runs with --acl-enabled true.
+
+            EXAMPLES
+              roost acl bootstrap
+              roost acl policy create app --rules @app.hcl --token-file admin.token
+              roost acl role create web --policy app --service-identity web
+              roost acl token create --role web --expires-after 8h
+              roost acl explain --token-file web.token key:write app/x
+            """,
+        subcommands: [
+            TokenBootstrap.self, TokenCommands.self, PolicyCommands.self, RoleCommands.self,
+            ExplainCommand.self,
+        ]
+    )
+}
+
+/// A line of an object for people; left out if the value is nil.
+typealias ACLField = (label: String, value: String?)
+
+/// A token, policy or role in Consul's API.
+protocol ACLObject: Codable {
+    /// As paths and messages name it.
+    static var kind: String { get }
+    /// Prints it for people.
+    func show()
+}
+
+extension ACLObject {
+    func show(asJSON: Bool) throws {
+        if asJSON { try Terminal.json(self) } else { show() }
+    }
+
+    static func show(fields: [ACLField]) {
+        for case (let label, let value?) in fields {
+            Terminal.line((label + ":").padding(toLength: 15, withPad: " ", startingAt: 0) + value)
+        }
+    }
+}
+
+extension ConsulClient {
+    func get<Body: Decodable>(_ path: String, what: String) async throws -> Body {
+        try Self.decode(Body.self, try await send(.get, path, what: what), what: what)
+    }
+
+    /// Creates the object, or replaces the one with this ID. Returns what the server has stored.
+    func put<Object: ACLObject>(
+        _ object: Object,
+        id: String? = nil,
+        what: String
+    ) async throws -> Object {
+        let path = "/v1/acl/\(Object.kind)" + (id.map { "/" + Self.escaped($0) } ?? "")
+        let response = try await send(.put, path, body: JSONEncoder().encode(object), what: what)
+        return try Self.decode(Object.self, response, what: what)
+    }
+
+    /// Reads a policy or role by its name or ID.
+    func find<Object: ACLObject>(_ type: Object.Type, _ key: String) async throws -> Object {
+        let what = "reading \(Object.kind) '\(key)'"
+        // A name may look like an ID.
+        for form in UUID(uuidString: key) == nil ? ["name/"] : ["", "name/"] {
+            let path = "/v1/acl/\(Object.kind)/\(form)\(Self.escaped(key))"
+            let response = try await send(.get, path, what: what, accepted: [404])
+            if response.status == 200 { return try Self.decode(type, response, what: what) }
+        }
+        throw CommandFailure.absent("\(Object.kind) '\(key)'")
+    }
+
+    func delete<Object: ACLObject>(_ type: Object.Type, id: String) async throws {
+        let path = "/v1/acl/\(Object.kind)/\(Self.escaped(id))"
+        _ = try await send(.delete, path, what: "deleting \(Object.kind) \(id)")
+    }
+}

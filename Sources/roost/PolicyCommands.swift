@@ -1,0 +1,240 @@
+import ArgumentParser
+import Foundation
+import HCL
+import SafeText
+
+struct PolicyCommands: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "policy",
+        abstract: "Create, list, read, update and delete policies.",
+        discussion: """
+            A policy is a named list of rules, in HCL or JSON.
+
+            EXAMPLES
+              roost acl policy create app --rules @app.hcl
+              roost acl policy read app
+            """,
+        subcommands: [
+            PolicyCreate.self, PolicyList.self, PolicyRead.self, PolicyUpdate.self,
+            PolicyDelete.self,
+        ]
+    )
+}
+
+struct PolicyDescription: ACLObject {
+    var id = ""
+    var name: String
+    var description: String?
+    /// Missing in lists.
+    var rules: String?
+    var datacenters: [String]?
+    var createIndex: UInt64?
+    var modifyIndex: UInt64?
+
+    enum CodingKeys: String, CodingKey {
+        case id = "ID"
+        case name = "Name"
+        case description = "Description"
+        case rules = "Rules"
+        case datacenters = "Datacenters"
+        case createIndex = "CreateIndex"
+        case modifyIndex = "ModifyIndex"
+    }
+
+    static let kind = "policy"
+
+    fileprivate var scope: String {
+        guard let datacenters, !datacenters.isEmpty else { return "all" }
+        return datacenters.joined(separator: ",")
+    }
+
+    func show() {
+        Self.show(fields: [
+            ("ID", id), ("Name", name), ("Description", description ?? ""), ("Datacenters", scope),
+        ])
+        Terminal.line("Rules:")
+        let text = (rules ?? "").replacing("\r\n", with: "\n").trimmingCharacters(in: .newlines)
+        Terminal.paintedLine(PrintableText.escapingLines(text))
+    }
+}
+
+/// The value of --rules.
+struct RulesArgument: ExpressibleByArgument {
+    private let argument: String
+
+    static var help: ArgumentHelp {
+        "The rules in HCL or JSON; @FILE reads a file, - standard input."
+    }
+
+    init(argument: String) { self.argument = argument }
+
+    /// Nil: the argument is the text.
+    private var file: String? {
+        if argument == "-" { return "stdin" }
+        return argument.hasPrefix("@") ? String(argument.dropFirst()) : nil
+    }
+
+    /// For errors, which name a line of the text.
+    var origin: String { file.map { " from \($0)" } ?? "" }
+
+    func text() throws(CommandFailure) -> String {
+        guard let file else {
+            guard FileManager.default.fileExists(atPath: argument) else { return argument }
+            throw .file(path: argument, reason: "to read this file, write --rules @\(argument)")
+        }
+        guard let text = FileText.decode(Array(try ValueSource.bytes(of: argument))) else {
+            throw .file(path: file, reason: "not text in UTF-8 or UTF-16")
+        }
+        // A pipe whose writer has failed must not take a policy's rules away.
+        guard !text.allSatisfy(\.isWhitespace) else {
+            throw .file(path: file, reason: "empty; for a policy without rules, write --rules ''")
+        }
+        return text
+    }
+}
+
+struct PolicyCreate: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "create",
+        abstract: "Create a policy.",
+        discussion: """
+            EXAMPLES
+              roost acl policy create app --rules @app.hcl
+              roost acl policy create app --rules - < app.json
+              roost acl policy create ops --rules 'operator = "read"' --datacenter dc1
+            """
+    )
+
+    @Argument(help: "Letters, digits, - and _.") var name: String
+    @Option(help: RulesArgument.help) var rules: RulesArgument
+    @Option(help: "Description.") var description = ""
+    @Option(help: "Count only in this datacenter. Repeatable.") var datacenter: [String] = []
+    @OptionGroup var options: ClientOptions
+
+    func run() async throws {
+        try await options.perform { client in
+            let policy = PolicyDescription(
+                name: name,
+                description: description,
+                rules: try rules.text(),
+                datacenters: datacenter
+            )
+            try await client.put(policy, what: "creating policy '\(name)'\(rules.origin)")
+                .show(asJSON: options.json)
+        }
+    }
+}
+
+struct PolicyList: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "list",
+        abstract: "List policies without their rules.",
+        discussion: """
+            EXAMPLES
+              roost acl policy list --json
+            """
+    )
+
+    @OptionGroup var options: ClientOptions
+
+    func run() async throws {
+        try await options.perform { client in
+            var policies: [PolicyDescription] =
+                try await client.get("/v1/acl/policies", what: "listing policies")
+            policies.sort { $0.name < $1.name }
+            if options.json { return try policies.forEach { try Terminal.json($0) } }
+            Terminal.table(
+                ["NAME", "ID", "DATACENTERS", "DESCRIPTION"],
+                policies.map { [$0.name, $0.id, $0.scope, $0.description ?? ""] }
+            )
+        }
+    }
+}
+
+struct PolicyRead: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "read",
+        abstract: "Print a policy with its rules.",
+        discussion: """
+            EXAMPLES
+              roost acl policy read app
+              roost acl policy read app --rules-only > app.hcl
+            """
+    )
+
+    @Argument(help: "Name or ID.") var policy: String
+    @Flag(help: "Print only the rules, as they are stored.") var rulesOnly = false
+    @OptionGroup var options: ClientOptions
+
+    func validate() throws {
+        if rulesOnly, options.json { throw ValidationError("give --rules-only or --json") }
+    }
+
+    func run() async throws {
+        try await options.perform { client in
+            let found = try await client.find(PolicyDescription.self, policy)
+            if rulesOnly { return Terminal.value(Data((found.rules ?? "").utf8)) }
+            try found.show(asJSON: options.json)
+        }
+    }
+}
+
+struct PolicyUpdate: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "update",
+        abstract: "Change a policy; what is not given stays.",
+        discussion: """
+            EXAMPLES
+              roost acl policy update app --rules @app.hcl
+              roost acl policy update app --name shop
+            """
+    )
+
+    @Argument(help: "Name or ID.") var policy: String
+    @Option(help: RulesArgument.help) var rules: RulesArgument?
+    @Option(help: "New name.") var name: String?
+    @Option(help: "Description.") var description: String?
+    @Option(help: "Count only in this datacenter. Repeatable.") var datacenter: [String] = []
+    @Flag(help: "Count in every datacenter.") var allDatacenters = false
+    @OptionGroup var options: ClientOptions
+
+    func validate() throws {
+        if allDatacenters, !datacenter.isEmpty {
+            throw ValidationError("give --datacenter or --all-datacenters")
+        }
+    }
+
+    func run() async throws {
+        try await options.perform { client in
+            let text = try rules?.text()
+            var changed = try await client.find(PolicyDescription.self, policy)
+            changed.rules = text ?? changed.rules
+            changed.name = name ?? changed.name
+            changed.description = description ?? changed.description
+            if allDatacenters || !datacenter.isEmpty { changed.datacenters = datacenter }
+            let what = "updating policy '\(policy)'\(rules?.origin ?? "")"
+            try await client.put(changed, id: changed.id, what: what).show(asJSON: options.json)
+        }
+    }
+}
+
+struct PolicyDelete: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "delete",
+        abstract: "Delete a policy; tokens and roles lose its rules.",
+        discussion: """
+            EXAMPLES
+              roost acl policy delete app
+            """
+    )
+
+    @Argument(help: "Name or ID.") var policy: String
+    @OptionGroup var options: ClientOptions
+
+    func run() async throws {
+        try await options.perform { client in
+            let found = try await client.find(PolicyDescription.self, policy)
+            try await client.delete(PolicyDescription.self, id: found.id)
+        }
+    }
+}
