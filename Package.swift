@@ -338,8 +338,8 @@ let package = Package(
                 "NodeMetrics", "RequestTracing", "SafeText", "Settings", "RoostServer",
                 "ConsulConfiguration", "LocalAgent", "TransportSecurity", "Backup", "Commands",
                 "ConsulProtocol", "RaftStore", "Raft", "Console", "Disk", "Bytes", "AgentState",
-                argumentParser, asyncHTTPClient, coreMetrics, crypto, logging, nioCore, nioHTTP1,
-                nioPosix, nioSSL, swiftASN1, x509,
+                "ConsulACL", "HCL", argumentParser, asyncHTTPClient, coreMetrics, crypto, logging,
+                nioCore, nioHTTP1, nioPosix, nioSSL, swiftASN1, x509,
             ],
             isServer: true
         ),

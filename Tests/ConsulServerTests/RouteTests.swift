@@ -88,7 +88,8 @@ private final class Calls: Sendable {
     private static let open: Set<String> = [
         "/", "/livez", "/livez/x", "/readyz", "/readyz/x", "/v1/status/leader", "/v1/status/peers",
         "/v1/catalog/datacenters", "/v1/coordinate/datacenters", "/v1/acl/replication",
-        "/v1/internal/acl/authorize", "/v1/internal/acl/rights", "/v1/roost/agents/servers",
+        "/v1/internal/acl/authorize", "/v1/internal/acl/rights",
+        "/v1/internal/acl/explain", "/v1/roost/agents/servers",
     ]
 
     @Test(arguments: ["", "unknown"])

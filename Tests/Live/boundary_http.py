@@ -69,6 +69,7 @@ ROUTES = [
     ("GET", "/v1/acl/templated-policy/name/", "builtin/dns", ""),
     ("POST", "/v1/acl/templated-policy/preview/", "builtin/dns", ""),
     ("POST", "/v1/internal/acl/authorize", "", ""),
+    ("POST", "/v1/internal/acl/explain", "", "accessor stale"),
     ("GET", "/v1/internal/acl/rights", "", "index wait"),
     *[("GET", f"/v1/acl/{path}", "", "")
       for path in words("replication policies token/self binding-rules auth-methods list")],

@@ -188,6 +188,8 @@ enum Routes {
             flags: .acl, respond: TemplateHandler.preview),
         Route(["/v1/internal/acl/authorize"], methods: .post, needs: .nothing,
             flags: .acl, respond: RightsHandler.authorize),
+        Route(["/v1/internal/acl/explain"], methods: .post, needs: .nothing,
+            flags: .acl, handler: ExplanationHandler.explain),
         Route(["/v1/internal/acl/rights"], methods: .get, needs: .nothing,
             flags: .acl, handler: RightsHandler.rights),
         Route(["/v1/acl/binding-rules", "/v1/acl/auth-methods"], methods: .get, needs: .read(.acl),

@@ -19,22 +19,27 @@ enum RightsHandler {
         } catch { return .respond(error) }
     }
 
+    /// The rights that the body asks about.
+    static func questions(
+        of request: Request,
+        on loop: ConsulLoop
+    ) throws(Response) -> [AuthorizationRequest] {
+        let asked = try request.decodeBody(
+            on: loop,
+            errorPrefix: "Bad request: Failed to decode request body",
+            with: AuthorizationRequest.list(json:)
+        )
+        let max = ConsulLimits.authorizationsMax
+        guard asked.count <= max else {
+            throw ACLWrite.badRequest("Refusing to process more than \(max) authorizations at once")
+        }
+        return asked
+    }
+
     /// A decision for each right in the body.
     static func authorize(_ request: Request, on loop: ConsulLoop) throws(StateError) -> Response {
         let asked: [AuthorizationRequest]
-        do throws(Response) {
-            asked = try request.decodeBody(
-                on: loop,
-                errorPrefix: "Bad request: Failed to decode request body",
-                with: AuthorizationRequest.list(json:)
-            )
-        } catch { return error }
-        let max = ConsulLimits.authorizationsMax
-        guard asked.count <= max else {
-            return ACLWrite.badRequest(
-                "Refusing to process more than \(max) authorizations at once"
-            )
-        }
+        do throws(Response) { asked = try questions(of: request, on: loop) } catch { return error }
         guard let authorizer = try Authorizer.resolve(request, on: loop) else {
             return .text(403, ErrorTexts.unknownToken)
         }
