@@ -266,11 +266,13 @@ extension TestAnswer {
         let token = try server.token(Self.narrow)
         let list = try server.waiting(for: "kv/?keys", token: token.secret)
         let key = try server.waiting(for: "kv/a/x", token: token.secret)
+        let widened = try server.waiting(for: "kv/b/?keys", token: token.secret)
         let unaffected = try server.waiting(for: "kv/a/y/1", token: token.secret)
-        let rules = #"key_prefix "a/y/" { policy = "read" } key "b/x" { policy = "read" }"#
+        let rules = #"key_prefix "a/y/" { policy = "read" } key_prefix "b/" { policy = "read" }"#
         try server.put("acl/policy/\(token.policy)", ["Name": "changed", "Rules": rules])
         #expect(TestAnswer(try list.received()).body == #"["a/y/1","a/y/2","b/x"]"#)
         #expect(TestAnswer(try key.received()).status == 403)
+        #expect(TestAnswer(try widened.received()).body == #"["b/x"]"#)
         #expect(try unaffected.received() == "")
     }
 

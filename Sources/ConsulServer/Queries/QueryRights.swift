@@ -44,10 +44,9 @@ extension StateQuery {
         }
         var query = self
         query.client = nil
-        if !subject.isWhollyReadable(by: authorizer.rights) {
-            query.rights = authorizer.rights
-            query.reportsFiltering = authorizer.reportsFiltering
-        }
+        let showsAll = subject.isWhollyReadable(by: authorizer.rights)
+        query.rights = showsAll ? nil : authorizer.rights
+        query.reportsFiltering = !showsAll && authorizer.reportsFiltering
         return query
     }
 }
