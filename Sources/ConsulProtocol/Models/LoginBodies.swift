@@ -1,0 +1,152 @@
+public import Bytes
+public import Commands
+import ConsulACL
+
+/// The body of a PUT below /v1/acl/auth-method.
+public struct AuthMethodBody: Equatable, Sendable {
+    /// Its `config` is JSON, as responses show it.
+    public var method = AuthMethodDefinition(name: "", type: "")
+
+    public init(json: JSONValue) throws(DecodeError) {
+        method.config = "null"
+        for member in try GoDecode.members(of: json, type: ACLFields.goType) {
+            let (value, field) = (member.value, ".\(member.name)")
+            switch GoDecode.folded(member.name) {
+            case "name": method.name = try GoDecode.text(value, field) ?? ""
+            case "type": method.type = try GoDecode.text(value, field) ?? ""
+            case "displayname": method.displayName = try GoDecode.text(value, field) ?? ""
+            case "description": method.description = try GoDecode.text(value, field) ?? ""
+            case "tokenlocality": method.tokenLocality = try GoDecode.text(value, field) ?? ""
+            case "maxtokenttl":
+                if value == .string("") { continue }
+                method.maxTokenTTLNanoseconds = try GoDecode.duration(value)?.nanoseconds ?? 0
+            case "config":
+                _ = try GoDecode.members(value, field, "map[string]interface {}")
+                var writer = JSONWriter()
+                Self.write(value, to: &writer)
+                method.config = ByteString(writer.bytes)
+            case "namespacerules" where value.isUnset, "tokennameformat" where value.isUnset:
+                continue
+            default: try ACLFields.passOver(member)
+            }
+        }
+    }
+
+    /// The error of its name; nil: valid.
+    public var nameError: String? {
+        let name = method.name.bytes
+        if name.isEmpty { return "Invalid Auth Method: no Name is set" }
+        let isValid = name.count <= 128 && name.allSatisfy(ACLFields.isNameByte)
+        return isValid ? nil : "Invalid Auth Method: invalid Name. \(ACLFields.nameAdvice)"
+    }
+
+    /// The error of what it says of its tokens; nil: valid.
+    public var tokenError: String? {
+        let ttl = GoDuration(nanoseconds: method.maxTokenTTLNanoseconds)
+        let least = GoDuration(milliseconds: ConsulLimits.tokenLifeMillisecondsMin)
+        if ttl.nanoseconds != 0, ttl < least {
+            return "MaxTokenTTL \(ttl) cannot be less than \(least)"
+        }
+        if ["", "local", "global"].contains(method.tokenLocality.text) { return nil }
+        return "Invalid Auth Method: TokenLocality should be one of 'local' or 'global'"
+    }
+
+    /// As Go writes maps: sorted by key, and of a repeated key the last value.
+    private static func write(_ value: JSONValue, to json: inout JSONWriter) {
+        switch value {
+        case .null: json.null()
+        case .bool(let flag): json.bool(flag)
+        case .number(let text): json.raw(Array(text.utf8))
+        case .string(let text): json.string(text)
+        case .array(let elements):
+            json.beginArray()
+            for element in elements { write(element, to: &json) }
+            json.endArray()
+        case .object(let members):
+            var byName: [ByteString: JSONValue] = [:]
+            for member in members { byName[ByteString(member.name)] = member.value }
+            json.beginObject()
+            for (name, value) in byName.sorted(by: { $0.key < $1.key }) {
+                json.name(escaping: name)
+                write(value, to: &json)
+            }
+            json.endObject()
+        }
+    }
+}
+
+/// The body of a PUT below /v1/acl/binding-rule.
+public struct BindingRuleBody: Equatable, Sendable {
+    /// Its `bindVars` is the one variable that templates have, `name`.
+    public var rule = BindingRuleDefinition(id: "", authMethod: "")
+
+    public init(json: JSONValue) throws(DecodeError) {
+        for member in try GoDecode.members(of: json, type: "structs.ACLBindingRule") {
+            let (value, field) = (member.value, "ACLBindingRule.\(member.name)")
+            switch GoDecode.folded(member.name) {
+            case "id": rule.id = try GoDecode.text(value, field) ?? ""
+            case "description": rule.description = try GoDecode.text(value, field) ?? ""
+            case "authmethod": rule.authMethod = try GoDecode.text(value, field) ?? ""
+            case "selector": rule.selector = try GoDecode.text(value, field) ?? ""
+            case "bindtype": rule.bindType = try GoDecode.text(value, field) ?? ""
+            case "bindname": rule.bindName = try GoDecode.text(value, field) ?? ""
+            case "bindvars": rule.bindVars = try TemplateVariables(json: value).name
+            default: try ACLFields.passOver(member)
+            }
+        }
+    }
+}
+
+/// What a binding rule links a token to.
+public enum BindType: String, Sendable {
+    case service
+    case node
+    case role
+    case policy
+    case templatedPolicy = "templated-policy"
+
+    public func isValid(name: ByteString) -> Bool {
+        switch self {
+        case .service: return PolicyTemplate.service.isValid(name: name)
+        case .node: return PolicyTemplate.node.isValid(name: name)
+        case .templatedPolicy: return PolicyTemplate(rawValue: name.text) != nil
+        case .role:
+            return (1...256).contains(name.bytes.count)
+                && name.bytes.allSatisfy(ACLFields.isNameByte)
+        case .policy:
+            let parts = name.bytes.split(separator: UInt8(ascii: "/"), maxSplits: 1)
+            return (1...128).contains(name.bytes.count)
+                && parts.joined().allSatisfy(ACLFields.isNameByte)
+        }
+    }
+}
+
+/// The body of /v1/acl/login.
+public struct LoginBody: Equatable, Sendable {
+    public private(set) var authMethod: ByteString = ""
+    public private(set) var bearerToken: ByteString = ""
+    /// The new token's, with the body's `Meta`.
+    public private(set) var description: ByteString = "token created via login"
+
+    public init(json: JSONValue) throws(DecodeError) {
+        var metadata: [Metadatum] = []
+        for member in try GoDecode.members(of: json, type: "structs.ACLLoginParams") {
+            let (value, field) = (member.value, "ACLLoginParams.\(member.name)")
+            switch GoDecode.folded(member.name) {
+            case "authmethod": authMethod = try GoDecode.text(value, field) ?? ""
+            case "bearertoken": bearerToken = try GoDecode.text(value, field) ?? ""
+            case "meta": metadata = try GoDecode.map(value, field) ?? []
+            default: try GoDecode.passOver(member)
+            }
+        }
+        if metadata.isEmpty { return }
+        var writer = JSONWriter()
+        writer.beginObject()
+        for datum in metadata {
+            writer.name(escaping: datum.key)
+            writer.string(datum.value)
+        }
+        writer.endObject()
+        description.bytes += Array(": ".utf8) + writer.bytes
+    }
+}

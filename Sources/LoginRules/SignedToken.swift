@@ -1,0 +1,53 @@
+package import Bytes
+package import ConsulProtocol
+
+/// A JWT in the compact form of RFC 7515, whose signature has not been checked.
+///
+/// ```
+/// header "." payload "." signature        each base64url
+/// ```
+package struct SignedToken: Sendable {
+    package let algorithm: ByteString
+    /// Empty: none.
+    package let keyID: ByteString
+    /// What the signature is of.
+    package let signedPart: [UInt8]
+    package let signature: [UInt8]
+    /// The whole, without the white space that files have around it.
+    package let text: String
+    let payload: [UInt8]
+
+    package init(_ sent: ByteString) throws(DecodeError) {
+        guard sent.bytes.count <= LoginLimits.bearerBytesMax else {
+            throw DecodeError("it is longer than \(LoginLimits.bearerBytesMax) bytes")
+        }
+        let bytes = sent.bytes.filter { ![9, 10, 13, 32].contains($0) }
+        let dot = UInt8(ascii: ".")
+        let parts = bytes.split(separator: dot, maxSplits: 3, omittingEmptySubsequences: false)
+        guard parts.count == 3 else {
+            throw DecodeError("compact JWS format must have three parts")
+        }
+        let header = try JSONValue(document: try Self.decoded(parts[0]))
+        // RFC 7515, 4.1.11: an extension that is not understood makes the token invalid.
+        guard header[member: "crit"] == nil else { throw DecodeError("unsupported crit header") }
+        algorithm = header[text: "alg"]
+        guard JWTConfig.algorithms.contains(algorithm) else {
+            throw DecodeError("unsupported signature algorithm")
+        }
+        keyID = header[text: "kid"]
+        payload = try Self.decoded(parts[1])
+        signature = try Self.decoded(parts[2])
+        signedPart = Array(bytes[..<parts[1].endIndex])
+        text = String(decoding: bytes, as: UTF8.self)
+    }
+
+    private static func decoded(_ part: ArraySlice<UInt8>) throws(DecodeError) -> [UInt8] {
+        var standard = Array(part)
+        for index in standard.indices {
+            if standard[index] == UInt8(ascii: "-") { standard[index] = UInt8(ascii: "+") }
+            if standard[index] == UInt8(ascii: "_") { standard[index] = UInt8(ascii: "/") }
+        }
+        while !standard.count.isMultiple(of: 4) { standard.append(UInt8(ascii: "=")) }
+        return try Base64.decoded(standard)
+    }
+}
