@@ -1,0 +1,121 @@
+import Bytes
+import Commands
+import ConsulProtocol
+import LoginRules
+import Replica
+import StateMachine
+
+/// /v1/acl/login and /v1/acl/logout.
+enum LoginHandler {
+    static func decode(_ request: Request, on loop: ConsulLoop) throws(Response) -> LoginBody {
+        let body = try request.decodeBody(
+            on: loop,
+            errorPrefix: "Bad request: Failed to decode request body",
+            with: LoginBody.init(json:)
+        )
+        try ACLWrite.checkLength(ofDescription: body.description, on: loop)
+        return body
+    }
+
+    /// Runs before and after the credential is verified. The method and its rules count as they
+    /// are afterwards, and nothing reaches the log for a credential that is refused.
+    static func logIn(
+        _ body: LoginBody,
+        for request: Request,
+        on loop: ConsulLoop
+    ) throws(StateError) -> HandlerAction {
+        if let wait = request.wait(for: .leader, on: loop) { return wait }
+        guard let method = try AuthMethodHandler.method(named: body.authMethod, on: loop) else {
+            return .respond(.text(403, ErrorTexts.unknownToken))
+        }
+        switch request.verification {
+        case nil: return .verify(request, .login(method, bearerToken: body.bearerToken))
+        case .failed(let error)?: return ACLWrite.failure(error.text)
+        case .overloaded?: return .respond(OutcomeResponse.respond(.overloaded))
+        case .identified(let identity, let verifier)? where verifier == method:
+            return try createToken(for: identity, by: method, body, for: request, on: loop)
+        case .identified?, .usable?:
+            return ACLWrite.failure("the auth method was changed during the login; retry")
+        }
+    }
+
+    private static func createToken(
+        for identity: LoginIdentity,
+        by method: AuthMethodDefinition,
+        _ body: LoginBody,
+        for request: Request,
+        on loop: ConsulLoop
+    ) throws(StateError) -> HandlerAction {
+        let rules = try loop.replica.read { view throws(StateError) in
+            try view.aclObjects(BindingRuleDefinition.self).map(\.definition)
+        }
+        let datacenter = ByteString(loop.settings.datacenter)
+        var bindings: [Binding] = []
+        var seen: Set<Binding> = []
+        for rule in rules where rule.authMethod.equalsIgnoringCase(method.name) {
+            do throws(DecodeError) {
+                let binding = try Binding.granted(by: rule, to: identity, in: datacenter)
+                if let binding, seen.insert(binding).inserted { bindings.append(binding) }
+            } catch { return ACLWrite.failure(error.text) }
+        }
+        let links = try loop.replica.read { view throws(StateError) in
+            try Self.links(of: bindings, in: view)
+        }
+        if links == TokenLinks() { return .respond(.text(403, ErrorTexts.permissionDenied)) }
+        var token = TokenDefinition(
+            accessor: loop.newIdentifier(),
+            secret: loop.newIdentifier(),
+            description: body.description,
+            isLocal: method.tokenLocality != "global"
+        )
+        token.links = TokenLinks(identities: links.identities)
+        token.authMethod = method.name
+        let command = WriteToken(
+            token,
+            isNew: true,
+            policies: links.policies.map { .id($0) },
+            roles: links.roles.map { .id($0) },
+            ttlMilliseconds: GoDuration(nanoseconds: method.maxTokenTTLNanoseconds).milliseconds
+        )
+        return ACLWrite.propose(.writeToken(command), for: request, on: loop)
+    }
+
+    private static func links(
+        of bindings: [Binding],
+        in view: borrowing StateView
+    ) throws(StateError) -> TokenLinks {
+        var links = TokenLinks()
+        for binding in bindings {
+            switch binding {
+            case .identity(let identity): links.identities.append(identity)
+            case .role(let name):
+                let role = try view.aclObject(RoleDefinition.self, named: name)
+                if let role { links.roles.append(role.definition.id) }
+            case .policy(let name):
+                let policy = try view.aclObject(PolicyDefinition.self, named: name)
+                if let policy { links.policies.append(policy.definition.id) }
+            }
+        }
+        links.identities.sort { $0.name < $1.name }
+        return links
+    }
+
+    /// Deletes the client's own token, if a login created it.
+    static func logOut(_ request: Request, on loop: ConsulLoop) throws(StateError) -> HandlerAction
+    {
+        if let wait = request.wait(for: .leader, on: loop) { return wait }
+        var request = request
+        request.authorizer = try Authorizer.resolve(request, on: loop)
+        guard let client = request.authorizer, !client.secret.bytes.isEmpty,
+            let accessor = client.accessor
+        else { return .respond(.text(403, ErrorTexts.unknownToken)) }
+        let token = try loop.replica.read { view throws(StateError) in
+            try view.token(accessor: accessor)
+        }
+        guard let token, !token.definition.authMethod.bytes.isEmpty else {
+            return .respond(.text(403, ErrorTexts.permissionDenied))
+        }
+        let command = DeleteToken(accessor: accessor)
+        return .propose([command.encode(request.commandHeader)], .catalogWrite)
+    }
+}

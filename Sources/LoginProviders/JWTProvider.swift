@@ -1,0 +1,108 @@
+import Bytes
+import ConsulProtocol
+import LoginRules
+
+/// The keys of one auth method of type jwt.
+actor JWTProvider {
+    private let config: JWTConfig
+    /// Nil if the keys are in the method itself.
+    private let client: ProviderClient?
+    private var keys: [SigningKey] = []
+    private var discoveredAlgorithms = JWTConfig.algorithms
+    /// Logins that need keys share one.
+    private var loading: Task<Void, Never>?
+    /// When the last one ended, and its error. The keys from before an error stay.
+    private var loadedAt: ContinuousClock.Instant?
+    private var failure: DecodeError?
+
+    init(_ config: JWTConfig) throws(DecodeError) {
+        self.config = config
+        guard config.publicKeys.isEmpty else {
+            client = nil
+            return
+        }
+        let field = config.keySetURL.bytes.isEmpty ? "OIDCDiscoveryCACert" : "JWKSCACert"
+        client = try ProviderClient(
+            authorities: config.authorities,
+            followsRedirects: true,
+            errorPrefix: "error checking \(field)"
+        )
+    }
+
+    /// - Throws: if the keys cannot be had.
+    func check() async throws(DecodeError) {
+        await load()
+        if let failure { throw failure }
+    }
+
+    /// - Parameter now: milliseconds since 1970.
+    func identity(of token: SignedToken, now: Int64) async throws(DecodeError) -> LoginIdentity {
+        if isDue(afterMilliseconds: LoginLimits.keyAgeMillisecondsMax) { await load() }
+        var isValid = isSigned(token)
+        if !isValid, isDue(afterMilliseconds: LoginLimits.refetchMillisecondsMin) {
+            await load()
+            isValid = isSigned(token)
+        }
+        guard isValid else {
+            throw failure ?? DecodeError("no known key successfully validated the token signature")
+        }
+        let configured = config.supportedAlgorithms
+        guard (configured.isEmpty ? discoveredAlgorithms : configured).contains(token.algorithm)
+        else { throw DecodeError("the auth method does not support \(token.algorithm)") }
+        return try JWTClaims(of: token, config: config).identity(at: Double(now / 1_000))
+    }
+
+    private func isSigned(_ token: SignedToken) -> Bool { keys.contains { $0.hasSigned(token) } }
+
+    private func isDue(afterMilliseconds age: Int64) -> Bool {
+        guard let loadedAt else { return true }
+        return client != nil && ContinuousClock.now - loadedAt >= .milliseconds(age)
+    }
+
+    private func load() async {
+        let task = loading ?? Task { await self.replaceKeys() }
+        loading = task
+        await task.value
+    }
+
+    private func replaceKeys() async {
+        do throws(DecodeError) {
+            if let client { try await fetchKeys(with: client) } else { try await parseKeys() }
+            failure = nil
+        } catch { failure = error }
+        loadedAt = .now
+        loading = nil
+    }
+
+    private func parseKeys() async throws(DecodeError) {
+        var parsed: [SigningKey] = []
+        for (index, pem) in config.publicKeys.enumerated() {
+            guard let key = await SigningKey.parse(pem: pem.text) else {
+                throw DecodeError(
+                    "error parsing public key JWTValidationPubKeys[\(index)]: data does not "
+                        + "contain any valid RSA (2048 bits or more), ECDSA, or ED25519 public keys"
+                )
+            }
+            parsed.append(key)
+        }
+        keys = parsed
+    }
+
+    private func fetchKeys(with client: ProviderClient) async throws(DecodeError) {
+        var url = config.keySetURL.text
+        let field = url.isEmpty ? "OIDCDiscoveryURL" : "JWKSURL"
+        do throws(DecodeError) {
+            if url.isEmpty {
+                let issuer = config.discoveryURL
+                let document = try await client.send(to: Discovery.url(ofIssuer: issuer))
+                let discovery = try Discovery(document: document, issuer: issuer)
+                (url, discoveredAlgorithms) = (discovery.keySetURL, discovery.algorithms)
+            }
+            var fetched: [SigningKey] = []
+            for webKey in try WebKey.keys(inSet: try await client.send(to: url)) {
+                if let key = await SigningKey.parse(webKey) { fetched.append(key) }
+            }
+            keys = fetched
+        } catch { throw DecodeError("error checking \(field): \(error.text)") }
+    }
+}

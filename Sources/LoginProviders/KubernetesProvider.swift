@@ -1,0 +1,36 @@
+import ConsulProtocol
+import LoginRules
+
+/// Asks Kubernetes' API server whose a service account's token is.
+struct KubernetesProvider: Sendable {
+    private let config: KubernetesConfig
+    private let client: ProviderClient
+
+    init(_ config: KubernetesConfig) throws(DecodeError) {
+        self.config = config
+        // A redirect would take the client's token elsewhere.
+        client = try ProviderClient(
+            authorities: config.authorities,
+            followsRedirects: false,
+            errorPrefix: "error parsing kubernetes ca cert"
+        )
+    }
+
+    func identity(of token: SignedToken) async throws(DecodeError) -> LoginIdentity {
+        let body = TokenReview.request(for: token)
+        let response = try await send(body, to: TokenReview.path, for: "token review")
+        let review = try TokenReview(response: response)
+        let account = try await send(nil, to: review.accountPath, for: "annotation lookup")
+        return try review.identity(account: account)
+    }
+
+    private func send(
+        _ body: [UInt8]?,
+        to path: String,
+        for purpose: String
+    ) async throws(DecodeError) -> [UInt8] {
+        do throws(DecodeError) {
+            return try await client.send(body, to: config.url + path, bearer: config.reviewerToken)
+        } catch { throw DecodeError("\(purpose) failed: \(error.text)") }
+    }
+}

@@ -1,0 +1,86 @@
+import Bytes
+import Commands
+import ConsulProtocol
+package import LoginRules
+
+/// Verifies the credentials of logins, with signatures by JWTKit and requests to identity
+/// providers. One serves a whole server, on Swift's thread pool.
+///
+/// Anybody may ask for a login, so it must never do more for one than `LoginLimits` allows, contact
+/// an address that a JWT names, or log a credential. It holds nothing until it is used.
+///
+/// Map: `JWTProvider` (a method's keys, and their renewal), `SigningKey` (one public key),
+/// `KubernetesProvider` (token reviews), `ProviderClient` (HTTP).
+package actor LoginVerifier {
+    private enum Provider {
+        case jwt(JWTProvider)
+        case kubernetes(KubernetesProvider)
+    }
+
+    /// By the method's ID.
+    private var providers: [ByteString: (method: AuthMethodDefinition, provider: Provider)] = [:]
+    private var pending: [ByteString: Int] = [:]
+    private var pendingCount = 0
+
+    package init() {}
+
+    /// - Parameter now: milliseconds since 1970.
+    package func verify(_ verification: Verification, now: Int64) async -> VerificationResult {
+        do throws(DecodeError) {
+            switch verification {
+            case .method(let method):
+                if case .jwt(let provider) = try Self.provider(of: method) {
+                    try await provider.check()
+                }
+                return .usable
+            case .login(let method, let bearerToken):
+                return try await logIn(by: method, with: bearerToken, now: now)
+            }
+        } catch { return .failed(error) }
+    }
+
+    private func logIn(
+        by method: AuthMethodDefinition,
+        with bearerToken: ByteString,
+        now: Int64
+    ) async throws(DecodeError) -> VerificationResult {
+        let id = method.id
+        guard pendingCount < LoginLimits.pendingMax,
+            pending[id, default: 0] < LoginLimits.pendingPerMethodMax
+        else { return .overloaded }
+        pendingCount += 1
+        pending[id, default: 0] += 1
+        defer {
+            pendingCount -= 1
+            pending[id] = pending[id].flatMap { $0 > 1 ? $0 - 1 : nil }
+        }
+        if bearerToken.bytes.isEmpty { throw DecodeError("missing jwt") }
+        let token: SignedToken
+        do throws(DecodeError) { token = try SignedToken(bearerToken) } catch {
+            throw DecodeError("error parsing token: \(error.text)")
+        }
+        switch try cachedProvider(of: method) {
+        case .jwt(let provider):
+            return .identified(try await provider.identity(of: token, now: now), by: method)
+        case .kubernetes(let provider):
+            return .identified(try await provider.identity(of: token), by: method)
+        }
+    }
+
+    private func cachedProvider(of method: AuthMethodDefinition) throws(DecodeError) -> Provider {
+        if let known = providers[method.id], known.method == method { return known.provider }
+        let provider = try Self.provider(of: method)
+        if providers.count >= LoginLimits.cachedMethodsMax, let id = providers.keys.first {
+            providers[id] = nil
+        }
+        providers[method.id] = (method, provider)
+        return provider
+    }
+
+    private static func provider(of method: AuthMethodDefinition) throws(DecodeError) -> Provider {
+        switch try MethodConfig(method) {
+        case .jwt(let config): return .jwt(try JWTProvider(config))
+        case .kubernetes(let config): return .kubernetes(try KubernetesProvider(config))
+        }
+    }
+}

@@ -1,0 +1,91 @@
+import AsyncHTTPClient
+import Bytes
+import ConsulProtocol
+import LoginRules
+import NIOCore
+import NIOHTTP1
+import NIOSSL
+
+/// Requests to one auth method's provider, over a few connections that are kept.
+final class ProviderClient: Sendable {
+    private let http: HTTPClient
+
+    /// - Parameter authorities: PEM; empty: the system's.
+    init(authorities: ByteString, followsRedirects: Bool, errorPrefix: String) throws(DecodeError) {
+        var tls = TLSConfiguration.makeClientConfiguration()
+        if !authorities.bytes.isEmpty {
+            guard let roots = try? NIOSSLCertificate.fromPEMBytes(authorities.bytes), !roots.isEmpty
+            else { throw DecodeError("\(errorPrefix): could not parse CA PEM value successfully") }
+            tls.trustRoots = .certificates(roots)
+        }
+        var configuration = HTTPClient.Configuration()
+        configuration.tlsConfiguration = tls
+        configuration.connectionPool.retryConnectionEstablishment = false
+        configuration.redirectConfiguration =
+            followsRedirects
+            ? .follow(max: LoginLimits.redirectsMax, allowCycles: false) : .disallow
+        http = HTTPClient(
+            eventLoopGroup: HTTPClient.defaultEventLoopGroup,
+            configuration: configuration
+        )
+    }
+
+    deinit {
+        http.shutdown().whenComplete { [http] _ in withExtendedLifetime(http) {} }
+    }
+
+    /// A POST of the JSON, or else a GET. Errors reach clients without a token, so they have
+    /// neither the URL nor the response's body.
+    func send(
+        _ json: [UInt8]? = nil,
+        to url: String,
+        bearer: String? = nil
+    ) async throws(DecodeError) -> [UInt8] {
+        guard ["http://", "https://"].contains(where: { url.lowercased().hasPrefix($0) }) else {
+            throw DecodeError("the URL must begin with https:// or http://")
+        }
+        var request = HTTPClientRequest(url: url)
+        request.headers.add(name: "Accept", value: "application/json")
+        if let bearer { request.headers.add(name: "Authorization", value: "Bearer \(bearer)") }
+        if let json {
+            request.method = .POST
+            request.headers.add(name: "Content-Type", value: "application/json")
+            request.body = .bytes(ByteBuffer(bytes: json))
+        }
+        do { return try await bodyInTime(of: request) } catch {
+            throw error as? DecodeError ?? DecodeError(Self.reason(of: error))
+        }
+    }
+
+    /// The library's deadline ends with the response's head.
+    private func bodyInTime(of request: HTTPClientRequest) async throws -> [UInt8] {
+        let limit = LoginLimits.requestMilliseconds
+        return try await withThrowingTaskGroup(of: [UInt8].self) { [http] group in
+            group.addTask {
+                let response = try await http.execute(request, timeout: .milliseconds(limit))
+                guard (200..<300).contains(response.status.code) else {
+                    throw DecodeError("the provider responded with status \(response.status.code)")
+                }
+                let body = try await response.body.collect(upTo: LoginLimits.documentBytesMax)
+                return Array(body.readableBytesView)
+            }
+            group.addTask {
+                try await Task.sleep(for: .milliseconds(limit))
+                throw DecodeError("the provider did not respond in time")
+            }
+            defer { group.cancelAll() }
+            return try await group.next() ?? []
+        }
+    }
+
+    private static func reason(of error: any Error) -> String {
+        switch error {
+        case let error as HTTPClientError: error.shortDescription
+        case is NIOTooManyBytesError: "the response is too long"
+        case is NIOSSLError, is NIOSSLExtraError:
+            "TLS failed; check the CA certificate, and the names in the provider's certificate"
+        case is HTTPParserError: "the response is not HTTP"
+        default: "cannot connect to the provider"
+        }
+    }
+}
