@@ -38,6 +38,7 @@ let asyncHTTPClient = Target.Dependency.product(
 let crypto = Target.Dependency.product(name: "Crypto", package: "swift-crypto")
 let deque = Target.Dependency.product(name: "DequeModule", package: "swift-collections")
 let heap = Target.Dependency.product(name: "HeapModule", package: "swift-collections")
+let jwtKit = Target.Dependency.product(name: "JWTKit", package: "jwt-kit")
 let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
 let inMemoryLogging = Target.Dependency.product(name: "InMemoryLogging", package: "swift-log")
 let coreMetrics = Target.Dependency.product(name: "CoreMetrics", package: "swift-metrics")
@@ -125,6 +126,7 @@ let testFixtures: [String: [String]] = ["RaftTests": ["Transcripts"]]
 let fuzz = [
     "ZooKeeperFrame", "HTTPRequest", "DNSMessage", "LogRecord", "PeerFrame", "Snapshot",
     "ConsulConfigurationText", "CheckResponse", "HTTPBody", "PolicyText", "SASLText",
+    "LoginText",
 ]
 .compactMap { name -> Target? in
     let path = "Fuzz/\(name)"
@@ -171,10 +173,12 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-nio-http2.git", exact: "1.46.0"),
         // TLS of every port: BoringSSL as a channel handler.
         .package(url: "https://github.com/apple/swift-nio-ssl.git", exact: "2.37.6"),
-        // The HTTP client of `roost`'s own commands.
+        // The HTTP client of `roost`'s own commands, and of logins.
         .package(url: "https://github.com/swift-server/async-http-client", exact: "1.37.0"),
         // Services that stop in the opposite order of their start, when one of them is told to.
         .package(url: "https://github.com/swift-server/swift-service-lifecycle", exact: "2.13.0"),
+        // Public keys and signatures of the JWTs that clients log in with.
+        .package(url: "https://github.com/vapor/jwt-kit", exact: "5.7.1"),
     ],
     targets: [
         // Debian's liblmdb-dev.
@@ -201,6 +205,7 @@ let package = Package(
         module("ConsulACL", ["Bytes"]),
         module("PolicyLanguage", ["ConsulACL", "HCL", "Bytes"]),
         module("Commands", ["Bytes", "ConsulACL", crypto]),
+        module("LoginRules", ["ConsulProtocol", "Commands", "ConsulACL", "Bytes"]),
         module("Raft"),
         module("RaftStore", ["Raft", "LMDB", "Disk", "Bytes", "ServerMetrics", crypto]),
         module("StateMachine", ["Commands", "LMDB", "Bytes", "ConsulACL", "DNSProtocol", crypto]),
@@ -245,6 +250,7 @@ let package = Package(
         module(
             "ConsulServer",
             [
+                "LoginRules",
                 "ConsulProtocol", "Replica", "StateMachine", "Watches", "Commands", "Bytes",
                 "ServerMetrics", "ConsulACL", "DNSProtocol", "Multiplexing", "AgentAPI",
                 "PolicyLanguage", crypto, deque, logging, nioCore, nioHPACK, nioHTTP2,
@@ -305,6 +311,7 @@ let package = Package(
         module(
             "RoostServer",
             [
+                "LoginProviders",
                 "ClusterMembers", "NodeMetrics", "RequestTracing", "SafeText", "ZooKeeperServer",
                 "ZooKeeperProtocol", "ConsulServer", "ConsulProtocol", "DNSServer", "DNSProtocol",
                 "ConsulConfiguration", "PeerTransport", "TransportSecurity", "Settings",
@@ -315,6 +322,13 @@ let package = Package(
                 serviceLifecycle, crypto, tracing,
             ],
             exclude: ["Docs.docc"]
+        ),
+        module(
+            "LoginProviders",
+            [
+                "LoginRules", "ConsulProtocol", "Commands", "Bytes", asyncHTTPClient, jwtKit,
+                nioCore, nioHTTP1, nioSSL,
+            ]
         ),
         module("Multiplexing", [nioCore, nioHTTP2]),
         module("UnixSockets", [nioCore, nioPosix]),
@@ -425,6 +439,10 @@ let package = Package(
             ]
         ),
         tests("ConsulACLTests", ["ConsulACL", "PolicyLanguage", "Bytes", "SeededRandom"]),
+        tests(
+            "LoginRulesTests",
+            ["LoginRules", "ConsulProtocol", "Commands", "ConsulACL", "Bytes"]
+        ),
         tests("ZooKeeperAuthTests", ["ZooKeeperAuth", "GSSAPI"]),
         tests("CommandsTests", ["Commands", "Bytes"]),
         tests(
@@ -503,6 +521,7 @@ let package = Package(
         module(
             "FuzzEntry",
             [
+                "LoginRules",
                 "ZooKeeperProtocol", "ConsulProtocol", "ConsulConfiguration", "DNSProtocol",
                 "HealthChecks", "PeerProtocol", "RaftStore", "Backup", "Commands", "Bytes",
                 "Membership", "Settings", "ConsulACL", "HCL", "PolicyLanguage", "ZooKeeperAuth",

@@ -1,6 +1,7 @@
 import Bytes
 package import Commands
 package import ConsulProtocol
+package import LoginRules
 package import Replica
 package import ServerMetrics
 
@@ -15,8 +16,9 @@ package import ServerMetrics
 /// replica handle's, or touch a connection of another event loop.
 ///
 /// Map: `Connections` (channel handlers, limits and timeouts), `Routing` (one row per endpoint),
-/// `Tokens` (access control and /v1/acl), `Handlers` (one file per family of endpoints), `Queries`
-/// (reads, and the clients that wait for them), `ConsulAgent` (this node's own registration).
+/// `Tokens` (access control and /v1/acl), `Login` (auth methods), `Handlers` (one file per family
+/// of endpoints), `Queries` (reads, and the clients that wait for them), `ConsulAgent` (this node's
+/// own registration).
 package enum ConsulFrontEnd {}
 
 /// Output format of /v1/agent/metrics.
@@ -78,6 +80,11 @@ package struct ConsulSettings: Sendable {
     package var reload: @Sendable (@escaping @Sendable (AdminResponse) -> Void) -> Void = {
         $0(AdminResponse(status: 200, body: []))
     }
+    /// Verifies a login or an auth method at a time in milliseconds since 1970. The handler is
+    /// called once, on any thread, within the time limits of `LoginLimits`.
+    package var verify:
+        @Sendable (Verification, Int64, @escaping @Sendable (VerificationResult) -> Void) -> Void =
+            { $2(.failed(DecodeError("logins are not available"))) }
     /// Copies the state for a client. The handler is called once, on any thread. With `true` the
     /// state is this node's, which may be stale.
     package var export: @Sendable (Bool, @escaping @Sendable (ExportResponse) -> Void) -> Void = {

@@ -23,6 +23,12 @@ import Testing
         for input in inputs { PolicyTextEntry.run(input) }
     }
 
+    @Test func `texts of logins that were saved are survived`() throws {
+        let inputs = try FuzzInputs.load("LoginText")
+        #expect(!inputs.isEmpty)
+        for input in inputs { LoginTextEntry.run(input) }
+    }
+
     @Test func `SASL tokens and JAAS files that were saved are survived`() throws {
         let inputs = try FuzzInputs.load("SASLText")
         #expect(!inputs.isEmpty)

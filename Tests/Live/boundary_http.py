@@ -65,6 +65,7 @@ ROUTES = [
     ("GET", "/v1/acl/tokens", "", f"{READ} policy role authmethod servicename"),
     ("GET PUT DELETE", "/v1/acl/token/", ACCESSOR, "index wait expanded"),
     ("GET", "/v1/acl/roles", "", "policy"),
+    ("GET", "/v1/acl/binding-rules", "", "authmethod"),
     ("GET", "/v1/acl/templated-policies", "", ""),
     ("GET", "/v1/acl/templated-policy/name/", "builtin/dns", ""),
     ("POST", "/v1/acl/templated-policy/preview/", "builtin/dns", ""),
@@ -72,7 +73,7 @@ ROUTES = [
     ("POST", "/v1/internal/acl/explain", "", "accessor stale"),
     ("GET", "/v1/internal/acl/rights", "", "index wait"),
     *[("GET", f"/v1/acl/{path}", "", "")
-      for path in words("replication policies token/self binding-rules auth-methods list")],
+      for path in words("replication policies token/self auth-methods list")],
     *[("PUT", f"/v1/acl/{path}", "", "")
       for path in words("bootstrap token policy role binding-rule auth-method create update")],
     *[("POST", f"/v1/acl/{path}", "", "") for path in ("login", "logout", "rules/translate")],

@@ -102,6 +102,7 @@ import Testing
             "ConsulACL", "HCL", "PolicyLanguage", "AgentAPI", "AgentState", "ZooKeeperAuth",
             "ConsulProtocol", "LMDB", "Disk", "RaftStore", "ServerMetrics", "Backup", "Membership",
             "AgentState", "ConsulConfiguration", "DNSProtocol", "SafeText", "Settings",
+            "LoginRules",
         ]
         let banned = ["NIO", "Foundation", "Dispatch"]
         let found = tree.lines(in: "Sources/") { code in

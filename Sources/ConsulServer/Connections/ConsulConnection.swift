@@ -1,5 +1,6 @@
 import Commands
 import ConsulProtocol
+import LoginRules
 import NIOCore
 import Replica
 import ServerMetrics
@@ -159,6 +160,7 @@ final class ConsulConnection: LoopClient {
         case .wait(let request, let consistency):
             timing.kind = .read
             awaitBarrier(loop.wait(for: consistency), .request(request, consistency))
+        case .verify(let request, let verification): verify(verification, for: request)
         case .operate(let request): runOffLoop(.json) { $0.operate(request, $1) }
         case .export(let isStale): export(isStale: isStale)
         case .reload: runOffLoop(.none) { $0.reload($1) }
@@ -191,6 +193,20 @@ final class ConsulConnection: LoopClient {
         // Not measured: the time is that of other threads.
         timing = RequestTiming()
         flush()
+    }
+
+    private func verify(_ verification: Verification, for request: Request) {
+        let tag = phase.awaitAdminResponse(.none)
+        let waiting = NIOLoopBound((self, request), eventLoop: loop.eventLoop)
+        loop.settings.verify(verification, loop.replica.clock.wall()) { result in
+            waiting.eventLoop.execute {
+                let connection = waiting.value.0
+                guard connection.phase.tag == tag, !connection.phase.isClosing else { return }
+                var request = waiting.value.1
+                request.verification = result
+                connection.awaitBarrier(.barrier, .request(request, .leader))
+            }
+        }
     }
 
     private func export(isStale: Bool) {

@@ -57,6 +57,9 @@ enum TokenEvaluation {
             return QueryResult(response: try roles(policy: policy, in: view), index: rolesIndex)
         case .role(let reference):
             return QueryResult(response: try role(reference, in: view), index: rolesIndex)
+        case .login(let query):
+            let index = table.index(of: query.kind)
+            return QueryResult(response: try query.response(in: view), index: index)
         }
     }
 

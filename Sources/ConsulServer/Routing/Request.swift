@@ -1,6 +1,7 @@
 import Bytes
 import Commands
 import ConsulProtocol
+import LoginRules
 import NIOCore
 import Replica
 
@@ -53,6 +54,8 @@ struct Request {
     var authorizer: Authorizer?
     /// Whether the wait of `HandlerAction.wait` is over.
     var hasWaited = false
+    /// The result of `HandlerAction.verify`.
+    var verification: VerificationResult?
 
     var suffixName: ByteString { ByteString(suffix) }
 
@@ -152,6 +155,8 @@ enum HandlerAction {
     case ask(StateQuery, ReadOptions)
     /// Wait until the state is this fresh, then handle the request again.
     case wait(Request, Consistency)
+    /// Verify on another thread, catch up with the leader, then handle the request again.
+    indirect case verify(Request, Verification)
     /// Send the request to the leader.
     case operate(AdminRequest)
     /// Respond with the node's metrics.

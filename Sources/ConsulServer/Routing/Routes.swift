@@ -9,7 +9,7 @@ enum Routes {
     /// The root comes first, as `Endpoint.root` expects.
     static let all: [Route] = [
         root, keys, sessions, catalog, health, AgentHandler.routes, membership,
-        status, admin, tokens, policies,
+        status, admin, tokens, policies, LoginRoutes.all,
     ].flatMap { $0 }
 
     private static let root: [Route] = [
@@ -192,20 +192,14 @@ enum Routes {
             flags: .acl, handler: ExplanationHandler.explain),
         Route(["/v1/internal/acl/rights"], methods: .get, needs: .nothing,
             flags: .acl, handler: RightsHandler.rights),
-        Route(["/v1/acl/binding-rules", "/v1/acl/auth-methods"], methods: .get, needs: .read(.acl),
-            flags: [.acl, .indexOnDenial], respond: PolicyHandler.emptyList),
         Route(["/v1/acl/list", "/v1/acl/info/", "/v1/acl/rules/translate/"],
             methods: .get, needs: .read(.acl),
             flags: [.acl, .indexOnDenial], respond: PolicyHandler.unsupported),
-        Route(["/v1/acl/binding-rule", "/v1/acl/auth-method",
-                "/v1/acl/create", "/v1/acl/update", "/v1/acl/destroy/", "/v1/acl/clone/"],
+        Route(["/v1/acl/create", "/v1/acl/update", "/v1/acl/destroy/", "/v1/acl/clone/"],
             methods: .put, needs: .write(.acl),
             flags: .acl, respond: PolicyHandler.unsupported),
-        Route(["/v1/acl/login", "/v1/acl/logout", "/v1/acl/rules/translate"],
+        Route(["/v1/acl/rules/translate"],
             methods: .post, needs: .write(.acl),
             flags: .acl, respond: PolicyHandler.unsupported),
-        Route(["/v1/acl/binding-rule/", "/v1/acl/auth-method/"],
-            methods: [.get, .put, .delete], needs: .readOrWrite(.acl),
-            flags: [.acl, .indexOnDenial], respond: PolicyHandler.unsupported),
     ]
 }

@@ -17,6 +17,7 @@ struct ACLQuery: Hashable {
         /// Those that link the policy; empty: all.
         case roles(policy: ByteString)
         case role(ACLReference)
+        case login(LoginQuery)
     }
 
     /// What listed tokens must have; empty: anything.

@@ -21,7 +21,8 @@ enum ACLResponses {
         switch record {
         case .policy(let policy): write(policy, to: &json)
         case .role(let role): write(role, names: names, to: &json)
-        case .authMethod, .bindingRule: return .yes
+        case .authMethod(let method): LoginResponses.write(method, to: &json)
+        case .bindingRule(let rule): LoginResponses.write(rule, to: &json)
         }
         return .json(json.bytes)
     }

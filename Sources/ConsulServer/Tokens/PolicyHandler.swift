@@ -74,10 +74,6 @@ enum PolicyHandler {
         return ACLWrite.propose(.setPolicy(policy, isNew: isNew), for: request, on: loop)
     }
 
-    static func emptyList(_ request: Request, on loop: ConsulLoop) -> Response {
-        .json(Array("[]".utf8), metadata: loop.metadata(index: 1))
-    }
-
     static func unsupported(_ request: Request, on loop: ConsulLoop) -> Response {
         .text(501, "Roost does not support this call; use policies, roles and tokens")
     }

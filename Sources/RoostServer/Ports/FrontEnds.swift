@@ -4,6 +4,7 @@ import ConsulConfiguration
 import ConsulProtocol
 import ConsulServer
 import Logging
+import LoginProviders
 import Membership
 import NIOCore
 import NodeMetrics
@@ -246,6 +247,9 @@ struct FrontEnds {
                     respond(AdminResponse(status: 200, body: []))
                 } catch { respond(.failure(500, "\(error)")) }
             }
+        }
+        settings.verify = { [verifier = LoginVerifier()] verification, now, respond in
+            Task { respond(await verifier.verify(verification, now: now)) }
         }
         settings.export = { [exporter = engine.exporter] isStale, respond in
             Task { respond(await exporter.respond(isStale: isStale)) }
