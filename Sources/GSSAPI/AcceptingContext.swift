@@ -2,8 +2,8 @@ import CGSSAPI
 import Glibc
 import ZooKeeperAuth
 
-/// One client's security context. It has credentials of its own, so a renewed keytab counts at once,
-/// and event loops share nothing.
+/// One client's security context. It has credentials of its own, so a renewed keytab counts at
+/// once, and event loops share nothing.
 @safe final class AcceptingContext: SecurityContext {
     private(set) var principal: String?
     private let acceptor: KerberosAcceptor

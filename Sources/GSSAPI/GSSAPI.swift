@@ -1,13 +1,13 @@
 package import ZooKeeperAuth
 
-/// Accepts Kerberos tickets through the system's GSS-API library, which is loaded only when a keytab
-/// is configured.
+/// Accepts Kerberos tickets through the system's GSS-API library, which is loaded only when a
+/// keytab is configured.
 ///
 /// It never asks a KDC: accepting needs the keytab alone. The library's pointers stay in this
 /// module.
 ///
-/// Map: `KerberosAcceptor` is a server's identity, `AcceptingContext` one client's security context,
-/// `GSSLibrary` the functions.
+/// Map: `KerberosAcceptor` is a server's identity, `AcceptingContext` one client's security
+/// context, `GSSLibrary` the functions.
 package struct KerberosAcceptor: Sendable {
     let library: GSSLibrary
     let keytab: String

@@ -99,7 +99,8 @@ import ZooKeeperAuth
         return bytes
     }
 
-    /// The mechanism's message if it has one, since the general one is mostly "Unspecified failure".
+    /// The mechanism's message if it has one, since the general one is mostly "Unspecified
+    /// failure".
     private func text(major: UInt32, minor: UInt32) -> String {
         let (status, type): (UInt32, Int32) = minor == 0 ? (major, 1) : (minor, 2)
         var (ignored, more) = (UInt32(0), UInt32(0))

@@ -1,7 +1,7 @@
 /// Decides who a ZooKeeper client is that authenticates by SASL.
 ///
-/// It reads no file and calls no library of the system: texts, random numbers and Kerberos' security
-/// contexts are parameters. No error holds a password.
+/// It reads no file and calls no library of the system: texts, random numbers and Kerberos'
+/// security contexts are parameters. No error holds a password.
 ///
 /// Map: `SASLPolicy` is what is configured, and `JAASFile` reads it from ZooKeeper's file.
 /// `SASLExchange` is one client's state machine, by `DigestExchange` or `KerberosExchange`.

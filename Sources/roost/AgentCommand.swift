@@ -21,7 +21,7 @@ struct AgentCommand: AsyncParsableCommand, SettingCommand {
 
             EXAMPLES
               roost agent --servers 10.0.0.1,10.0.0.2,10.0.0.3
-              roost agent --name web1 --data-dir /var/lib/roost-agent --servers consul.example
+              roost agent --name web1 --data-dir /var/lib/roost-agent --servers s1,s2
               roost agent --config /etc/roost/agent.json
               roost agent -config-dir /etc/consul.d
               roost agent -dev

@@ -331,7 +331,7 @@ import Testing
             Set(freeing.map(\.kind)) == [
                 .closeSession, .deleteZnode, .deleteContainer, .deleteKey, .deleteKeyTree,
                 .deleteKeyIfUnchanged, .destroyConsulSession, .deregister, .reapTombstones,
-                .deleteToken,
+                .deleteToken, .deleteACLObject,
             ]
         )
         let multi = Command.multi([.delete(DeleteOperation(path: "/a"))], .none)

@@ -29,7 +29,7 @@ import Testing
     }
 
     @Test func `headers must fit a frame`() {
-        let limits = HTTP2PeerLimits()
+        let limits = HTTP2PeerSettings()
         #expect(limits.admits(["a": String(repeating: "a", count: 16_000)]))
         #expect(!limits.admits(["a": String(repeating: "a", count: 30_000)]))
     }

@@ -104,7 +104,7 @@ struct HTTP2Response {
 }
 
 /// What a server's SETTINGS allow.
-struct HTTP2PeerLimits {
+struct HTTP2PeerSettings {
     /// What `NIOHTTP2Handler` assumes until it is told.
     private(set) var streamsMax = 100
     private var frameBytesMax = 1 << 14

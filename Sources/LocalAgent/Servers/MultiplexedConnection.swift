@@ -26,7 +26,7 @@ final class MultiplexedConnection: ChannelInboundHandler {
     /// Takes no more streams, and closes after the last.
     private(set) var isRetired = false
     private let streamsMax: Int
-    private var peer = HTTP2PeerLimits()
+    private var peer = HTTP2PeerSettings()
     private var window = ConnectionWindow()
     /// Streams that got a part of their response in this turn of the event loop.
     private var unflushed: [ServerStream] = []

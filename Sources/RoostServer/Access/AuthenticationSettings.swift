@@ -10,8 +10,8 @@ enum AuthenticationSettings {
 
     /// Reads the JAAS file, and checks the keytab.
     static func rules(
-        reading settings: ResolvedSettings,
-        dataDirectory: String
+        in settings: ResolvedSettings,
+        data dataDirectory: String
     ) throws(ConfigurationError) -> AuthenticationRules {
         var rules = AuthenticationRules()
         rules.sasl = try sasl(reading: settings, dataDirectory: dataDirectory)

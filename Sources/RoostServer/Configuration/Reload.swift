@@ -30,10 +30,7 @@ struct Reload: Sendable {
             definitions.yield(found)
         }
         try peerKeys.perform(settings)
-        authentication.rules = try AuthenticationSettings.rules(
-            reading: settings,
-            dataDirectory: dataDirectory
-        )
+        authentication.rules = try AuthenticationSettings.rules(in: settings, data: dataDirectory)
         if let reason = try changes.apply(settings) {
             throw ConfigurationError.file(path: "reload", reason: reason)
         }

@@ -144,12 +144,6 @@ package struct ServerConfiguration: Sendable {
         let resident = settings.number(.residentMegabytes)
         residentBytesMax = resident == 0 ? nil : resident << 20
         access = try AccessConfiguration(reading: settings)
-        if settings.role == .server {
-            authentication.rules = try AuthenticationSettings.rules(
-                reading: settings,
-                dataDirectory: dataDirectory
-            )
-        }
         dns = try DNSConfiguration(reading: settings, datacenter: datacenter, access)
         let backupDirectory = settings.text(.backupDirectory)
         let interval = settings.number(.backupIntervalSeconds)
@@ -174,6 +168,7 @@ package struct ServerConfiguration: Sendable {
             advertise = Self.isEveryAddress(bind) ? ProcessInfo.processInfo.hostName : bind
         }
         guard settings.role == .server else { return }
+        authentication.rules = try AuthenticationSettings.rules(in: settings, data: dataDirectory)
         try readSearch()
         try checkMembership()
     }

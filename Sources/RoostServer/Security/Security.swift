@@ -32,15 +32,7 @@ struct Security: Sendable {
         let settings = configuration.security
         let metrics = SecurityMetrics(registry)
         let keyring = PeerKeyring(logger: logger)
-        let credentialStore: CredentialStore?
-        do throws(CredentialError) {
-            try keyring.use(settings.peerKeys.policy())
-            try settings.ofChecks?.checkFiles()
-            credentialStore = try await openCredentials(settings, metrics: metrics, logger: logger)
-        } catch { throw .tls(error) }
-        if credentialStore != nil, !settings.encryptsPeers, configuration.isOneOfSeveral {
-            logger.warning("peer traffic is not encrypted; set --peer-tls")
-        }
+        let credentialStore = try await read(configuration, keyring, metrics, logger)
         func port(
             _ number: Int?,
             name: String,
@@ -58,6 +50,7 @@ struct Security: Sendable {
                 count: metrics.counting(label)
             )
         }
+        let headers = configuration.access.http.responseHeaders
         return Security(
             peers: PeerSecurity(
                 settings.peers,
@@ -80,9 +73,7 @@ struct Security: Sendable {
                 name: "the HTTPS port",
                 label: "https",
                 clients: settings.httpsClients,
-                plain: .refused(
-                    response: configuration.access.http.responseHeaders.added(to: notHTTPS)
-                )
+                plain: .refused(response: headers.added(to: notHTTPS))
             ),
             zooKeeper: port(
                 settings.zooKeeperSecurePort,
@@ -101,6 +92,26 @@ struct Security: Sendable {
             credentialStore: credentialStore,
             peerKeys: PeerKeyReload(keyring: keyring, sources: configuration.sources)
         )
+    }
+
+    /// Reads the files of keys and certificates.
+    private static func read(
+        _ configuration: ServerConfiguration,
+        _ keyring: PeerKeyring,
+        _ metrics: SecurityMetrics,
+        _ logger: Logger
+    ) async throws(StartupError) -> CredentialStore? {
+        let settings = configuration.security
+        let store: CredentialStore?
+        do throws(CredentialError) {
+            try keyring.use(settings.peerKeys.policy())
+            try settings.ofChecks?.checkFiles()
+            store = try await openCredentials(settings, metrics: metrics, logger: logger)
+        } catch { throw .tls(error) }
+        if store != nil, !settings.encryptsPeers, configuration.isOneOfSeveral {
+            logger.warning("peer traffic is not encrypted; set --peer-tls")
+        }
+        return store
     }
 
     private static func openCredentials(
