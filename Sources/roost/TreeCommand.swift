@@ -83,10 +83,10 @@ struct TreeCommand: AsyncParsableCommand {
         let shownName = node.children > 0 ? paint(.bold, name) : PrintableText.escaping(name)
         var parts = [start + shownName]
         if node.bytes > 0 { parts.append(Figure.bytes(Double(node.bytes))) }
-        let isCut = node.children > 0 && (depth == self.depth || node.isHidden)
+        let isCut = node.children > 0 && depth == self.depth
         if isCut { parts.append("(\(node.children) below)") }
         if node.isHidden { parts.append(paint(.yellow, "restricted")) }
-        if long {
+        if long, !node.isHidden {
             parts.append("v\(node.version) #\(node.modifyIndex) \(node.modifiedText)")
         }
         if !node.owner.isEmpty { parts.append(paint(.yellow, "ephemeral 0x\(node.owner)")) }
@@ -163,7 +163,7 @@ struct ZnodeRecord: Codable {
     var modified: Int64
     /// The owning session's ID in hexadecimal; empty if the znode is not ephemeral.
     var owner: String
-    /// Whether its ACL hides its children.
+    /// Whether its ACL hides its stat and children.
     var isHidden: Bool
 
     enum CodingKeys: String, CodingKey {

@@ -514,7 +514,9 @@ def test_a_tree_of_many_znodes_comes_in_pages(launch):
     assert done.returncode == 0 and lines[0] == "/tree"
     assert len([line for line in lines if re.search(r"c\d{4}  1 B$", line)]) == 2100
     assert f"│   └── ephemeral  ephemeral 0x{owner}" in lines
-    assert lines[-1] == "└── secret  1 B  (1 below)  restricted"
+    assert lines[-1] == "└── secret  restricted"
+    for query in ("path=/tree&after=/tree/secret/a", "path=/tree/secret&after=/tree/secret/a"):
+        assert requests.get(f"{server.http}/v1/roost/znodes?{query}", timeout=30).json()["Nodes"] == []
     assert "└── c0699  1 B" in lines[-2]
     text = run(server, "tree", "/tree", "--json").stdout
     nodes = [json.loads(line) for line in text.splitlines()]

@@ -6,7 +6,7 @@ import Replica
 import StateMachine
 
 /// /v1/roost/znodes: one page of a subtree. It shows what a ZooKeeper client without credentials
-/// can see: the stat of every znode, and the children of those that everybody may read.
+/// can see: stat and children of the znodes that everybody may read, and the name of the others.
 enum ZnodeHandler {
     static func page(_ request: Request, on loop: ConsulLoop) -> Response {
         let page: Page
@@ -86,14 +86,25 @@ enum ZnodeHandler {
         return .json(json.bytes)
     }
 
+    /// The path that follows one that the client names. That may lie below a znode whose children
+    /// are hidden, and the walk then continues after that znode.
     private static func step(
         _ walk: ZnodeWalk,
         path: [UInt8],
         in view: borrowing StateView
     ) throws(StateError) -> [UInt8]? {
-        var descends = false
-        if let znode = try view.znode(path.rawSpan) { descends = try isOpen(znode, in: view) }
-        return try walk.next(after: path, descends: descends, in: view)
+        var end = walk.root.count
+        while true {
+            let ancestor = Array(path[..<end])
+            var descends = false
+            if let znode = try view.znode(ancestor.rawSpan) {
+                descends = try isOpen(znode, in: view)
+            }
+            if !descends || end == path.count {
+                return try walk.next(after: ancestor, descends: descends, in: view)
+            }
+            end = path[(end + 1)...].firstIndex(of: 0x2f) ?? path.count
+        }
     }
 
     private static func isOpen(
@@ -112,16 +123,16 @@ enum ZnodeHandler {
     ) throws(StateError) -> Bool? {
         guard let znode = try view.znode(path.rawSpan) else { return nil }
         let isOpen = try isOpen(znode, in: view)
-        let stat = znode.stat
+        let stat = isOpen ? znode.stat : nil
         json.beginObject()
         json.member("Path", ByteString(path))
-        json.member("DataBytes", Int(stat.dataLength))
-        json.member("Children", Int(stat.childCount))
-        json.member("Version", Int(stat.version))
-        json.member("CreateIndex", stat.czxid)
-        json.member("ModifyIndex", stat.mzxid)
-        json.member("ModifiedMilliseconds", Int(stat.mtimeMilliseconds))
-        let owner = UInt64(bitPattern: stat.ephemeralOwner)
+        json.member("DataBytes", Int(stat?.dataLength ?? 0))
+        json.member("Children", Int(stat?.childCount ?? 0))
+        json.member("Version", Int(stat?.version ?? 0))
+        json.member("CreateIndex", stat?.czxid ?? 0)
+        json.member("ModifyIndex", stat?.mzxid ?? 0)
+        json.member("ModifiedMilliseconds", Int(stat?.mtimeMilliseconds ?? 0))
+        let owner = UInt64(bitPattern: stat?.ephemeralOwner ?? 0)
         json.member("EphemeralOwner", ByteString(owner == 0 ? "" : String(owner, radix: 16)))
         json.member("Hidden", !isOpen)
         json.endObject()
