@@ -4,14 +4,15 @@ public import Bytes
 ///
 /// ```
 ///  0        format version: 1, or 2 with a token; 3 and 4 the same, with optional fields in the
-///           body's definitions
+///           body's definitions; 5 and 6 as 2 and 4, with a permit (from level 3 on)
 ///  1        CommandKind
 ///  2 ..<10  time, Int64 milliseconds since 1970, stamped by the leader
 /// 10 ..<18  ZooKeeper session, Int64; 0 = none
 /// 18 ..<26  connection token that the session must be attached to, UInt64; 0 = not checked
 /// 26        bytes of the client's address: 0, 4 or 16
 /// 27 ..     address, then its port, UInt16 (both absent for 0)
-/// ..        in formats 2 and 4: the token's accessor, 16 bytes
+/// ..        in formats 2, 4, 5 and 6: the token's accessor, 16 bytes
+/// ..        in formats 5 and 6: `WritePermit`
 /// ..        body
 /// ```
 /// Integers are big-endian.
@@ -20,8 +21,11 @@ public struct CommandHeader: Equatable, Sendable {
     private static let plainWithToken: UInt8 = 2
     private static let optionalFields: UInt8 = 3
     private static let optionalFieldsWithToken: UInt8 = 4
-    static let formatMax = optionalFieldsWithToken
+    private static let plainWithPermit: UInt8 = 5
+    private static let optionalFieldsWithPermit: UInt8 = 6
+    static let formatMax = optionalFieldsWithPermit
     static let timeOffset = 2
+    private static let addressOffset = 26
 
     /// The leader's clock; 0 until `stamp`.
     public var timeMilliseconds: Int64
@@ -32,6 +36,8 @@ public struct CommandHeader: Equatable, Sendable {
     public var client: ClientAddress
     /// The accessor of the request's Consul token, or of the anonymous one; nil without ACLs.
     public var token: UUIDValue?
+    /// What `token` must allow when the entry is applied; nil: nothing is decided then.
+    public var permit: WritePermit?
     /// The state's level, as known when the command is encoded: it determines the form of
     /// definitions. Commands without them need none.
     public var level: ClusterLevel
@@ -43,6 +49,7 @@ public struct CommandHeader: Equatable, Sendable {
         connection: UInt64 = 0,
         client: ClientAddress = .none,
         token: UUIDValue? = nil,
+        permit: WritePermit? = nil,
         level: ClusterLevel = .one
     ) {
         self.timeMilliseconds = timeMilliseconds
@@ -50,15 +57,29 @@ public struct CommandHeader: Equatable, Sendable {
         self.connection = connection
         self.client = client
         self.token = token
+        self.permit = permit
         self.level = level
     }
 
     /// Writes the leader's time into an encoded command.
     public static func stamp(_ payload: inout [UInt8], timeMilliseconds: Int64) {
         precondition(payload.count >= timeOffset + 8, "payload of \(payload.count) bytes")
-        let bits = UInt64(bitPattern: timeMilliseconds)
+        write(timeMilliseconds, into: &payload, at: timeOffset)
+    }
+
+    /// Writes the leader's wall clock into the permit of an encoded command, if it has one.
+    public static func stampPermit(_ payload: inout [UInt8], wallMilliseconds: Int64) {
+        guard payload.count > addressOffset, payload[0] >= plainWithPermit else { return }
+        let addressBytes = Int(payload[addressOffset])
+        let offset = addressOffset + 1 + (addressBytes == 0 ? 0 : addressBytes + 2) + 16
+        precondition(payload.count >= offset + 8, "payload of \(payload.count) bytes")
+        write(wallMilliseconds, into: &payload, at: offset)
+    }
+
+    private static func write(_ time: Int64, into payload: inout [UInt8], at offset: Int) {
+        let bits = UInt64(bitPattern: time)
         for position in 0..<8 {
-            payload[timeOffset + position] = UInt8(truncatingIfNeeded: bits >> (56 - 8 * position))
+            payload[offset + position] = UInt8(truncatingIfNeeded: bits >> (56 - 8 * position))
         }
     }
 
@@ -79,9 +100,14 @@ public struct CommandHeader: Equatable, Sendable {
         writer.integer(connection)
         client.encode(into: &writer)
         token?.encode(into: &writer)
+        permit?.encode(into: &writer)
     }
 
     private var format: UInt8 {
+        if permit != nil {
+            precondition(token != nil, "a permit without a token")
+            return level < .two ? Self.plainWithPermit : Self.optionalFieldsWithPermit
+        }
         if level < .two { return token == nil ? Self.plain : Self.plainWithToken }
         return token == nil ? Self.optionalFields : Self.optionalFieldsWithToken
     }
@@ -103,10 +129,11 @@ public struct CommandHeader: Equatable, Sendable {
         guard let kind = CommandKind(rawValue: number) else { throw .unknownKind(number) }
         do throws(BytesError) {
             var header = try CommandHeader(fieldsFrom: &reader)
-            if version == plainWithToken || version == optionalFieldsWithToken {
+            if version != plain, version != optionalFields {
                 header.token = try UUIDValue(from: &reader)
             }
-            if version >= optionalFields { header.level = .two }
+            if version >= plainWithPermit { header.permit = try WritePermit.decode(from: &reader) }
+            if version >= optionalFields, version != plainWithPermit { header.level = .two }
             return (header, kind)
         } catch {
             throw .malformed(error)

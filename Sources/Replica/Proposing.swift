@@ -140,6 +140,7 @@ extension Consensus {
         let showsTime = CommandKind(of: payload.rawSpan)?.showsTime == true
         let time = showsTime ? wall : stamps.time(now: monotonic)
         CommandHeader.stamp(&payload, timeMilliseconds: time)
+        CommandHeader.stampPermit(&payload, wallMilliseconds: wall)
     }
 
     /// On a full disk, commands that free room are still accepted, using the log's reserve.

@@ -292,8 +292,8 @@ import Testing
         var payload = Command.deleteContainer(path: "/x").encode(Self.header)
         payload[1] = 99
         #expect(throws: CommandError.unknownKind(99)) { _ = try Command.decode(payload.rawSpan) }
-        payload[0] = 5
-        #expect(throws: CommandError.unknownFormat(version: 5)) {
+        payload[0] = 7
+        #expect(throws: CommandError.unknownFormat(version: 7)) {
             _ = try Command.decode(payload.rawSpan)
         }
     }

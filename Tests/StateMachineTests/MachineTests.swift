@@ -106,7 +106,7 @@ import Testing
         try state.create("/a")
         let good = Command.key(KeyOperation(verb: .set, key: "k")).encode(state.header())
         var newer = good
-        newer[0] = 5
+        newer[0] = 7
         var unknown = good
         unknown[1] = 200
         let cut = Array(good.dropLast(2))

@@ -1,4 +1,5 @@
 public import Bytes
+public import ConsulACL
 
 /// An ACL token: requests with its secret have the rights of its policies.
 public struct TokenDefinition: Equatable, Sendable {
@@ -201,6 +202,10 @@ public enum TokenError: Error, Equatable, Sendable {
     case bootstrapped(index: UInt64)
     /// The reset index is not that of the last bootstrap.
     case otherBootstrap(named: UInt64, index: UInt64)
+    /// The write's token was deleted, or had expired, when the entry was applied.
+    case revoked
+    /// The write's token lacked the right when the entry was applied.
+    case denied(accessor: ByteString, lacks: AccessRight)
     case accessorInUse
     case secretInUse
     case secretChanged

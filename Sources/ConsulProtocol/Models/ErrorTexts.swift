@@ -90,6 +90,8 @@ public enum ErrorTexts {
             "\(permissionDenied): ACL bootstrap no longer allowed (reset index: \(index))"
         case .otherBootstrap(let named, let index):
             "\(permissionDenied): Invalid bootstrap reset index \(named) (reset index: \(index))"
+        case .revoked: unknownToken
+        case .denied(let accessor, let right): denied(accessor, lacks: right)
         case .accessorInUse: "Invalid Token: AccessorID is already in use"
         case .secretInUse: "Invalid Token: SecretID is already in use"
         case .secretChanged: "Changing a tokens SecretID is not permitted"

@@ -30,7 +30,7 @@ extension JSONWriter {
     }
 
     /// `structs.QueryMeta`: the headers' values, which some bodies have too.
-    public mutating func members(of metadata: ResponseMetadata) {
+    public mutating func members(of metadata: ResponseMetadata, isFiltered: Bool = false) {
         let contact = GoDuration(milliseconds: Int64(clamping: metadata.lastContactMilliseconds))
         member("Index", metadata.index ?? 0)
         member("LastContact", Int(contact.nanoseconds))
@@ -38,7 +38,7 @@ extension JSONWriter {
         member("ConsistencyLevel", ByteString(metadata.effectiveConsistency?.name ?? ""))
         member("NotModified", false)
         member("Backend", 0)
-        member("ResultsFilteredByACLs", false)
+        member("ResultsFilteredByACLs", isFiltered)
     }
 
     mutating func metadata(_ values: [Metadatum]?) {

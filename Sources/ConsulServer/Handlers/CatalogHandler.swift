@@ -21,41 +21,64 @@ enum CatalogHandler {
 
     /// The right to each part: the service and the one that it replaces, the node if it changes,
     /// and each check's service or node.
+    /// As Consul's vetRegisterWithACL: with a service or check, a client may repeat the node as it
+    /// is without the right to it. Unlike there, a check replaces another only with the right to
+    /// remove that.
     static func registrationRequirement(
         _ body: RegisterBody,
         for request: Request,
         on loop: ConsulLoop
     ) throws(StateError) -> Requirement {
-        let node = body.node.name
-        let nodeRight = AccessRight(.node, .write, on: node)
-        let rights = try loop.replica.read { view throws(StateError) -> [AccessRight] in
-            var rights: [AccessRight] = []
-            let service = body.service?.definition()
-            if let service {
-                let old = try view.service(node: node, id: service.id)?.definition ?? service
-                rights = [service, old].map { AccessRight(.service, .write, on: $0.name) }
+        let command = Self.command(of: body, on: loop)
+        let node = command.node.name
+        // An agent's write of this form never creates the node: the agent is told it is missing.
+        let leavesNode = command.skipNodeUpdate && NodeClaim(of: request, to: node) != nil
+        return try loop.replica.read { view throws(StateError) -> Requirement in
+            var rights: [WriteRight] = []
+            if let service = command.service {
+                rights = [.write(.service, service.name), .service(node: node, id: service.id)]
+            } else if command.checks.isEmpty {
+                rights = [.write(.node, node)]
             }
-            let stored = try view.node(node)?.definition
-            var given = body.node
-            given.datacenter = ByteString(loop.settings.datacenter)
-            if stored == nil || !body.skipNodeUpdate && stored != given { rights.append(nodeRight) }
-            for check in body.checks where check.serviceID != service?.id {
-                let owner = try view.service(node: node, id: check.serviceID)?.definition.name
-                rights.append(owner.map { AccessRight(.service, .write, on: $0) } ?? nodeRight)
+            if !leavesNode { rights += try nodeRights(of: command, in: view) }
+            for check in command.checks {
+                let id = check.serviceID
+                if id.bytes.isEmpty {
+                    rights.append(.write(.node, node))
+                } else if id != command.service?.id {
+                    rights.append(.service(node: node, id: id))
+                    // A right that the client lacks so far is reported first.
+                    if try view.service(node: node, id: id) == nil, !leavesNode,
+                        try view.lacking(rights, with: request.authorizer?.rights ?? .all) == nil
+                    {
+                        let text = "Unknown service ID '\(id)' for check ID '\(check.id)'"
+                        return .denied(.text(500, text))
+                    }
+                }
+                rights.append(.checkRemoval(node: node, id: check.id))
             }
-            return rights
+            return .rights(rights)
         }
-        return .right(rights.first { !request.allows($0) } ?? rights.first ?? nodeRight)
     }
 
-    static func register(
-        _ body: RegisterBody,
-        for request: Request,
-        on loop: ConsulLoop
-    ) throws(StateError) -> HandlerAction {
+    private static func nodeRights(
+        of command: Register,
+        in view: borrowing StateView
+    ) throws(StateError) -> [WriteRight] {
+        let node = command.node
+        var rights: [WriteRight] = []
+        if !node.id.bytes.isEmpty { rights.append(.renaming(id: node.id, to: node.name)) }
+        if command.skipNodeUpdate { return rights + [.node(node.name, unlessAt: 0)] }
+        guard let old = try view.node(node.name), old.definition == node else {
+            return rights + [.write(.node, node.name)]
+        }
+        return rights + [.node(node.name, unlessAt: old.modifyIndex)]
+    }
+
+    private static func command(of body: RegisterBody, on loop: ConsulLoop) -> Register {
         var node = body.node
         node.datacenter = ByteString(loop.settings.datacenter)
-        let command = Register(
+        return Register(
             node: node,
             skipNodeUpdate: body.skipNodeUpdate,
             service: body.service?.definition(),
@@ -65,6 +88,15 @@ enum CatalogHandler {
                 return check
             }
         )
+    }
+
+    static func register(
+        _ body: RegisterBody,
+        for request: Request,
+        on loop: ConsulLoop
+    ) throws(StateError) -> HandlerAction {
+        let command = Self.command(of: body, on: loop)
+        let node = command.node
         if let claim = NodeClaim(of: request, to: node.name) {
             guard claim.id == node.id else {
                 return .respond(.text(400, "?node-id= differs from the body's ID"))
@@ -90,22 +122,23 @@ enum CatalogHandler {
         on loop: ConsulLoop
     ) throws(StateError) -> Requirement {
         let nodeRight = AccessRight(.node, .write, on: body.node)
-        return try loop.replica.read { view throws(StateError) -> Requirement in
-            if !body.serviceID.bytes.isEmpty {
-                guard let service = try view.service(node: body.node, id: body.serviceID) else {
-                    let response = Response.text(500, "Unknown service ID '\(body.serviceID)'")
-                    return .missing(nodeRight, otherwise: .respond(response))
-                }
-                return .right(AccessRight(.service, .write, on: service.definition.name))
-            }
-            if body.checkID.bytes.isEmpty { return .right(nodeRight) }
-            guard let check = try view.check(node: body.node, id: body.checkID)?.definition else {
-                let response = Response.text(500, "Unknown check ID '\(body.checkID)'")
-                return .missing(nodeRight, otherwise: .respond(response))
-            }
-            let isOfNode = check.serviceID.bytes.isEmpty
-            return .right(isOfNode ? nodeRight : AccessRight(.write, toCheck: check))
+        func missing(_ text: String) -> Requirement {
+            let wait = request.wait(for: .leader, on: loop)
+            return .missing(nodeRight, otherwise: wait ?? .respond(.text(500, text)))
         }
+        if !body.serviceID.bytes.isEmpty {
+            let exists = try loop.replica.read { view throws(StateError) in
+                try view.service(node: body.node, id: body.serviceID) != nil
+            }
+            guard exists else { return missing("Unknown service ID '\(body.serviceID)'") }
+            return .rights([.serviceRemoval(node: body.node, id: body.serviceID)])
+        }
+        if body.checkID.bytes.isEmpty { return .right(nodeRight) }
+        let exists = try loop.replica.read { view throws(StateError) in
+            try view.check(node: body.node, id: body.checkID) != nil
+        }
+        guard exists else { return missing("Unknown check ID '\(body.checkID)'") }
+        return .rights([.checkRemoval(node: body.node, id: body.checkID)])
     }
 
     static func deregister(

@@ -5,16 +5,20 @@ import StateMachine
 /// /v1/roost: admin requests that Consul lacks, or has only for its own kind of cluster.
 enum OperatorHandler {
     static func ofCluster(_ verb: AdminRequest.Verb) -> Route.Handler {
-        { (_: Request, _: ConsulLoop) throws(StateError) in .operate(AdminRequest(verb)) }
+        { (request: Request, loop: ConsulLoop) throws(StateError) in
+            let wait = request.method == .get ? nil : request.waitForRevocations(on: loop)
+            return wait ?? .operate(AdminRequest(verb))
+        }
     }
 
     static func ofMember(_ verb: AdminRequest.Verb) -> Route.Handler {
-        { (request: Request, _: ConsulLoop) throws(StateError) in
+        { (request: Request, loop: ConsulLoop) throws(StateError) in
             let member = request.parameters.first("member")
             guard !member.isEmpty else {
                 return .respond(.text(400, "missing ?member= (name or number)"))
             }
-            return .operate(AdminRequest(verb, member: member))
+            let wait = request.waitForRevocations(on: loop)
+            return wait ?? .operate(AdminRequest(verb, member: member))
         }
     }
 }

@@ -4,7 +4,8 @@ package import Replica
 /// /v1/snapshot: the whole state as a file, in the format of Consul's snapshots.
 enum SnapshotHandler {
     static func export(_ request: Request, on loop: ConsulLoop) -> HandlerAction {
-        .export(isStale: request.parameters.has("stale"))
+        if request.parameters.has("stale") { return .export(isStale: true) }
+        return request.waitForRevocations(on: loop) ?? .export(isStale: false)
     }
 
     /// Consul restores into the running cluster; here a restore creates a new one. Refused before

@@ -51,18 +51,26 @@ enum TransactionHandler {
         _ input: Input,
         for request: Request,
         on loop: ConsulLoop
-    ) -> Requirement {
+    ) throws(StateError) -> Requirement {
+        guard let authorizer = request.authorizer else { return .nothing }
         let body = input.body
         var errors: [(operation: Int, text: String)] = []
         // Consul takes an unknown verb for a write.
-        if !request.allows(AccessRight(.key, .write)) {
+        if !authorizer.allows(AccessRight(.key, .write)) {
             errors = body.unsatisfiable.map { ($0.operation, ErrorTexts.permissionDenied) }
         }
+        var all: [WriteRight] = []
         for (operation, place) in zip(body.operations, body.places) {
-            guard let right = operation.neededRight, !request.allows(right) else { continue }
-            errors.append((place, ErrorTexts.denied(request.authorizer?.accessor, lacks: right)))
+            let (needed, lacking) = try loop.replica.read {
+                view throws(StateError) -> ([WriteRight], AccessRight?) in
+                let needed = try operation.neededRights(in: view)
+                return (needed, try view.lacking(needed, with: authorizer.rights))
+            }
+            all += needed
+            guard let lacking else { continue }
+            errors.append((place, ErrorTexts.denied(authorizer.accessor, lacks: lacking)))
         }
-        if errors.isEmpty { return .nothing }
+        if errors.isEmpty { return .rights(all) }
         errors.sort { $0.operation < $1.operation }
         return .denied(rolledBack(errors, readOnly: ReadOnlyNote(of: body, on: loop)))
     }
@@ -92,8 +100,13 @@ enum TransactionHandler {
         guard var outcome = found else {
             return .respond(.text(500, "a transaction that reads has writes"))
         }
-        outcome.results.removeAll { !request.allows($0.neededRight) }
-        return .respond(respond(outcome, body.operations, body.places, readOnly: readOnly))
+        var note = readOnly
+        if let rights = request.authorizer?.rights, outcome.hideResults(unreadableWith: rights) {
+            note.isFiltered = request.reportsFiltering
+        }
+        var response = respond(outcome, body.operations, body.places, readOnly: note)
+        response.head.isFiltered = note.isFiltered
+        return .respond(response)
     }
 
     /// Sets the datacenter of a node operation to this one.
@@ -109,6 +122,7 @@ enum TransactionHandler {
     /// Fields that only the response to a read-only transaction has.
     struct ReadOnlyNote {
         let metadata: ResponseMetadata
+        var isFiltered = false
 
         /// Nil for a transaction that writes.
         init?(of body: TransactionBody, on loop: ConsulLoop) {
@@ -116,7 +130,9 @@ enum TransactionHandler {
             metadata = loop.metadata(index: nil)
         }
 
-        func write(to json: inout JSONWriter) { json.members(of: metadata) }
+        func write(to json: inout JSONWriter) {
+            json.members(of: metadata, isFiltered: isFiltered)
+        }
     }
 
     static func respond(
@@ -196,35 +212,41 @@ enum TransactionHandler {
 }
 
 extension TransactionOperation {
-    /// The right without which it is refused (kvsPreApply, vetServiceTxnOp and the like); nil for a
-    /// plain read, which finds nothing instead.
-    fileprivate var neededRight: AccessRight? {
+    /// The rights without which it is refused (kvsPreApply, vetServiceTxnOp and the like); none for
+    /// a plain read, whose results are filtered.
+    ///
+    /// The state before the transaction suffices to name them: what an earlier operation adds has
+    /// needed its own right.
+    fileprivate func neededRights(in view: borrowing StateView) throws(StateError) -> [WriteRight] {
         switch self {
         case .key(let operation):
-            switch operation.verb {
-            case .get, .getOrEmpty, .getTree: nil
-            case .checkIndex, .checkSession: AccessRight(.key, .read, on: operation.key)
-            default: AccessRight(.key, .write, on: operation.key)
+            return switch operation.verb {
+            case .get, .getOrEmpty, .getTree: []
+            case .checkIndex, .checkSession: [.fixed(AccessRight(.key, .read, on: operation.key))]
+            case .deleteTree: [.fixed(AccessRight(.key, .write, below: operation.key))]
+            default: [.write(.key, operation.key)]
             }
-        case .node(.get, _, _), .service(.get, _, _, _), .check(.get, _, _): nil
-        case .node(_, let node, _): AccessRight(.node, .write, on: node.name)
-        case .service(_, _, let service, _): AccessRight(.service, .write, on: service.name)
-        case .check(_, let check, _):
-            check.serviceID.bytes.isEmpty
-                ? AccessRight(.node, .write, on: check.node)
-                : AccessRight(.service, .write, on: check.serviceID)
+        case .node(.get, _, _), .service(.get, _, _, _), .check(.get, _, _): return []
+        case .node(let verb, let node, _):
+            let renames = !verb.deletes && !node.id.bytes.isEmpty
+            let right = WriteRight.write(.node, node.name)
+            return renames ? [right, .renaming(id: node.id, to: node.name)] : [right]
+        case .service(_, let node, let service, _):
+            return [.write(.service, service.name), .service(node: node, id: service.id)]
+        case .check(let verb, let check, _):
+            let old = WriteRight.check(node: check.node, id: check.id)
+            if verb.deletes, try view.check(node: check.node, id: check.id) != nil { return [old] }
+            if check.serviceID.bytes.isEmpty { return [.write(.node, check.node), old] }
+            let owner = WriteRight.service(node: check.node, id: check.serviceID)
+            if try view.service(node: check.node, id: check.serviceID) != nil {
+                return [owner, old]
+            }
+            let name = check.serviceName.bytes.isEmpty ? check.serviceID : check.serviceName
+            return [.write(.service, name), owner, old]
         }
     }
 }
 
-extension TransactionResult {
-    /// The right without which it is left out of the response.
-    fileprivate var neededRight: AccessRight {
-        switch self {
-        case .key(let record, _): AccessRight(.key, .read, on: record.key)
-        case .node(let record): AccessRight(.node, .read, on: record.definition.name)
-        case .service(let record): AccessRight(.service, .read, on: record.definition.name)
-        case .check(let record): AccessRight(.read, toCheck: record.definition)
-        }
-    }
+extension CatalogTransactionVerb {
+    fileprivate var deletes: Bool { self == .delete || self == .deleteIfUnchanged }
 }

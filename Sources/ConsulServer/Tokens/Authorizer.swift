@@ -14,6 +14,8 @@ struct Authorizer: Equatable {
     /// Milliseconds since 1970.
     var expiresAt: Int64?
     var rights: Rights
+    /// Goes into the request's commands; nil for a read, and below level 3.
+    var permit: WritePermit?
 
     private static let management = Rights(AccessRule.management, allowsByDefault: false)
 
@@ -67,6 +69,21 @@ extension Request {
             !endpoint.flags.contains(.stateless)
         else { return .respond(response) }
         return wait(for: .leader, on: loop) ?? .respond(response)
+    }
+
+    /// The request, whose commands are applied only if its token also has these rights then.
+    func needing(_ rights: [WriteRight]) -> Request {
+        var request = self
+        request.authorizer?.permit = authorizer?.permit?.adding(rights)
+        return request
+    }
+
+    /// For what acts without a command: the wait after which a follower knows of every revocation.
+    func waitForRevocations(on loop: ConsulLoop) -> HandlerAction? {
+        guard authorizer != nil, loop.status.knowsLeader, !loop.status.isLeader,
+            loop.status.notServingReason == nil
+        else { return nil }
+        return wait(for: .leader, on: loop)
     }
 
     /// Whether the client has a right, for handlers that decide row by row.

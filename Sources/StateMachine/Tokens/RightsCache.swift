@@ -13,7 +13,8 @@ public final class RightsCache {
     private let weightMax: Int
     /// As of `aclIndex`. Only tokens that exist, so that a client cannot fill it.
     private var tokens: [TokenName: ResolvedToken] = [:]
-    private var aclIndex: UInt64 = 0
+    /// The state's, at the last call.
+    public private(set) var aclIndex: UInt64 = 0
     /// As of `rulesIndex`.
     private var compiled: [TokenLinks: Rights] = [:]
     private var rulesIndex: UInt64 = 0

@@ -1,7 +1,7 @@
 internal import Bytes
 internal import Commands
 
-/// Rules for ACL tokens. The front end has already checked that the client may send the command.
+/// Rules for ACL tokens.
 extension ApplyTransaction {
     mutating func apply(_ command: InitializeTokens) throws(StateError) -> ConsulOutcome {
         var table = try view.tokenTable

@@ -1,0 +1,110 @@
+internal import Bytes
+public import Commands
+public import ConsulACL
+
+extension StateView {
+    /// The first right that a token lacks for a write to this state; nil: it has all. The front end
+    /// asks before it proposes a command, and every member again when it applies it.
+    public func lacking(
+        _ needed: [WriteRight],
+        with rights: Rights
+    ) throws(StateError) -> AccessRight? {
+        for need in needed {
+            guard let right = try named(need), !rights.allows(right) else { continue }
+            switch need {
+            case .serviceRemoval(let node, _), .checkRemoval(let node, _):
+                if !rights.allows(AccessRight(.node, .write, on: node)) { return right }
+            default: return right
+            }
+        }
+        return nil
+    }
+
+    private func named(_ need: WriteRight) throws(StateError) -> AccessRight? {
+        switch need {
+        case .fixed(let right): return right
+        case .service(let node, let id), .serviceRemoval(let node, let id):
+            guard let found = try service(node: node, id: id) else { return nil }
+            return AccessRight(.service, .write, on: found.definition.name)
+        case .check(let node, let id), .checkRemoval(let node, let id):
+            guard let found = try check(node: node, id: id)?.definition else { return nil }
+            if found.serviceID.bytes.isEmpty { return AccessRight(.node, .write, on: found.node) }
+            // A check keeps the name that its service had when the check was written.
+            let owner = try service(node: node, id: found.serviceID)?.definition.name
+            return AccessRight(.service, .write, on: owner ?? found.serviceName)
+        case .node(let name, let index):
+            if let found = try node(name), index == 0 || index == found.modifyIndex { return nil }
+            return AccessRight(.node, .write, on: name)
+        case .renaming(let id, let name):
+            guard let old = try node(id: id)?.definition.name, !old.equalsIgnoringCase(name) else {
+                return nil
+            }
+            return AccessRight(.node, .write, on: old)
+        }
+    }
+}
+
+extension ApplyTransaction {
+    enum PermitDecision {
+        case allowed(Rights)
+        case denied(TokenError)
+    }
+
+    /// Decides by the state before the entry, so a token never writes after its revocation.
+    mutating func decide(_ permit: WritePermit) throws(StateError) -> PermitDecision {
+        guard let accessor = entry.header.token.map({ ByteString($0.text) }) else {
+            return .denied(.revoked)
+        }
+        let cache = caches.rights(in: permit.scope)
+        let time = permit.timeMilliseconds
+        guard let token = try cache.resolve(.accessor(accessor), at: time, in: view) else {
+            return .denied(.revoked)
+        }
+        if cache.aclIndex != permit.aclIndex, accessor != TokenDefinition.anonymous,
+            let record = try view.token(accessor: accessor), record.createIndex > permit.aclIndex
+        {
+            return .denied(.revoked)
+        }
+        guard let right = try view.lacking(permit.rights, with: token.rights) else {
+            return .allowed(token.rights)
+        }
+        return .denied(.denied(accessor: accessor, lacks: right))
+    }
+}
+
+extension ApplyCaches {
+    /// Members that differ in their settings bring few scopes.
+    private static let scopesMax = 4
+
+    fileprivate mutating func rights(in scope: RightsScope) -> RightsCache {
+        if let cache = rightsByScope.first(where: { $0.scope == scope }) { return cache }
+        if rightsByScope.count == Self.scopesMax { rightsByScope.removeFirst() }
+        let cache = RightsCache(scope: scope)
+        rightsByScope.append(cache)
+        return cache
+    }
+}
+
+extension TransactionOutcome {
+    /// Leaves out the results that a token may not read.
+    /// - Returns: whether there were any.
+    @discardableResult
+    public mutating func hideResults(unreadableWith rights: Rights) -> Bool {
+        let count = results.count
+        results.removeAll { !rights.allows($0.neededRight) }
+        return results.count < count
+    }
+}
+
+extension TransactionResult {
+    fileprivate var neededRight: AccessRight {
+        switch self {
+        case .key(let record, _): AccessRight(.key, .read, on: record.key)
+        case .node(let record): AccessRight(.node, .read, on: record.definition.name)
+        case .service(let record): AccessRight(.service, .read, on: record.definition.name)
+        case .check(let record) where record.definition.serviceName.bytes.isEmpty:
+            AccessRight(.node, .read, on: record.definition.node)
+        case .check(let record): AccessRight(.service, .read, on: record.definition.serviceName)
+        }
+    }
+}
