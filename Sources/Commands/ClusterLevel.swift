@@ -14,7 +14,8 @@
 ///   cannot be reached.
 ///
 /// Level 3: the state holds the cluster's ID and a record of every member (`RecordCluster`).
-/// It has policies, roles, auth methods, and tokens that expire (`ACLCommand`).
+/// It has policies, roles, auth methods, and tokens that expire (`ACLCommand`). A write's right is
+/// decided when it is applied (`WritePermit`).
 public struct ClusterLevel: Hashable, Comparable, Sendable, CustomStringConvertible {
     public let number: UInt8
 

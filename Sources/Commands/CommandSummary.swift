@@ -45,7 +45,8 @@ public struct CommandSummary: Equatable, Sendable {
         description.add(command)
         paths = description.paths
         consulSessions = description.consulSessions
-        fields = description.fields
+        let needs = (header.permit?.rights ?? []).map { Field("needs", $0.description) }
+        fields = description.fields + needs
     }
 }
 

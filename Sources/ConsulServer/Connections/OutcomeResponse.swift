@@ -33,7 +33,7 @@ enum OutcomeResponse {
 
     private static func status(_ error: ConsulError) -> Int {
         switch error {
-        case .token(.bootstrapped), .token(.otherBootstrap): 403
+        case .token(.bootstrapped), .token(.otherBootstrap), .token(.revoked), .token(.denied): 403
         default: 500
         }
     }

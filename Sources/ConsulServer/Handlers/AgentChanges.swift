@@ -18,6 +18,7 @@ struct AgentChanges {
         for request: Request,
         on loop: ConsulLoop
     ) throws(StateError) -> HandlerAction {
+        let request = request.needing(change.ownersRights)
         let changes = AgentChanges(request: request, loop: loop)
         switch change {
         case .registerService(let body, let replacesChecks, _):
@@ -64,6 +65,9 @@ struct AgentChanges {
         if node == loop.place.node, checks.contains(where: { $0.probe != nil }) {
             loop.settings.runChecks()
         }
+        var owners = checks.map { WriteRight.check(node: node, id: $0.id) }
+        owners.append(.service(node: node, id: service.id))
+        let header = request.needing(owners).definitionHeader(loop)
         var removed: [ByteString] = []
         if replacesChecks {
             let kept = Set(checks.map(\.id))
@@ -77,13 +81,13 @@ struct AgentChanges {
                 operations.append(.check(.delete, CheckDefinition(node: node, id: id), index: 0))
             }
             for check in checks { operations.append(.check(.set, check, index: 0)) }
-            return [Transaction(operations).encode(request.definitionHeader(loop))]
+            return [Transaction(operations).encode(header)]
         }
         var command = Register(node: try entry(of: node), skipNodeUpdate: true)
         command.service = service
         command.checks = checks
         let removals = removed.map { removal(of: CheckDefinition(node: node, id: $0)) }
-        return removals + [command.encode(request.definitionHeader(loop))]
+        return removals + [command.encode(header)]
     }
 
     /// The entry of a server's node, which identifies the node and is not updated.
@@ -168,10 +172,26 @@ struct AgentChanges {
         if check.probe != nil, check.node == loop.place.node { loop.settings.runChecks() }
         var command = Register(node: ConsulAgent.node(loop.settings), skipNodeUpdate: true)
         command.checks = [check]
-        return command.encode(request.definitionHeader(loop))
+        var owners = [WriteRight.check(node: check.node, id: check.id)]
+        if !check.serviceID.bytes.isEmpty {
+            owners.append(.service(node: check.node, id: check.serviceID))
+        }
+        return command.encode(request.needing(owners).definitionHeader(loop))
     }
 
     private func removal(of check: CheckDefinition) -> [UInt8] {
-        Deregister(node: check.node, checkID: check.id).encode(request.commandHeader)
+        let header = request.needing([.check(node: check.node, id: check.id)]).commandHeader
+        return Deregister(node: check.node, checkID: check.id).encode(header)
+    }
+}
+
+extension AgentChange {
+    /// The rights to what it changes, which may have another owner when the entry is applied.
+    fileprivate var ownersRights: [WriteRight] {
+        switch self {
+        case .registerService, .registerCheck, .deregisterCheck, .maintenance: []
+        case .deregisterService(let old): [.service(node: old.node, id: old.definition.id)]
+        case .updateCheck(let check, _, _): [.check(node: check.node, id: check.id)]
+        }
     }
 }

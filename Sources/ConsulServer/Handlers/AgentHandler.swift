@@ -75,8 +75,7 @@ enum AgentHandler {
         let catalog = AgentCatalog(client: request.client, loop: loop)
         switch try catalog.requirement(of: input.call, for: input.request) {
         case .rights(let rights):
-            guard let first = rights.first else { return .nothing }
-            return .right(rights.first { !request.allows($0) } ?? first)
+            return .rights(rights.map(WriteRight.fixed))
         case .missing(let right, let response):
             // A follower may not have yet what another server has just registered.
             let wait = input.call.isChange ? request.wait(for: .leader, on: loop) : nil

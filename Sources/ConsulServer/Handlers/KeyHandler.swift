@@ -39,6 +39,9 @@ enum KeyHandler {
         for request: Request,
         on loop: ConsulLoop
     ) -> Requirement {
+        if case .write(let write) = input, write.verb == .deleteTree {
+            return .right(AccessRight(.key, .write, below: request.suffixName))
+        }
         guard case .read(let read) = input else {
             return .right(AccessRight(.key, .write, on: request.suffixName))
         }

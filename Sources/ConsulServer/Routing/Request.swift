@@ -89,7 +89,8 @@ struct Request {
     }
 
     var commandHeader: CommandHeader {
-        CommandHeader(client: client, token: authorizer?.accessor.flatMap { UUIDValue($0.bytes) })
+        let token = authorizer?.accessor.flatMap { UUIDValue($0.bytes) }
+        return CommandHeader(client: client, token: token, permit: authorizer?.permit)
     }
 
     /// For commands with definitions, whose form depends on the cluster's level.

@@ -62,23 +62,24 @@ enum Requirement {
     case nothing
     /// 403 without the right.
     case right(AccessRight)
+    /// 403 without one of the rights, which may follow from the catalog.
+    case rights([WriteRight])
     /// A valid token. The rows of the resource that it may not read are left out.
     case rows(of: AccessRight.Resource)
     /// What the request names does not exist, so there is no name to decide on. A client without
     /// the right to the whole resource gets `otherwise`: as in Consul, it is told what is missing.
     indirect case missing(AccessRight, otherwise: HandlerAction)
-    /// The request needs several rights, and this response names those that the client lacks.
+    /// The response says which rights the client lacks, or why none can be named.
     indirect case denied(Response)
 }
 
-extension AccessRight {
-    /// A check belongs to its service, or else to its node.
-    init(_ access: Access, toCheck check: CheckDefinition) {
-        let isOfNode = check.serviceID.bytes.isEmpty
-        self.init(
-            isOfNode ? .node : .service,
-            access,
-            on: isOfNode ? check.node : check.serviceName
-        )
+extension Requirement {
+    /// What a client that meets it was found to have.
+    var rights: [WriteRight] {
+        switch self {
+        case .nothing, .rows, .denied: []
+        case .right(let right), .missing(let right, _): [.fixed(right)]
+        case .rights(let rights): rights
+        }
     }
 }

@@ -1,8 +1,13 @@
+import Commands
 import ConsulACL
 import ConsulProtocol
+import Replica
 import StateMachine
 
 /// Serves a request in Consul's order: decode, resolve the token, authorize, act.
+///
+/// The rights that a write was found to have go into its commands (`WritePermit`), and are decided
+/// again when those are applied.
 enum TokenGate {
     static func serve<Input>(
         _ request: Request,
@@ -26,20 +31,45 @@ enum TokenGate {
         }
         var request = request
         request.authorizer = authorizer
+        let isRead = request.method == .get
         // Saves the lookups that name the right.
-        if authorizer.isManagement { return try handler(input, request, loop) }
-        switch try need.requirement(of: input, for: request, on: loop) {
-        case .nothing, .rows: break
-        case .right(let right):
-            guard authorizer.allows(right) else {
-                let text = ErrorTexts.denied(authorizer.accessor, lacks: right)
-                return request.deny(with: denial(of: request, text: text), on: loop)
-            }
-        case .missing(let right, let otherwise):
-            guard authorizer.allows(right) else { return otherwise }
-        case .denied(let response): return request.deny(with: response, on: loop)
+        if isRead, authorizer.isManagement { return try handler(input, request, loop) }
+        let requirement = try need.requirement(of: input, for: request, on: loop)
+        if let refusal = try refusal(of: request, by: requirement, with: authorizer, on: loop) {
+            return refusal
+        }
+        if !isRead, loop.replica.status.level >= .three {
+            var scope = loop.rights.scope
+            scope.allowsByDefault = authorizer.rights.allowsByDefault
+            request.authorizer?.permit = WritePermit(
+                aclIndex: loop.rights.aclIndex,
+                scope: scope,
+                rights: requirement.rights
+            )
         }
         return try handler(input, request, loop)
+    }
+
+    private static func refusal(
+        of request: Request,
+        by requirement: Requirement,
+        with authorizer: Authorizer,
+        on loop: ConsulLoop
+    ) throws(StateError) -> HandlerAction? {
+        let lacking: AccessRight?
+        switch requirement {
+        case .nothing, .rows: return nil
+        case .missing(let right, let otherwise): return authorizer.allows(right) ? nil : otherwise
+        case .denied(let response): return request.deny(with: response, on: loop)
+        case .right(let right): lacking = authorizer.allows(right) ? nil : right
+        case .rights(let rights):
+            lacking = try loop.replica.read { view throws(StateError) in
+                try view.lacking(rights, with: authorizer.rights)
+            }
+        }
+        guard let lacking else { return nil }
+        let text = ErrorTexts.denied(authorizer.accessor, lacks: lacking)
+        return request.deny(with: denial(of: request, text: text), on: loop)
     }
 
     /// Consul's HTTP layer finds the errors with 400 and 413. The others come from its servers,

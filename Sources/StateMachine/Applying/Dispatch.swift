@@ -2,7 +2,7 @@ internal import Bytes
 internal import Commands
 
 extension ApplyTransaction {
-    /// Decodes the header and applies the body.
+    /// Decodes the header, and applies the body if its permit holds.
     mutating func dispatch(_ payload: RawSpan) throws(StateError) -> Outcome {
         var reader = SpanReader(payload)
         let kind: CommandKind
@@ -11,6 +11,22 @@ extension ApplyTransaction {
         } catch {
             throw .undecodable(index: entry.index, error)
         }
+        guard let permit = entry.header.permit else { return try applyBody(kind, &reader) }
+        switch try decide(permit) {
+        case .denied(let error): return .consul(.failed(.token(error)))
+        case .allowed(let rights):
+            let outcome = try applyBody(kind, &reader)
+            guard case .consul(.transaction(var transaction)) = outcome else { return outcome }
+            transaction.hideResults(unreadableWith: rights)
+            return .consul(.transaction(transaction))
+        }
+    }
+
+    @_lifetime(reader: copy reader)
+    private mutating func applyBody(
+        _ kind: CommandKind,
+        _ reader: inout SpanReader
+    ) throws(StateError) -> Outcome {
         if let verb = KeyVerb(kind) {
             return .consul(try keyWrite(verb, try decodedKey(&reader)))
         }

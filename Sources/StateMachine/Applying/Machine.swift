@@ -159,6 +159,7 @@ public final class Machine {
 struct ApplyCaches {
     var sessions: [SessionSlot]
     var lists: [UInt32: [ACLEntry]] = [:]
+    var rightsByScope: [RightsCache] = []
 
     struct SessionSlot {
         var id = SessionID.none
@@ -166,7 +167,7 @@ struct ApplyCaches {
     }
 
     static let slotCount = 1_024
-    static let none = ApplyCaches(sessions: [])
+    static var none: ApplyCaches { ApplyCaches(sessions: []) }
 
     init() {
         sessions = Array(repeating: SessionSlot(), count: Self.slotCount)
