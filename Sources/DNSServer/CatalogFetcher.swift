@@ -21,7 +21,7 @@ final class CatalogFetcher {
         var read: PendingRead?
         var deadline: Scheduled<Void>?
         /// Ends the wait for the leader where a stale reply will do.
-        var patience: Scheduled<Void>?
+        var timeout: Scheduled<Void>?
         var isDone = false
 
         init(_ question: CatalogQuestion) {
@@ -128,7 +128,7 @@ final class CatalogFetcher {
             if case .unavailable = reply { return self.readStale(fetch) }
             self.finish(fetch, with: reply)
         }
-        fetch.patience = after(settings.limits.settlingMilliseconds) { self.readStale(fetch) }
+        fetch.timeout = after(settings.limits.settlingMilliseconds) { self.readStale(fetch) }
     }
 
     /// As in Consul, the leader is asked if the reply is older than `max_stale`.
@@ -148,7 +148,7 @@ final class CatalogFetcher {
         allowsStale: Bool,
         receive: @escaping (CatalogReply) -> Void
     ) {
-        fetch.patience.take()?.cancel()
+        fetch.timeout.take()?.cancel()
         fetch.read?.cancel()
         let read = CatalogRead(question: fetch.question, allowsStale: allowsStale)
         fetch.read = PendingRead(read, to: servers, on: eventLoop, receive: receive)
@@ -159,7 +159,7 @@ final class CatalogFetcher {
         fetch.isDone = true
         fetch.read.take()?.cancel()
         fetch.deadline.take()?.cancel()
-        fetch.patience.take()?.cancel()
+        fetch.timeout.take()?.cancel()
         if newest[fetch.question] === fetch { newest[fetch.question] = nil }
         if fetch.origin != nil { activeCount -= 1 }
         waiterCount -= fetch.waiters.count

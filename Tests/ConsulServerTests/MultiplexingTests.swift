@@ -88,7 +88,7 @@ struct MultiplexingTests {
         #expect(other.status == 421 && other.headers.contains(name: "x-roost-cluster"))
         let long = [("x", String(repeating: "y", count: 90_000))]
         #expect(try client.ask("GET", "/v1/kv/a", headers: long).status == 431)
-        #expect(try client.ask("GET", "/v1/kv/a b").status == 400)
+        #expect(try client.ask("GET", "/v1/kv/%zz").status == 400)
         let body = String(Self.large.prefix(bytes))
         #expect(try client.ask("PUT", "/v1/kv/a", body: body).text == "true")
     }

@@ -18,9 +18,10 @@ struct AgentPortPolicyTests {
     }
 
     @Test(
-        "it is admitted by any key of the server, and by no other",
+        "it is admitted at each step of a change of keys, and not with another key",
         arguments: [
-            ([1], [1], true), ([1], [2, 1], true), ([1], [2], nil), ([1], [], nil),
+            ([1], [1], true), ([1, 2], [2, 1], true), ([1], [1, 2], true), ([1], [2], nil),
+            ([1], [], nil),
             ([], [1], nil), ([], [], false),
         ] as [([UInt8], [UInt8], Bool?)]
     )
