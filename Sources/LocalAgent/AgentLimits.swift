@@ -75,6 +75,8 @@ package struct AgentLimits: Sendable {
     package var sharedResponseBytesMax = 4 << 20
     package var cacheEntriesMax = 4_096
     package var cacheBytesMax = 32 << 20
+    /// The wait of an entry's blocking query. Rights that change between two count after it.
+    package var cacheWaitMilliseconds: Int64 = 30_000
     /// How long an entry stays that no client asks for.
     package var cacheUnusedMilliseconds: Int64 = 3_600_000
 

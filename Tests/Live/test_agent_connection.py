@@ -205,6 +205,19 @@ def test_a_cached_result_follows_changes_and_outlasts_the_servers(launch, agent_
     assert "web" in cached()[1]
 
 
+def test_cached_results_that_do_not_change_cost_the_server_nothing(launch, agent_of, send):
+    """Each was fetched once a second, for an hour after its last use."""
+    server = launch()
+    agent = agent_of(server).start()
+    began, before = time.monotonic(), metric(server, "roost_consul_requests_total")
+    for number in range(50):
+        assert receive(send(agent, f"/v1/health/service/s{number}?cached"))[0].status == 200
+    time.sleep(2.5)
+    count = metric(server, "roost_consul_requests_total") - before
+    # Two for each result; the rest is for the agent's own requests, and for waits that end.
+    assert count < 2 * 50 + 30 + 5 * (time.monotonic() - began)
+
+
 def test_a_deleted_token_gets_no_cached_result(agent_of, send, tmp_path, request):
     server = Roost(tmp_path / "server", arguments=["--acl-enabled=true", "--acl-default-policy=deny"],
                    environment={"ROOST_ACL_INITIAL_MANAGEMENT_TOKEN": MANAGEMENT})

@@ -80,11 +80,10 @@ final class ResponseCache {
 
     // MARK: Servers
 
-    /// The wait is short, since a server checks the token with each request.
     private func fetch(_ slot: Slot) {
         slot.timer = nil
         let index = slot.entry.send(now: pool.now)
-        let parameters = "index=\(index)&wait=\(pool.limits.tokenMilliseconds)ms"
+        let parameters = "index=\(index)&wait=\(pool.limits.cacheWaitMilliseconds)ms"
         let head = ServerRequest.adding(parameters, to: slot.head)
         var response: StoredResponse?
         let exchange = ServerExchange(ServerRequest(head: head, isRepeatable: true), pool: pool) {
