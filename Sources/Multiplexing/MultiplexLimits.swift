@@ -7,7 +7,7 @@ package import NIOHTTP2
 /// The module must never know what a request means.
 ///
 /// Map: `MultiplexLimits` has the numbers, and `NIOHTTP2Handler.multiplexing` applies them.
-/// `ConnectionWindow` leaves flow control to the streams.
+/// `ConnectionWindow` leaves flow control to the streams. `FailureWatch` tells fatal errors.
 package enum MultiplexLimits {
     /// Open streams of a connection.
     package static let streamsMax = 32_768

@@ -172,6 +172,31 @@ struct MultiplexingTests {
         #expect(client[write].text == "true" && !node.loop.hasConnections)
     }
 
+    /// Its DATA ended the connection, and with it the writes that were on their way.
+    @Test("a request that crosses the GOAWAY is not executed, and disturbs no other")
+    func crossingRequest() throws {
+        let node = try TestNode()
+        let client = try MultiplexedClient(node)
+        let write = client.open("PUT", "/v1/kv/b", body: "1", ends: false)
+        try client.exchange()
+        node.loop.retire()
+        try node.replica.settle()
+        let index = node.replica.index
+        client.open("PUT", "/v1/kv/late", body: "1")
+        try client.exchange()
+        #expect(client.goAway == write && node.replica.index == index)
+        client.send(.data(.init(data: .byteBuffer(ByteBuffer()), endStream: true)), on: write)
+        try client.exchange()
+        #expect(client[write].text == "true")
+    }
+
+    /// The library did not send that body, and the stream never ended.
+    @Test("a refusal of HEAD has no body", arguments: ["/%zz", "*"])
+    func refusedHead(path: String) throws {
+        let response = try MultiplexedClient(TestNode()).ask("HEAD", path)
+        #expect(response.status == 400 && response.isEnded && response.body.isEmpty)
+    }
+
     @Test(
         "the peer port refuses what concerns the server itself",
         arguments: [

@@ -31,6 +31,8 @@ final class HTTP2Handler: ChannelInboundHandler, LoopClient {
     private var outbox: [(frame: HTTP2Frame, promise: EventLoopPromise<Void>?)] = []
     private var progress = WriteProgress()
     private var state = State.serving
+    /// The last stream that a GOAWAY is to name at the end of the turn.
+    private var lastServed: HTTP2StreamID?
 
     private enum State {
         case serving
@@ -132,6 +134,7 @@ final class HTTP2Handler: ChannelInboundHandler, LoopClient {
         request.client = client
         let stream = HTTP2Stream(id, request: request, handler: self)
         stream.isRequestComplete = head.endStream
+        stream.isOfHead = head.headers.first(name: ":method") == "HEAD"
         streams[id] = stream
         let (part, bytes) = HTTP2Heads.request(head.headers, bytesMax: loop.limits.headBytesMax)
         guard state == .serving, hasStream(for: part), budget.add(request: bytes, to: &stream.held)
@@ -198,6 +201,7 @@ final class HTTP2Handler: ChannelInboundHandler, LoopClient {
     func turnEnded() {
         while budget.hasRoom, let id = postponed.popFirst() { streams[id]?.request.flush() }
         guard let context else { return }
+        if let last = lastServed.take() { writeGoAway(after: last, context) }
         let frames = outbox
         outbox = []
         for (frame, promise) in frames {
@@ -231,11 +235,21 @@ final class HTTP2Handler: ChannelInboundHandler, LoopClient {
     /// Tells the client to open no more streams here, and closes after the last one.
     func retire() {
         guard state == .serving else { return }
-        state = .draining
-        send(
-            .goAway(lastStreamID: lastStream, errorCode: .noError, opaqueData: nil),
-            on: .rootStream
+        (state, lastServed) = (.draining, lastStream)
+        awaitTurnEnd()
+    }
+
+    /// Writes past the library. Once that knows of a GOAWAY, it takes DATA or RST_STREAM of a
+    /// stream that crossed it for an error of the connection, against RFC 9113, 6.8.
+    private func writeGoAway(after last: HTTP2StreamID, _ context: ChannelHandlerContext) {
+        // Length and type, flags, stream; then the last stream and NO_ERROR.
+        var frame = ByteBuffer(bytes: [0, 0, 8, 7, 0, 0, 0, 0, 0])
+        frame.writeMultipleIntegers(Int32(last), UInt32(0))
+        // It is missing only if the channel is closed.
+        let library = try? context.pipeline.syncOperations.context(
+            handlerType: NIOHTTP2Handler.self
         )
+        library?.writeAndFlush(NIOAny(frame), promise: nil)
     }
 
     private func closeAfterWriting() {
@@ -268,14 +282,5 @@ final class HTTP2Handler: ChannelInboundHandler, LoopClient {
     func abort() {
         state = .closing
         context?.close(promise: nil)
-    }
-}
-
-/// Notices when the library gives a connection up. It reports errors of streams the same way.
-private final class FailureWatch: NIOHTTP2FrameDelegate {
-    private(set) var hasFailed = false
-
-    func wroteFrame(_ frame: HTTP2Frame) {
-        if case .goAway(_, let code, _) = frame.payload, code != .noError { hasFailed = true }
     }
 }

@@ -14,6 +14,8 @@ final class HTTP2Stream {
     /// The query that it waits for, to be evaluated again if its result finds no room.
     var blockedRead: PendingRead?
     var isRequestComplete = false
+    /// A body makes the response to HEAD malformed, also that of a refusal.
+    var isOfHead = false
     /// Whether a frame was sent or the window has grown since the last look.
     var hasProgressed = false
     private var state = State.open
@@ -59,6 +61,7 @@ final class HTTP2Stream {
         guard state != .reset else { return }
         var body = encoded
         let headers = HTTP2Heads.response(from: &body)
+        if isOfHead { body = ByteBuffer() }
         guard handler.budget.add(response: body.readableBytes, to: &held) else {
             return reset(.enhanceYourCalm)
         }
