@@ -86,6 +86,8 @@ private final class StreamResponder: ChannelInboundHandler {
         case responds
         case refusesStream
         case goesAway
+        /// As swift-nio-http2 does after too many PINGs, whatever it has passed on.
+        case givesUp
         case resetsStream
         case closes
         case saysNothing
@@ -115,6 +117,9 @@ private final class StreamResponder: ChannelInboundHandler {
         case .refusesStream: send(.rstStream(.refusedStream), on: frame.streamID)
         case .goesAway:
             send(.goAway(lastStreamID: 0, errorCode: .noError, opaqueData: nil), on: .rootStream)
+        case .givesUp:
+            let code = HTTP2ErrorCode.enhanceYourCalm
+            send(.goAway(lastStreamID: 0, errorCode: code, opaqueData: nil), on: .rootStream)
         case .resetsStream: send(.rstStream(.internalError), on: frame.streamID)
         case .closes: context.close(promise: nil)
         case .saysNothing: break
@@ -273,7 +278,7 @@ private final class StreamResponder: ChannelInboundHandler {
 
     @Test func `after a stream is lost only a read is repeated`() async throws {
         let healthy = try await MockServer.start(.responds, on: loop)
-        for behavior in [StreamResponder.Behavior.resetsStream, .closes] {
+        for behavior in [StreamResponder.Behavior.resetsStream, .closes, .givesUp] {
             let failing = try await MockServer.start(behavior, on: loop)
             let servers = [failing.address, healthy.address]
             #expect(try await ask(servers, isRead: true) == chunked)
@@ -281,7 +286,7 @@ private final class StreamResponder: ChannelInboundHandler {
             #expect(failing.requests.load(ordering: .relaxed) == 2)
             try await failing.stop()
         }
-        #expect(healthy.requests.load(ordering: .relaxed) == 2)
+        #expect(healthy.requests.load(ordering: .relaxed) == 3)
         try await healthy.stop()
     }
 

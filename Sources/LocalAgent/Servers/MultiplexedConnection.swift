@@ -13,6 +13,7 @@ final class MultiplexedConnection: ChannelInboundHandler {
     typealias OutboundOut = HTTP2Frame
 
     let eventLoop: any EventLoop
+    let failure = FailureWatch()
     /// Whether only urgent requests use it.
     var isReserved = false
     /// When its last stream ended; monotonic milliseconds.
@@ -107,7 +108,9 @@ final class MultiplexedConnection: ChannelInboundHandler {
             guard case .byteBuffer(let bytes) = body.data else { return }
             stream(of: frame, isLast: body.endStream)?.received(bytes, isLast: body.endStream)
         case .rstStream(let code): ended(frame.streamID, isRefused: code == .refusedStream)
-        case .goAway(let last, _, _): retire(refusing: streams.keys.filter { $0 > last })
+        case .goAway(let last, .noError, _): retire(refusing: streams.keys.filter { $0 > last })
+        // With some errors swift-nio-http2 names stream 0, though requests were executed.
+        case .goAway: close()
         case .settings(.settings(let settings)):
             peer.adopt(settings)
             guard let opened = opened.take() else { return }
@@ -195,9 +198,11 @@ final class MultiplexedConnection: ChannelInboundHandler {
 
     func channelInactive(context: ChannelHandlerContext) { close() }
 
-    /// Every error ends the connection: requests are made valid before they are sent, so only a
+    /// An error ends the connection: requests are made valid before they are sent, so only a
     /// server that breaks the protocol causes an error of one stream.
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
+        // A WINDOW_UPDATE has waited for the socket until its stream had ended.
+        if error is NIOHTTP2Errors.NoSuchStream, !failure.hasFailed { return }
         let reason = NetworkErrorText.reason(error)
         if opened != nil { return fail(.system(reason)) }
         link.pool.logger.debug(

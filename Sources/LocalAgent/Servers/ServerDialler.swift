@@ -153,7 +153,7 @@ final class ProtocolProbe: ChannelInboundHandler, RemovableChannelHandler {
         }
         do {
             try channel.pipeline.syncOperations.addHandlers(
-                NIOHTTP2Handler.multiplexing(.client, frameDelegate: nil),
+                NIOHTTP2Handler.multiplexing(.client, frameDelegate: connection.failure),
                 connection
             )
         } catch { fail(reason: NetworkErrorText.reason(error)) }
