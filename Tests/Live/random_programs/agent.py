@@ -14,7 +14,7 @@ from pathlib import Path
 from configured import OnLoopback
 from golden_consul import UUID
 from golden_dns import dig
-from random_programs.agent_requests import LOCK, NODE, AgentGenerator, escaped
+from random_programs.agent_requests import FILE_SERVICES, LOCK, NODE, AgentGenerator, escaped
 from random_programs.consul import Reply, Side, endpoint
 from random_programs.consul_requests import Step
 from random_programs.explained import Difference, Verdict, differences
@@ -115,6 +115,11 @@ class AgentSide(Side):
                 self.ask("PUT", f"/v1/agent/check/update/{escaped(identifier)}",
                          json.dumps({"Status": check["Status"], "Output": check["Output"]}))
 
+    def checks_of_file_services(self) -> dict[str, tuple[str, str]]:
+        services = [self.filled(identifier, self.prefix) for identifier in FILE_SERVICES]
+        return {identifier: (check["Status"], check["Output"])
+                for identifier, check in self.value("/v1/agent/checks").items() if check["ServiceID"] in services}
+
     def has_idle_alias(self) -> bool:
         """Consul starts an alias before it stores the check, and may lose its first result."""
         checks = self.value("/v1/agent/checks").values()
@@ -156,8 +161,12 @@ class AgentConversation:
             return answers
         if step.method == "RESTART":
             answers = Answers([], [])
+            before = [side.checks_of_file_services() for side in self.sides]
             if [side.restart(step.path) for side in self.sides][1] > RESTART_SECONDS_MAX:
                 return self.given_up("a restart was too slow to keep sessions")
+            is_kept = [side.checks_of_file_services() == old for side, old in zip(self.sides, before, strict=True)]
+            if is_kept == [False, True]:
+                return self.given_up("Consul lost the status of a file's service at a restart")
         else:
             answers = self.compared(step, self.explained)
         if answers.what or answers.is_last:
