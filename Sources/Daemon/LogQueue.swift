@@ -18,6 +18,7 @@ package final class LogQueue: Sendable {
         var lines: [(text: String, level: Logger.Level)] = []
         /// Of `lines` and of those that the thread has taken.
         var unwrittenBytes = 0
+        var unwrittenCount = 0
         var outage = LogOutage()
         var isClosed = false
     }
@@ -25,30 +26,40 @@ package final class LogQueue: Sendable {
     private let state = Mutex(State())
     private let hasWork = AutoResetEvent()
     private let hasEnded = AutoResetEvent()
+    private let bytesMax: Int
     private let report: @Sendable (Event) -> Void
 
     /// - Parameters:
     ///   - threadName: for `ps -L`.
+    ///   - bytesMax: of the lines that wait.
     ///   - report: called on any thread; it may log.
     ///   - makeWriter: called on the queue's thread, the only one to use the result.
     package init(
         threadName: String,
+        bytesMax: Int = DaemonLimits.queuedBytesMax,
         report: @escaping @Sendable (Event) -> Void,
         makeWriter: @escaping @Sendable () -> Write
     ) throws(DiskError) {
+        self.bytesMax = bytesMax
         self.report = report
         _ = try BlockingThread(named: threadName) { self.run(makeWriter()) }
     }
 
-    package func append(_ line: String, level: Logger.Level) {
+    var unwrittenCount: Int { state.withLock { $0.unwrittenCount } }
+
+    /// - Returns: false if too many lines wait.
+    @discardableResult
+    package func append(_ line: String, level: Logger.Level) -> Bool {
         let isQueued = state.withLock { state in
             let bytes = state.unwrittenBytes + line.utf8.count
-            guard bytes <= DaemonLimits.queuedBytesMax else { return false }
+            guard bytes <= bytesMax else { return false }
             state.unwrittenBytes = bytes
+            state.unwrittenCount += 1
             state.lines.append((line, level))
             return true
         }
         if isQueued { hasWork.signal() } else { recordFailure("it is too slow") }
+        return isQueued
     }
 
     /// Ends the thread when the waiting lines are written, and waits for that at most so long.
@@ -69,7 +80,10 @@ package final class LogQueue: Sendable {
                     try write(line.text, line.level)
                     recordSuccess()
                 } catch { recordFailure((error as? SystemError)?.text ?? "\(error)") }
-                state.withLock { $0.unwrittenBytes -= line.text.utf8.count }
+                state.withLock { state in
+                    state.unwrittenBytes -= line.text.utf8.count
+                    state.unwrittenCount -= 1
+                }
             }
             guard lines.isEmpty else { continue }
             if isClosed { return hasEnded.signal() }

@@ -17,6 +17,7 @@ package final class RotatingFile {
 
     private let path: String
     private let rotation: Rotation
+    private let mode: UInt32
     private let now: () -> Int64
     /// With its slash; empty for the working directory.
     private let directory: String
@@ -27,13 +28,19 @@ package final class RotatingFile {
     private var begunAt: Int64 = 0
     /// A failed write may have left part of a line.
     private var isLineTorn = false
+    /// Calls of `write` whose text has reached the file.
+    private(set) var lineCount: UInt64 = 0
 
     private static let timeDigits = 19
 
-    /// - Parameter now: milliseconds since 1970.
-    package init(path: String, rotation: Rotation, now: @escaping () -> Int64) {
+    /// - Parameters:
+    ///   - mode: permissions of new files.
+    ///   - now: milliseconds since 1970.
+    package init(path: String, rotation: Rotation, mode: UInt32 = 0o640, now: @escaping () -> Int64)
+    {
         self.path = path
         self.rotation = rotation
+        self.mode = mode
         self.now = now
         let name = path.lastIndex(of: "/").map { path[$0...].dropFirst() } ?? path[...]
         directory = String(path[..<name.startIndex])
@@ -46,7 +53,7 @@ package final class RotatingFile {
     @discardableResult
     package func open() throws(SystemError) -> AppendedFile {
         file = nil
-        let opened = try AppendedFile(path: path, mode: 0o640)
+        let opened = try AppendedFile(path: path, mode: mode)
         let status = try opened.status()
         begunAt = status.bytes > 0 ? min(now(), status.modifiedMilliseconds) : now()
         file = opened
@@ -64,6 +71,7 @@ package final class RotatingFile {
         do {
             try file.append(Array(((isLineTorn ? "\n" : "") + line + "\n").utf8))
             isLineTorn = false
+            lineCount += 1
         } catch {
             if try file.status().bytes > sizeBefore { isLineTorn = true }
             throw error

@@ -1,3 +1,4 @@
+import Audit
 import Bytes
 import Commands
 import LMDB
@@ -78,6 +79,7 @@ final class ZooKeeperConnection {
         slot = ClientSlot(rawValue: .max)
         loop.remove(self)
         input.removeAll()
+        if loop.audit != nil { for request in pipeline.pending { auditWrite(request, nil) } }
         pipeline.removeAll()
     }
 
@@ -167,6 +169,7 @@ final class ZooKeeperConnection {
         switch action {
         case .submit(let command): submit(command, xid: 0, .createSession)
         case .refuse:
+            auditAuthentication("attachSession", code: .sessionExpired)
             refuseSession()
             loop.deliverSoon()
         }

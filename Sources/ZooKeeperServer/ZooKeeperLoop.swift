@@ -1,3 +1,4 @@
+import Audit
 import Commands
 import Logging
 import NIOCore
@@ -16,6 +17,8 @@ final class ZooKeeperLoop {
     let logger: Logger
     /// Receives reports of slow and traced requests.
     let watch: RequestWatch
+    /// Nil: off.
+    let audit: AuditLog?
     var sampler: Sampler
     var traffic = TrafficCounts()
     /// How long requests took since the start; `srst` does not reset it.
@@ -46,6 +49,7 @@ final class ZooKeeperLoop {
         self.sessionIDs = sessionIDs
         self.logger = logger
         watch = settings.requests
+        audit = settings.audit
         sampler = Sampler(oneIn: settings.requests.traceOneIn)
     }
 

@@ -1,3 +1,4 @@
+package import Audit
 package import ServerMetrics
 package import ZooKeeperProtocol
 
@@ -18,6 +19,8 @@ package struct ZooKeeperSettings: Sendable {
     package var limits = ZooKeeperLimits()
     /// Selects slow and traced requests, and receives their reports.
     package var requests = RequestWatch()
+    /// Nil: off.
+    package var audit: AuditLog?
     /// For `conf` and `envi`.
     package var process = ProcessFacts()
     /// For `conf`, `dirs` and `mntr`: memory, files and disk space in use.

@@ -13,6 +13,8 @@ struct ClientAuthentication {
     }
 
     private(set) var identities = IdentityList.none
+    /// The identities as SCHEME:NAME, without digests.
+    private(set) var names: [String] = []
     /// Whether requests other than authentication are served.
     private(set) var isAdmitted: Bool
     private let rules: AuthenticationRules
@@ -40,7 +42,8 @@ struct ClientAuthentication {
             guard let secret else { return false }
             let id = DigestIdentity.id(of: secret)
             let isSuper = superDigest.map { ByteString($0) } == id
-            return add(Identity(scheme: scheme, id: id), superUser: isSuper ? "" : nil)
+            let name = DigestIdentity.name(of: secret)
+            return add(Identity(scheme: scheme, id: id), superUser: isSuper ? "" : nil, name: name)
         case "ip": return true
         case "x509": return identities.identities.contains { $0.scheme == scheme }
         default: return false
@@ -69,8 +72,12 @@ struct ClientAuthentication {
         }
     }
 
-    /// - Parameter superUser: the ID of the `super` identity that comes with this one.
-    private mutating func add(_ identity: Identity, superUser: ByteString?) -> Bool {
+    /// - Parameters:
+    ///   - superUser: the ID of the `super` identity that comes with this one.
+    ///   - name: for an identity whose ID is secret.
+    private mutating func add(_ identity: Identity, superUser: ByteString?, name: String? = nil)
+        -> Bool
+    {
         var known = identities.identities
         if known.contains(identity) { return true }
         let knownBytes = known.reduce(0) { $0 + $1.id.bytes.count }
@@ -79,8 +86,10 @@ struct ClientAuthentication {
         }
         if let id = superUser, !known.contains(Identity(scheme: "super", id: id)) {
             known.append(Identity(scheme: "super", id: id))
+            names.append("super:\(id.text)")
         }
         identities = IdentityList(known + [identity])
+        names.append(name ?? "\(identity.scheme.text):\(identity.id.text)")
         isAdmitted = isAdmitted || rules.requiredSchemes.contains(identity.scheme.text)
         return true
     }

@@ -66,7 +66,7 @@ extension ZooKeeperConnection {
         }
         let opcode = Opcode(rawValue: request.opcode)
         guard authentication.isAdmitted || opcode == .auth || opcode == .sasl else {
-            return refuseUnauthenticated(request.xid)
+            return refuseUnauthenticated(request.xid, opcode: opcode)
         }
         let isWrite = opcode?.isLogged ?? false
         guard pipeline.admits(isWrite: isWrite) else { return .wait }

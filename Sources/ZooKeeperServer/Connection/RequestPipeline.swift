@@ -17,7 +17,7 @@ struct RequestPipeline {
         var detail = Detail.none
         /// The command's length; 0 for a sync.
         var commandBytes = 0
-        /// The command, if slow or traced requests are reported; else empty.
+        /// The command, if requests are audited, or slow or traced ones reported; else empty.
         var payload: [UInt8] = []
         var isTraced = false
 
@@ -57,6 +57,7 @@ struct RequestPipeline {
 
     var isEmpty: Bool { requests.isEmpty }
     var count: Int { requests.count }
+    var pending: [Request] { Array(requests) }
 
     // MARK: Requests
 

@@ -25,6 +25,11 @@ extension ZooKeeperConnection {
         // With the xid that was sent, which clients choose as -4.
         let code = isProved ? ErrorCode.ok : .authFailed
         out.plain(ReplyHeader(xid: xid, zxid: 0, error: code.rawValue))
+        auditAuthentication(
+            "auth",
+            code: code,
+            details: ["scheme": Identity.knownScheme(scheme) ?? "?"]
+        )
         if isProved { return .handled }
         loop.traffic.authenticationsFailed += 1
         return .close(.authentication)
@@ -33,13 +38,17 @@ extension ZooKeeperConnection {
     func sasl(_ xid: Int32, _ body: RawSpan, _ out: inout ReplyBuffer) -> FrameResult {
         var reader = JuteReader(body)
         guard let token = try? reader.copiedBuffer() else { return .close(.malformed) }
-        switch authentication.sasl(token: token, random: loop.sessionIDs.randomWord) {
+        let knownCount = authentication.names.count
+        let result = authentication.sasl(token: token, random: loop.sessionIDs.randomWord)
+        if authentication.names.count > knownCount { auditAuthentication("sasl", code: .ok) }
+        switch result {
         case .reply(let reply?):
             let mark = out.begin(ReplyHeader(xid: xid, zxid: 0))
             out.juteBytes(reply.rawSpan)
             out.end(mark)
         case .reply(nil): out.number(ReplyHeader(xid: xid, zxid: 0), -1)
         case .failed(let code, let reason):
+            auditAuthentication("sasl", code: code ?? .authFailed, details: ["reason": reason])
             loop.traffic.authenticationsFailed += 1
             out.number(ReplyHeader(xid: xid, zxid: 0, error: (code ?? .ok).rawValue), -1)
             guard code != nil else { break }
@@ -50,8 +59,9 @@ extension ZooKeeperConnection {
     }
 
     /// The response to any other request of a client that lacks a required identity.
-    func refuseUnauthenticated(_ xid: Int32) -> FrameResult {
+    func refuseUnauthenticated(_ xid: Int32, opcode: Opcode?) -> FrameResult {
         let code = ErrorCode.sessionClosedRequireSASL
+        auditAuthentication(opcode.map { "\($0)" } ?? "?", code: code)
         write { out in out.plain(ReplyHeader(xid: xid, zxid: 0, error: code.rawValue)) }
         loop.traffic.authenticationsFailed += 1
         recordCloseReason(.authentication, ["error": "the client has no required identity"])
@@ -82,6 +92,12 @@ package enum DigestIdentity {
         let hash = Insecure.SHA1.hash(data: secret)
         let user = secret.prefix { $0 != UInt8(ascii: ":") }
         return ByteString(Array(user) + [UInt8(ascii: ":")] + Base64.encode(Array(hash)))
+    }
+
+    /// "digest:user" for "user:password" or "user:digest". A text without a colon is all secret.
+    static func name(of credential: [UInt8]) -> String {
+        let end = credential.firstIndex(of: UInt8(ascii: ":")) ?? 0
+        return "digest:" + String(decoding: credential[..<end], as: UTF8.self)
     }
 
     static func user(of id: ByteString) -> [UInt8] {

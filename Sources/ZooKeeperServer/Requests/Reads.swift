@@ -12,7 +12,11 @@ extension ZooKeeperConnection {
     func getData(_ xid: Int32, _ body: RawSpan, _ out: inout ReplyBuffer) throws(JuteError) {
         var reader = JuteReader(body)
         let record = try PathWatchRecord(&reader)
-        let found = read(xid, record.path, &out) { view, znode, header, out throws(StateError) in
+        let found = read(xid, .getData, record.path, &out) {
+            view,
+            znode,
+            header,
+            out throws(StateError) in
             try writeData(of: znode, in: view, header, &out)
         }
         if found == .ok, record.watch { watch(.data, record.path) }
@@ -25,7 +29,11 @@ extension ZooKeeperConnection {
         guard record.path.firstOffset(of: 0) == nil else {
             return out.plain(header(xid, .badArguments))
         }
-        let found = read(xid, record.path, &out) { _, znode, header, out throws(StateError) in
+        let found = read(xid, .exists, record.path, &out) {
+            _,
+            znode,
+            header,
+            out throws(StateError) in
             out.stat(header, znode.stat)
         }
         if found == .ok || found == .noNode, record.watch { watch(.data, record.path) }
@@ -39,7 +47,11 @@ extension ZooKeeperConnection {
     ) throws(JuteError) {
         var reader = JuteReader(body)
         let record = try PathWatchRecord(&reader)
-        let found = read(xid, record.path, &out) { view, znode, header, out throws(StateError) in
+        let found = read(xid, .getChildren, record.path, &out) {
+            view,
+            znode,
+            header,
+            out throws(StateError) in
             let mark = out.begin(header)
             try writeChildren(of: record.path, in: view, &out)
             if withStat { out.stat(znode.stat) }
@@ -52,7 +64,11 @@ extension ZooKeeperConnection {
     func getACL(_ xid: Int32, _ body: RawSpan, _ out: inout ReplyBuffer) throws(JuteError) {
         var reader = JuteReader(body)
         let path = try reader.text()
-        read(xid, path, needs: .readOrAdmin, &out) { view, znode, header, out throws(StateError) in
+        read(xid, .getACL, path, needs: .readOrAdmin, &out) {
+            view,
+            znode,
+            header,
+            out throws(StateError) in
             var entries = try view.aclEntries(znode.acl)
             if !(try view.allows(
                 .admin,
@@ -76,7 +92,7 @@ extension ZooKeeperConnection {
     ) throws(JuteError) {
         var reader = JuteReader(body)
         let path = try reader.text()
-        read(xid, path, &out) { view, _, header, out throws(StateError) in
+        read(xid, .getAllChildrenNumber, path, &out) { view, _, header, out throws(StateError) in
             let count = try Self.orRoot(path) { path throws(StateError) in
                 try view.descendantCount(of: path)
             }
@@ -103,6 +119,7 @@ extension ZooKeeperConnection {
         }
         out.fill(place, count)
         out.end(mark)
+        auditRead(.getEphemerals, path: prefix, code: .ok)
     }
 
     /// A prefix that is blank but for a slash means all, as Java's `trim` has it.
@@ -159,6 +176,7 @@ extension ZooKeeperConnection {
                 try writeChildren(of: path, in: view, &out)
             }
         }
+        auditRead(opcode == .getData ? .getData : .getChildren, path: path, code: code)
         if code != .ok { out.multiError(code.rawValue) }
         return true
     }
@@ -170,6 +188,7 @@ extension ZooKeeperConnection {
     @discardableResult
     private func read(
         _ xid: Int32,
+        _ opcode: Opcode,
         _ path: RawSpan,
         needs permissions: Permissions = .read,
         _ out: inout ReplyBuffer,
@@ -182,6 +201,7 @@ extension ZooKeeperConnection {
         let code = inspect(path, needs: permissions, &out) { view, znode, out throws(StateError) in
             try write(view, znode, header, &out)
         }
+        auditRead(opcode, path: path, code: code)
         if code != .ok {
             out.abandon(start)
             out.plain(ReplyHeader(xid: xid, zxid: header.zxid, error: code.rawValue))

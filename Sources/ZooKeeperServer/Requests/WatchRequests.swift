@@ -31,6 +31,7 @@ extension ZooKeeperConnection {
         case 1: watch(.recursive, record.path)
         default: return out.plain(header(xid, .marshallingError))
         }
+        auditRead(.addWatch, path: record.path, code: .ok)
         out.number(header(xid), 0)
     }
 

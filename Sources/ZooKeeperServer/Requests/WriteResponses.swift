@@ -8,6 +8,7 @@ import ZooKeeperProtocol
 extension ZooKeeperConnection {
     func respond(to request: RequestPipeline.Request, _ completion: Completion) {
         if loop.watch.isOn { report(request, completion) }
+        auditWrite(request, completion)
         guard state.acceptsResponses else { return }
         let before = unsentBytes
         let zxid: Int64?

@@ -1,3 +1,4 @@
+import Audit
 import Bytes
 import Commands
 import Replica
@@ -39,7 +40,7 @@ extension ZooKeeperConnection {
             detail: detail,
             commandBytes: command.count
         )
-        if loop.watch.isOn {
+        if loop.watch.isOn || loop.audit != nil {
             request.payload = command
             request.isTraced = loop.watch.isTracing && loop.sampler.takes()
         }

@@ -1,0 +1,41 @@
+/// The audit log: one line of JSON for each request, which says who did what, with which result.
+///
+/// The module must never wait or write a file. An event has no field for a value, a body or an
+/// error's text, which may hold secrets.
+///
+/// Map: `AuditLog` takes an `AuditEvent` from a front end, and passes its line on. `AuditLimits`
+/// has the sizes.
+package final class AuditLog: Sendable {
+    private let includesReads: Bool
+    private let now: @Sendable () -> Int64
+    private let write: @Sendable (String) -> Void
+    /// Lines that did not reach the file since the start.
+    package let lostCount: @Sendable () -> UInt64
+
+    /// - Parameters:
+    ///   - now: milliseconds since 1970.
+    ///   - write: gets a line without its end, on an event loop; it must not block.
+    package init(
+        includesReads: Bool,
+        now: @escaping @Sendable () -> Int64,
+        lostCount: @escaping @Sendable () -> UInt64 = { 0 },
+        write: @escaping @Sendable (String) -> Void
+    ) {
+        self.includesReads = includesReads
+        self.now = now
+        self.lostCount = lostCount
+        self.write = write
+    }
+
+    /// Whether a read with this result is recorded. Writes always are.
+    package func wantsRead(with result: AuditEvent.Result) -> Bool {
+        includesReads || result == .denied
+    }
+
+    package func record(_ event: AuditEvent) { write(event.line(at: now())) }
+
+    /// The line that stands for lost ones.
+    package static func lossLine(count: UInt64, at time: Int64) -> String {
+        "{\"time\":\(time),\"lost\":\(count)}"
+    }
+}

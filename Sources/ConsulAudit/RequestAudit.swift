@@ -1,0 +1,105 @@
+package import Audit
+package import Bytes
+package import ConsulProtocol
+
+/// What the audit log says of a request of Consul's API, at a server or an agent.
+///
+/// The module must never copy a part of a request or response that `AuditedFields` does not list,
+/// so that a new route or field leaks no secret.
+///
+/// Map: `RequestAudit` lasts from a request to its response. `AuditedFields` picks the names from
+/// paths, queries and bodies, `TransactionSteps` the operations of a transaction.
+package final class RequestAudit {
+    private let log: AuditLog
+    private let method: String
+    private let route: String
+    private let parameters: QueryParameters
+    private let body: [UInt8]
+    private let client: String
+    /// What the path names, unless that may be a secret.
+    package var object: ByteString?
+    /// Nil: ACLs are off, or the token is unknown.
+    package var accessor: ByteString?
+    /// Whether it was passed to the leader, and so may take effect despite an error.
+    package var isSubmitted = false
+
+    /// - Parameters:
+    ///   - route: the path without `suffix`; not the client's text.
+    ///   - body: called only for routes whose body has names.
+    package init(
+        log: AuditLog,
+        method: String,
+        route: String,
+        suffix: [UInt8],
+        parameters: QueryParameters,
+        client: String,
+        body: () -> [UInt8]
+    ) {
+        self.log = log
+        self.method = method
+        self.route = route
+        self.parameters = parameters
+        self.client = client
+        self.body = AuditedFields.readsBody(of: route) ? body() : []
+        object = AuditedFields.object(suffix: suffix, of: route)
+    }
+
+    /// Records the request, if it is of a kind that is recorded. Call it once.
+    /// - Parameters:
+    ///   - status: nil: the client has left before its response.
+    ///   - index: of its last entry in the replicated log; 0: none.
+    package func finish(status: Int?, response: [UInt8] = [], index: UInt64 = 0) {
+        var result = result(status: status, response: response, index: index)
+        let steps =
+            route == "/v1/txn" ? TransactionSteps(body, status: status, response: response) : nil
+        if steps?.isDenied == true { result = .denied }
+        let isRead = index == 0 && (steps?.isReadOnly ?? self.isRead)
+        guard !isRead || log.wantsRead(with: result) else { return }
+        var event = AuditEvent(
+            .consul,
+            client: client,
+            operation: "\(method) \(route)",
+            result: result
+        )
+        event.accessor = accessor?.text
+        event.object = object?.text
+        event.status = status
+        event.index = index == 0 ? nil : index
+        event.details = AuditedFields.details(
+            of: route,
+            parameters: parameters,
+            body: body,
+            response: result == .ok && method != "GET" ? response : []
+        )
+        log.record(event)
+        for step in steps?.events(of: event) ?? [] { log.record(step) }
+    }
+
+    /// Renewals count as reads, since they change nothing. Reads of secrets do not.
+    private var isRead: Bool {
+        switch route {
+        case "/v1/snapshot", "/v1/acl/tokens", "/v1/acl/token/": false
+        case "/v1/session/renew/", "/v1/roost/agents/alive", "/v1/internal/acl/authorize",
+            "/v1/internal/acl/explain", "/v1/acl/templated-policy/preview/":
+            true
+        default: method == "GET" || method == "HEAD" || method == "OPTIONS"
+        }
+    }
+
+    private func result(status: Int?, response: [UInt8], index: UInt64) -> AuditEvent.Result {
+        guard let status else { return .unknown }
+        switch status {
+        case 200..<300:
+            let isUnmet = method != "GET" && response.elementsEqual("false".utf8)
+            return isUnmet ? .failed : .ok
+        case 403: return .denied
+        // These report a service's health by their status.
+        case 429 where route.hasPrefix("/v1/agent/health/"): return .ok
+        case 503 where route.hasPrefix("/v1/agent/health/"): return .ok
+        case 429: return .limited
+        case 500... where response.starts(with: "transaction committed".utf8): return .ok
+        case 500... where isSubmitted && index == 0: return .unknown
+        default: return .failed
+        }
+    }
+}

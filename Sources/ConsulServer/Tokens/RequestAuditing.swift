@@ -1,0 +1,42 @@
+import Audit
+import Bytes
+import ConsulAudit
+import NIOCore
+import Replica
+import StateMachine
+
+extension RequestAudit {
+    /// Needs an open snapshot.
+    static func begin(
+        _ request: Request,
+        from client: String,
+        log: AuditLog,
+        on loop: ConsulLoop
+    ) -> RequestAudit {
+        let audit = RequestAudit(
+            log: log,
+            method: request.method.name,
+            route: request.endpoint.path,
+            suffix: request.suffix,
+            parameters: request.parameters,
+            client: client,
+            body: { request.body.map { Array($0.readableBytesView) } ?? [] }
+        )
+        audit.identify(request, on: loop)
+        return audit
+    }
+
+    /// Looks up the client's token, and the one that the path names. A follower may know them only
+    /// after a wait. If the state cannot be read, the line lacks them and the request fails.
+    func identify(_ request: Request, on loop: ConsulLoop) {
+        guard loop.settings.tokens.isEnabled else { return }
+        if accessor == nil { accessor = (try? Authorizer.resolve(request, on: loop))?.accessor }
+        guard request.endpoint.path == "/v1/acl/token/" else { return }
+        // What is no token's accessor may be a secret.
+        let named = ByteString(Array(request.suffix.prefix { $0 != UInt8(ascii: "/") }))
+        let isAccessor = try? loop.replica.read { view throws(StateError) in
+            try view.token(accessor: named) != nil
+        }
+        if isAccessor == true { object = named }
+    }
+}

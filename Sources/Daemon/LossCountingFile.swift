@@ -1,0 +1,77 @@
+import Console
+package import Disk
+import Logging
+import Synchronization
+
+/// A rotating file behind a `LogQueue`, whose readers must know if it is complete: lost lines are
+/// counted, and the file gets a line about them as soon as it takes one again.
+package final class LossCountingFile: Sendable {
+    private final class Losses: Sendable {
+        private let count = Atomic<UInt64>(0)
+        private let report: @Sendable () -> Void
+
+        init(report: @escaping @Sendable () -> Void) { self.report = report }
+
+        var total: UInt64 { count.load(ordering: .relaxed) }
+
+        func add() {
+            count.add(1, ordering: .relaxed)
+            report()
+        }
+    }
+
+    private let queue: LogQueue
+    private let losses: Losses
+
+    /// - Parameters:
+    ///   - report: is told of outages, and `reportLoss` of each lost line; on any thread.
+    ///   - lossLine: the line that stands for so many lost ones.
+    ///   - makeFile: called on the queue's thread.
+    package init(
+        threadName: String,
+        queuedBytesMax: Int,
+        report: @escaping @Sendable (LogQueue.Event) -> Void,
+        reportLoss: @escaping @Sendable () -> Void,
+        lossLine: @escaping @Sendable (UInt64) -> String,
+        makeFile: @escaping @Sendable () -> RotatingFile
+    ) throws(DiskError) {
+        let losses = Losses(report: reportLoss)
+        self.losses = losses
+        queue = try LogQueue(threadName: threadName, bytesMax: queuedBytesMax, report: report) {
+            let file = makeFile()
+            var noted: UInt64 = 0
+            return { line, _ in
+                let (lost, before) = (losses.total, file.lineCount)
+                // One write, so that the note fails or succeeds with its line.
+                let note = lost > noted ? [lossLine(lost - noted)] : []
+                let text = (note + (line.isEmpty ? [] : [line])).joined(separator: "\n")
+                guard !text.isEmpty else { return }
+                defer {
+                    // A failed rotation is thrown too, but loses nothing.
+                    if file.lineCount > before {
+                        noted = lost
+                    } else if !line.isEmpty {
+                        losses.add()
+                    }
+                }
+                try file.write(text)
+            }
+        }
+    }
+
+    package var lostCount: UInt64 { losses.total }
+
+    /// Never waits for the disk.
+    package func append(_ line: String) {
+        if !queue.append(line, level: .info) { losses.add() }
+    }
+
+    /// Waits at most so long for the last lines.
+    /// - Returns: the number of lines that were lost since the start, or still wait.
+    package func close(milliseconds: Int64) -> UInt64 {
+        // Has the last losses noted.
+        if lostCount > 0 { queue.append("", level: .info) }
+        queue.close(milliseconds: milliseconds)
+        return lostCount + UInt64(queue.unwrittenCount)
+    }
+}

@@ -1,0 +1,162 @@
+import Audit
+import Bytes
+import Commands
+import Replica
+import ZooKeeperProtocol
+
+/// What the audit log says of requests. It gets no data, password or digest.
+extension ZooKeeperConnection {
+    func auditRead(_ opcode: Opcode, path: RawSpan, code: ErrorCode) {
+        guard let log = loop.audit, log.wantsRead(with: AuditEvent.Result(code)) else { return }
+        var event = auditEvent("\(opcode)", code: code)
+        event.object = ByteString(copying: path).text
+        log.record(event)
+    }
+
+    /// An attempt to prove an identity or to take over a session, or a request without either.
+    func auditAuthentication(
+        _ operation: String,
+        code: ErrorCode,
+        details: [String: String] = [:]
+    ) {
+        guard let log = loop.audit else { return }
+        var event = auditEvent(operation, code: code)
+        if code != .ok { event.result = .denied }
+        event.details = details
+        log.record(event)
+    }
+
+    /// - Parameter completion: nil: the connection has closed before it came.
+    func auditWrite(_ request: RequestPipeline.Request, _ completion: Completion?) {
+        guard let log = loop.audit, request.opcode != .sync else { return }
+        var event = auditEvent("\(request.opcode)", code: .ok)
+        var outcome: ZnodeOutcome?
+        switch completion {
+        case .applied(let index, .znode(let found))?:
+            event.index = index
+            outcome = found
+            event.conclude(found)
+        case .refused(.overloaded)?: event.result = .limited
+        case .refused(.diskFull)?, .refused(.tooLarge)?, .refused(.unknownCommand)?:
+            event.result = .failed
+        default: event.result = .unknown
+        }
+        var steps: [MultiOperation] = []
+        switch try? Command.decode(request.payload.rawSpan).command {
+        case .attachSession?: event.operation = "attachSession"
+        case .createZnode(let operation, _)?: event.describe(.create(operation), outcome: outcome)
+        case .deleteZnode(let operation, _)?: event.describe(.delete(operation), outcome: outcome)
+        case .setData(let operation, _)?: event.describe(.setData(operation), outcome: outcome)
+        case .setACL(let operation, _)?:
+            event.object = operation.path.text
+            event.describe(acl: operation.acl)
+        case .multi(let operations, _)?: steps = operations
+        default: break
+        }
+        log.record(event)
+        if !steps.isEmpty { record(steps, of: event, outcome: outcome, in: log) }
+    }
+
+    private func record(
+        _ steps: [MultiOperation],
+        of multi: AuditEvent,
+        outcome: ZnodeOutcome?,
+        in log: AuditLog
+    ) {
+        var shared = multi
+        let identityBytes = multi.identities.reduce(0) { $0 + $1.utf8.count }
+        if identityBytes > AuditLimits.repeatedIdentityBytesMax { shared.identities = [] }
+        var results: [ZnodeOutcome] = []
+        if case .multi(let found)? = outcome, found.count == steps.count { results = found }
+        for (position, step) in steps.enumerated() {
+            var event = shared
+            event.step = position
+            let result = results.isEmpty ? nil : results[position]
+            if let result, multi.result != .ok {
+                // Those before the one that failed were rolled back.
+                (event.result, event.error) = (.failed, nil)
+                event.conclude(result)
+            }
+            event.describe(step, outcome: result)
+            log.record(event)
+        }
+    }
+
+    private func auditEvent(_ operation: String, code: ErrorCode) -> AuditEvent {
+        var event = AuditEvent(
+            .zookeeper,
+            client: session.header.client.endpoint,
+            operation: operation,
+            result: AuditEvent.Result(code)
+        )
+        event.identities = authentication.names
+        if session.id != .none { event.session = "\(session.id)" }
+        if code != .ok { event.error = "\(code)" }
+        return event
+    }
+}
+
+extension AuditEvent.Result {
+    fileprivate init(_ code: ErrorCode) {
+        self = code == .ok ? .ok : code == .noAuth ? .denied : .failed
+    }
+}
+
+extension AuditEvent {
+    /// Takes over an error, if the outcome is one.
+    fileprivate mutating func conclude(_ outcome: ZnodeOutcome) {
+        switch outcome {
+        case .failed(let failure):
+            let code = ErrorCode(failure)
+            result = AuditEvent.Result(code)
+            error = "\(code)"
+        case .multi(let results):
+            if let first = results.first(where: { $0.error != nil }) { conclude(first) }
+        case .sessionRefused:
+            result = .denied
+            error = "\(ErrorCode.sessionExpired)"
+        default: return
+        }
+    }
+
+    fileprivate mutating func describe(_ step: MultiOperation, outcome: ZnodeOutcome?) {
+        switch step {
+        case .create(let create):
+            (operation, object) = ("create", create.path.text)
+            // With its sequence number.
+            if case .created(let path, _)? = outcome { object = path.text }
+            if create.acl != [.open] { describe(acl: create.acl) }
+        case .delete(let delete): (operation, object) = ("delete", delete.path.text)
+        case .setData(let set): (operation, object) = ("setData", set.path.text)
+        case .check(let check): (operation, object) = ("check", check.path.text)
+        }
+    }
+
+    /// As zkCli writes it, without digests.
+    fileprivate mutating func describe(acl: [ACLEntry]) {
+        let letters: [(Permissions, String)] = [
+            (.create, "c"), (.delete, "d"), (.read, "r"), (.write, "w"), (.admin, "a"),
+        ]
+        details["acl"] = acl.map { entry in
+            let granted = letters.filter { entry.permissions.contains($0.0) }.map(\.1).joined()
+            return "\(entry.identity.auditedName):\(granted)"
+        }.joined(separator: ",")
+    }
+}
+
+extension Identity {
+    /// Nil for another text, which may be a password in the wrong place.
+    static func knownScheme(_ scheme: ByteString) -> String? {
+        ["world", "auth", "digest", "ip", "sasl", "x509"].first { $0 == scheme.text }
+    }
+
+    /// Of an ACL's entry. Clients put "user:password" into the ID of `auth`, which is ignored.
+    fileprivate var auditedName: String {
+        switch Self.knownScheme(scheme) {
+        case nil: "?:"
+        case "auth"?: "auth:"
+        case "digest"?: DigestIdentity.name(of: id.bytes)
+        case let known?: "\(known):\(id.text)"
+        }
+    }
+}

@@ -1,0 +1,30 @@
+import Testing
+
+@testable import ConsulServer
+
+@Suite struct RequestRateLimiterTests {
+    private let limiter = RequestRateLimiter()
+
+    /// How many of 1,000 requests at this time are within the rate.
+    private func admitted(isWrite: Bool, atMilliseconds time: Int64) -> Int {
+        let operation = LimitedOperation(name: "any", isWrite: isWrite)
+        return (0..<1_000).filter { _ in limiter.excess(of: operation, now: time * 1_000) == nil }
+            .count
+    }
+
+    @Test func `a burst of ten seconds is followed by the rate`() {
+        limiter.configure(mode: .enforcing, readRate: 20, writeRate: 3)
+        #expect(admitted(isWrite: false, atMilliseconds: 0) == 200)
+        #expect(admitted(isWrite: true, atMilliseconds: 0) == 30)
+        #expect(admitted(isWrite: false, atMilliseconds: 500) == 10)
+        #expect(admitted(isWrite: false, atMilliseconds: 3_600_000) == 200)
+    }
+
+    @Test func `a reload with the same rate gives no new burst`() {
+        for expected in [10, 0] {
+            limiter.configure(mode: .enforcing, readRate: -1, writeRate: 1)
+            #expect(admitted(isWrite: true, atMilliseconds: 0) == expected)
+            #expect(admitted(isWrite: false, atMilliseconds: 0) == 1_000)
+        }
+    }
+}
