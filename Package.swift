@@ -220,6 +220,8 @@ let package = Package(
         module("ZooKeeperProtocol", ["Commands", "Bytes", "ServerMetrics"]),
         module("ConsulProtocol", ["Commands", "Bytes", "ServerMetrics", "ConsulACL"]),
         module("AgentAPI", ["ConsulProtocol", "ConsulACL", "Commands", "Bytes"]),
+        module("Audit", ["SafeText"]),
+        module("ConsulAudit", ["Audit", "ConsulProtocol", "Commands", "Bytes"]),
         module("ZooKeeperAuth", ["HCL", crypto]),
         module("GSSAPI", ["CGSSAPI", "ZooKeeperAuth"]),
         module("AgentState", ["ConsulProtocol", "Commands", "Bytes"]),
@@ -244,7 +246,7 @@ let package = Package(
             "ZooKeeperServer",
             [
                 "ZooKeeperProtocol", "Replica", "StateMachine", "Watches", "Commands", "Bytes",
-                "ServerMetrics", "LMDB", "ZooKeeperAuth", crypto, deque, logging, nioCore,
+                "ServerMetrics", "LMDB", "ZooKeeperAuth", "Audit", crypto, deque, logging, nioCore,
             ]
         ),
         module(
@@ -253,7 +255,8 @@ let package = Package(
                 "LoginRules",
                 "ConsulProtocol", "Replica", "StateMachine", "Watches", "Commands", "Bytes",
                 "ServerMetrics", "ConsulACL", "DNSProtocol", "Multiplexing", "AgentAPI",
-                "PolicyLanguage", crypto, deque, logging, nioCore, nioHPACK, nioHTTP2,
+                "PolicyLanguage", "Audit", "ConsulAudit", crypto, deque, logging, nioCore, nioHPACK,
+                nioHTTP2,
             ]
         ),
         module(
@@ -318,8 +321,8 @@ let package = Package(
                 "PeerProtocol", "Disk", "Console", "UnixSockets", "Membership", "AcceptControl",
                 "Replica", "RaftStore", "StateMachine", "Watches", "Backup", "HealthChecks", "Raft",
                 "LMDB", "Commands", "Bytes", "ServerMetrics", "ClientPorts", "Daemon", "HCL",
-                "GSSAPI", "ZooKeeperAuth", coreMetrics, logging, nioConcurrency, nioCore, nioPosix,
-                serviceLifecycle, crypto, tracing,
+                "GSSAPI", "ZooKeeperAuth", "Audit", coreMetrics, logging, nioConcurrency, nioCore,
+                nioPosix, serviceLifecycle, crypto, tracing,
             ],
             exclude: ["Docs.docc"]
         ),
@@ -340,7 +343,8 @@ let package = Package(
                 "HealthChecks", "ConsulProtocol", "Commands", "Bytes", "Disk", "Console",
                 "DNSServer", "ServerMetrics", "UnixSockets", "AcceptControl", "TransportSecurity",
                 "ClientPorts", "Daemon", "ConsulACL", "DNSProtocol", "AgentAPI", "Multiplexing",
-                "AgentState", logging, nioCore, nioPosix, nioSSL, nioTLS, nioHPACK, nioHTTP2,
+                "AgentState", "Audit", "ConsulAudit", logging, nioCore, nioPosix, nioSSL, nioTLS,
+                nioHPACK, nioHTTP2,
             ]
         ),
         module("Console", ["CSpawn", "Disk"]),
@@ -352,8 +356,8 @@ let package = Package(
                 "NodeMetrics", "RequestTracing", "SafeText", "Settings", "RoostServer",
                 "ConsulConfiguration", "LocalAgent", "TransportSecurity", "Backup", "Commands",
                 "ConsulProtocol", "RaftStore", "Raft", "Console", "Disk", "Bytes", "AgentState",
-                "ConsulACL", "HCL", argumentParser, asyncHTTPClient, coreMetrics, crypto, logging,
-                nioCore, nioHTTP1, nioPosix, nioSSL, swiftASN1, x509,
+                "Audit", "ConsulACL", "HCL", argumentParser, asyncHTTPClient, coreMetrics, crypto,
+                logging, nioCore, nioHTTP1, nioPosix, nioSSL, swiftASN1, x509,
             ],
             isServer: true
         ),
@@ -557,6 +561,7 @@ let package = Package(
                 swiftASN1, x509,
             ]
         ),
+        tests("AuditTests", ["Audit", "ConsulAudit", "ConsulProtocol", "Bytes"]),
         tests("DaemonTests", ["Daemon", "Console", "Disk", logging]),
         tests("ClientPortsTests", ["ClientPorts", logging, nioCore, nioPosix]),
         tests("AcceptControlTests", ["AcceptControl", logging, nioCore, nioEmbedded]),

@@ -34,6 +34,7 @@ struct SettingTranslation {
         translateAccess()
         try translateNames()
         try translateSecurity()
+        try translateAudit()
         for assignment in keys.all where !handled.contains(assignment.key) { warn(of: assignment) }
         addDefaults(isDevelopment: isDevelopment)
     }
@@ -124,7 +125,7 @@ struct SettingTranslation {
         return lines.joined(separator: "\n")
     }
 
-    private func seconds(_ text: String, of key: String) throws(SourceError) -> Int64 {
+    func seconds(_ text: String, of key: String) throws(SourceError) -> Int64 {
         let milliseconds = try milliseconds(text, of: key)
         return (milliseconds + 999) / 1_000
     }

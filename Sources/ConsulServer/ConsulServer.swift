@@ -1,3 +1,4 @@
+package import Audit
 import Bytes
 package import Commands
 package import ConsulProtocol
@@ -18,7 +19,7 @@ package import ServerMetrics
 /// Map: `Connections` (channel handlers, limits and timeouts), `Routing` (one row per endpoint),
 /// `Tokens` (access control and /v1/acl), `Login` (auth methods), `Handlers` (one file per family
 /// of endpoints), `Queries` (reads, and the clients that wait for them), `ConsulAgent` (this node's
-/// own registration).
+/// own registration), `Rates` (rate limits).
 package enum ConsulFrontEnd {}
 
 /// Output format of /v1/agent/metrics.
@@ -66,6 +67,9 @@ package struct ConsulSettings: Sendable {
     package var isOnMachine: @Sendable (ClientAddress) -> Bool = { _ in false }
     /// Which requests to report, and where to.
     package var requests = RequestWatch()
+    /// Nil: off.
+    package var audit: AuditLog?
+    package var rates = RequestRateLimiter()
     /// Responds to queries about this node, without delay.
     package var inquire: @Sendable (NodeQuery) -> AdminResponse = { _ in
         .failure(500, "node status is not available")

@@ -1,4 +1,5 @@
 package import AgentState
+package import Audit
 package import Bytes
 import ClientPorts
 package import Commands
@@ -25,6 +26,8 @@ package struct AgentConfiguration: Sendable {
     /// Serves the HTTP API too.
     package var socket: UnixSocket?
     package var responseHeaders = ResponseHeaders.none
+    /// Nil: off.
+    package var audit: AuditLog?
     /// Networks from which requests may write; empty: all.
     package var writers: [AddressRange] = []
     /// What responses say of clients without rights.

@@ -1,4 +1,5 @@
 import AgentState
+import Audit
 import DNSServer
 import ServerMetrics
 
@@ -56,6 +57,11 @@ struct AgentCounts {
             ),
             .counter("roost.agent.sync.writes", sync.writes, "Updates of the catalog."),
             .counter("roost.agent.sync.failures", sync.failures, "Failed or refused updates."),
+            .counter(
+                "roost.audit.lost_lines_total",
+                agent.configuration.audit?.lostCount() ?? 0,
+                "Lines that did not reach the audit log."
+            ),
         ]
     }
 }

@@ -62,6 +62,7 @@ package struct Server: Sendable {
         )
         definitions.continuation.yield(configuration.consul?.definitions ?? ConsulDefinitions())
         let settings = configuration.settings
+        let controls = try RequestControls(settings, registry: registry, logger: logger)
         let reload = Reload(
             credentialStore: security.credentialStore,
             source: configuration.consul,
@@ -70,7 +71,8 @@ package struct Server: Sendable {
             peerKeys: security.peerKeys,
             changes: SettingChanges(since: settings, logLevel: logLevel, logger: logger),
             authentication: configuration.authentication,
-            dataDirectory: configuration.dataDirectory
+            dataDirectory: configuration.dataDirectory,
+            controls: controls
         )
         // Starts before the engine: peers may refuse this node until its certificate is renewed.
         async let _: Void = reload.watch(signals.hangups)
@@ -87,7 +89,12 @@ package struct Server: Sendable {
             engine,
             configuration,
             security,
-            FrontEnds.Services(nodeStatus: nodeStatus, requests: requests.watch, reload: reload),
+            FrontEnds.Services(
+                nodeStatus: nodeStatus,
+                requests: requests.watch,
+                reload: reload,
+                controls: controls
+            ),
             logger: logger
         )
         signals.begin()
@@ -103,6 +110,13 @@ package struct Server: Sendable {
         if let plan = configuration.backup {
             services.append(BackupSchedule(plan, engine, logger: logger))
         }
+        try await run(services, until: signals)
+        // Connections have unowned references to their loops.
+        withExtendedLifetime(frontEnds) {}
+        logger.notice("stopped")
+    }
+
+    private func run(_ services: [any Service], until signals: StopSignals) async throws {
         let stop = ServiceGroupConfiguration.ServiceConfiguration(
             service: signals,
             successTerminationBehavior: .gracefullyShutdownGroup
@@ -114,9 +128,6 @@ package struct Server: Sendable {
             )
         )
         try await group.run()
-        // Connections have unowned references to their loops.
-        withExtendedLifetime(frontEnds) {}
-        logger.notice("stopped")
     }
 
     private func resolvingRecursors() async -> ServerConfiguration {

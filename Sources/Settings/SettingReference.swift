@@ -70,6 +70,8 @@ package enum SettingTopic: String, CaseIterable, Sendable {
     case storage = "Storage"
     case backup = "Scheduled backups"
     case logs = "Logs and traces"
+    case audit = "Audit log"
+    case rates = "Rate limits"
     case agent = "Agents"
 
     /// The page with details.
@@ -83,6 +85,8 @@ package enum SettingTopic: String, CaseIterable, Sendable {
         case .access: "Tokens"
         case .backup: "Backup"
         case .logs: "Monitoring"
+        case .audit: "Audit"
+        case .rates: "RateLimits"
         case .agent: "Agent"
         }
     }

@@ -1,4 +1,5 @@
 import ArgumentParser
+import Audit
 import Console
 import Foundation
 import LocalAgent
@@ -61,6 +62,8 @@ struct AgentCommand: AsyncParsableCommand, SettingCommand {
                     logLevel: level,
                     logger: logger
                 )
+                var configuration = configuration
+                configuration.audit = try AuditFile.open(settings.settings, logger: logger)
                 let agent = MachineAgent(configuration: configuration, logger: logger) {
                     let settings = try ServerConfiguration.load(from: sources)
                     settings.definitionErrors.forEach { logger.warning("\($0)") }

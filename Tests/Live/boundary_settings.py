@@ -34,6 +34,8 @@ TEXT_SETTINGS = {
     **dict.fromkeys(words("tlsCert tlsKey tlsCa peerKeyFile backupDirectory traceFile logFile pidFile"), PATHS),
     **dict.fromkeys(words("name datacenter fourLetterWords logLevel logFormat nodeId syslogFacility"), TEXTS),
     **dict.fromkeys(words("httpsClientAuth zookeeperClientAuth peerTls peerKey tlsMinVersion tlsCipherSuites"), TEXTS),
+    "auditFile": PATHS,
+    **dict.fromkeys(words("auditFileMode requestLimitsMode"), TEXTS),
     **dict.fromkeys(words("aclDefaultPolicy aclInitialManagementToken"), TEXTS),
     **dict.fromkeys(words("aclDefaultToken aclDnsToken aclAgentToken aclAgentRecoveryToken aclDownPolicy"), TEXTS),
     **dict.fromkeys(words("dnsDomain dnsAltDomain dnsRecursorStrategy"), TEXTS),

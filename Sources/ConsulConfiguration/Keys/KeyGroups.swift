@@ -62,6 +62,11 @@ extension KeyGroup {
             map: "dns_config.service_ttl"
         ),
         KeyGroup(
+            .combined(otherwise: "audit.enabled is not true"),
+            flag: "audit.enabled audit.rpc_enabled",
+            anything: "audit.sink"
+        ),
+        KeyGroup(
             .refused("no endpoints are blocked here; block them before the port, or remove this"),
             texts: "http_config.block_endpoints"
         ),
@@ -178,17 +183,15 @@ extension KeyGroup {
             integer: "check_output_max_size http_config.max_header_bytes"
         ),
         KeyGroup(
-            .absent("rates are not limited, and there is no RPC to tune"),
+            .absent("there is no RPC to tune; servers have limits.request_limits"),
             text: """
-                limits.request_limits.mode limits.rpc_client_timeout limits.rpc_handshake_timeout
+                limits.rpc_client_timeout limits.rpc_handshake_timeout
                 performance.grpc_keepalive_interval performance.grpc_keepalive_timeout
                 performance.rpc_hold_timeout
                 """,
             flag: "rpc.enable_streaming use_streaming_backend",
             integer: "limits.rpc_max_burst limits.rpc_max_conns_per_client",
-            number: """
-                limits.request_limits.read_rate limits.request_limits.write_rate limits.rpc_rate
-                """
+            number: "limits.rpc_rate"
         ),
         KeyGroup(
             .absent("responses come from a server's state, not from a cache"),
@@ -234,7 +237,7 @@ extension KeyGroup {
                 """,
             integer: "segment_limit segment_name_limit",
             anything: """
-                acl.tokens.managed_service_provider audit cloud reporting segments snapshot_agent
+                acl.tokens.managed_service_provider cloud reporting segments snapshot_agent
                 """
         ),
     ]

@@ -1,4 +1,6 @@
+import Audit
 import Commands
+import ConsulAudit
 import ConsulProtocol
 import LoginRules
 import NIOCore
@@ -27,6 +29,7 @@ final class ConsulConnection: LoopClient {
     private var options = ResponseOptions()
     private var timing = RequestTiming()
     private var trace = RequestTraceInfo()
+    private var audit: RequestAudit?
     /// Whether a snapshot of the state is open.
     private var isReading = false
 
@@ -44,6 +47,7 @@ final class ConsulConnection: LoopClient {
     /// The client has gone.
     func release() {
         guard let slot = slot.take() else { return }
+        audit.take()?.finish(status: nil, index: timing.index)
         endReading()
         loop.queries.remove(self, on: loop)
         loop.replica.detach(slot)
@@ -135,7 +139,13 @@ final class ConsulConnection: LoopClient {
         request.client = client.address
         timing.record(request)
         if loop.watch.isOn { trace.record(request, isLocal: client.isLocal) }
+        if let log = loop.settings.audit {
+            audit = .begin(request, from: client.name, log: log, on: loop)
+        }
         if let refusal = policy.refusal(of: request, isLocal: client.isLocal) {
+            return respond(refusal)
+        }
+        if let refusal = loop.settings.rates.refusal(of: request, on: loop) {
             return respond(refusal)
         }
         perform(Dispatch.step(request, on: loop))
@@ -149,6 +159,7 @@ final class ConsulConnection: LoopClient {
         case .propose(let payloads, let kind):
             guard let slot else { return }
             timing.kind = .write
+            audit?.isSubmitted = true
             let tag = phase.awaitCommands(payloads.count, kind)
             for payload in payloads { loop.replica.propose(payload, from: slot, tag: tag) }
         case .ask(let query, let options):
@@ -161,7 +172,9 @@ final class ConsulConnection: LoopClient {
             timing.kind = .read
             awaitBarrier(loop.wait(for: consistency), .request(request, consistency))
         case .verify(let request, let verification): verify(verification, for: request)
-        case .operate(let request): runOffLoop(.json) { $0.operate(request, $1) }
+        case .operate(let request):
+            audit?.isSubmitted = true
+            runOffLoop(.json) { $0.operate(request, $1) }
         case .export(let isStale): export(isStale: isStale)
         case .reload: runOffLoop(.none) { $0.reload($1) }
         case .collect(let format):
@@ -222,6 +235,7 @@ final class ConsulConnection: LoopClient {
         switch event {
         case .refused(let response): end(with: response)
         case .begins(var head):
+            finishAudit(with: head)
             options.apply(to: &head)
             send(head)
             transport.flush()
@@ -291,6 +305,7 @@ final class ConsulConnection: LoopClient {
 
     /// - Parameter time: when the response was there, in microseconds; nil: in this burst.
     private func respond(_ response: Response, at time: Int64? = nil) {
+        finishAudit(with: response)
         var response = response
         if loop.isRetiring { options.connection = .close }
         options.apply(to: &response)
@@ -300,6 +315,14 @@ final class ConsulConnection: LoopClient {
         if let end { loop.measure(timing, trace, at: end) } else { loop.unmeasured.append(timing) }
         send(response)
         if response.head.connection == .close { close() }
+    }
+
+    private func finishAudit(with response: Response) {
+        audit.take()?.finish(
+            status: response.head.status,
+            response: response.body,
+            index: timing.index
+        )
     }
 
     /// Responds to the blocking query, whose result was there at `time` (microseconds).
@@ -312,6 +335,7 @@ final class ConsulConnection: LoopClient {
         }
         // The shared bytes lack the headers of the port.
         if options.acceptsPlain, policy.responseHeaders.isEmpty, !loop.isRetiring {
+            finishAudit(with: shared.response)
             loop.measure(timing, trace, at: time)
             transport.send(encoded: shared.plain)
         } else {
@@ -379,6 +403,7 @@ final class ConsulConnection: LoopClient {
         case .query(let query, let options): evaluate(query, options)
         case .request(var request, _):
             request.hasWaited = true
+            audit?.identify(request, on: loop)
             perform(Dispatch.step(request, on: loop))
         }
     }

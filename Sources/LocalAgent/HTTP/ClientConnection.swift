@@ -1,7 +1,9 @@
 import AgentAPI
 import AgentState
+import Audit
 import Bytes
 import Commands
+import ConsulAudit
 import ConsulProtocol
 import NIOCore
 
@@ -173,6 +175,7 @@ final class ClientConnection: ChannelInboundHandler {
         receivingSince = nil
         head = request.head
         guard mayWrite || request.isRead else {
+            beginAudit(request, as: nil)?.finish(status: 403)
             return respond(.text(403, ErrorTexts.restricted), closes: !request.isWhole)
         }
         switch Destination(of: request) {
@@ -180,15 +183,26 @@ final class ClientConnection: ChannelInboundHandler {
         case .router(let response): respond(response, closes: !request.isWhole)
         case .agent where !request.isWhole:
             respond(.text(413, "Request body too large"), closes: true)
-        case .agent(let own, let token): serve(own, token: token, content: request.content)
+        case .agent(let own, let token):
+            serve(own, token: token, content: request.content, audit: beginAudit(request, as: own))
         }
     }
 
-    private func serve(_ request: AgentRequest, token: ByteString, content: ByteBuffer) {
+    private func beginAudit(_ request: ClientRequest, as own: AgentRequest?) -> RequestAudit? {
+        guard let log = agent.configuration.audit else { return nil }
+        return .begin(request, as: own, from: context?.remoteAddress, log: log)
+    }
+
+    private func serve(
+        _ request: AgentRequest,
+        token: ByteString,
+        content: ByteBuffer,
+        audit: RequestAudit?
+    ) {
         agent.counts.local += 1
         isPretty = request.parameters.has("pretty")
         phase = .working
-        let exchange = LocalExchange(request, token: token, agent: agent)
+        let exchange = LocalExchange(request, token: token, agent: agent, audit: audit)
         let response = exchange.start(content: content) { [weak self] response in
             self?.local = nil
             self?.respond(response)

@@ -2,6 +2,7 @@ import AgentAPI
 import AgentState
 import Bytes
 import Commands
+import ConsulAudit
 import ConsulProtocol
 import NIOCore
 import ServerMetrics
@@ -13,6 +14,7 @@ final class LocalExchange {
     /// The secret that the client showed; "": none.
     private let token: ByteString
     private let agent: AgentLoop
+    private var audit: RequestAudit?
     /// Nil once the response is given, or no longer wanted.
     private var respond: ((AgentResponse) -> Void)?
     /// Ends the wait for the token's rights, or for a change of a service.
@@ -20,7 +22,8 @@ final class LocalExchange {
 
     private var store: LocalStore { LocalStore(agent: agent) }
 
-    init(_ request: AgentRequest, token: ByteString, agent: AgentLoop) {
+    init(_ request: AgentRequest, token: ByteString, agent: AgentLoop, audit: RequestAudit?) {
+        self.audit = audit
         self.request = request
         self.token = token
         self.agent = agent
@@ -34,7 +37,7 @@ final class LocalExchange {
             call = try request.decode(body: content.readableBytesSpan, limits: store.limits)
         } catch {
             // An unknown token is reported before the other errors.
-            if error.head.status == 400 { return error }
+            if error.head.status == 400 { return run(later: later) { finish(error) } }
             return run(later: later) { resolveToken { [self] _ in finish(error) } }
         }
         return run(later: later) { authorize(call) }
@@ -52,10 +55,14 @@ final class LocalExchange {
     /// A change that has begun is completed all the same.
     func cancel() {
         respond = nil
+        if stopWaiting != nil { audit.take()?.finish(status: nil) }
         stopWaiting.take()?()
     }
 
-    private func finish(_ response: AgentResponse) { respond.take()?(response) }
+    private func finish(_ response: AgentResponse) {
+        audit.take()?.finish(status: response.head.status)
+        respond.take()?(response)
+    }
 
     // MARK: Rights
 
@@ -65,7 +72,9 @@ final class LocalExchange {
         let stop = agent.tokenWatches.resolve(secret) { [self] decision in
             stopWaiting = nil
             switch decision {
-            case .granted(let caller): proceed(caller)
+            case .granted(let caller):
+                audit?.accessor = caller.accessor
+                proceed(caller)
             case .refused(let response): finish(response)
             }
         }

@@ -6,7 +6,7 @@ import ZooKeeperAuth
 import ZooKeeperServer
 
 /// Reads again what can change without a restart: TLS files, peer keys, SASL's users, the log
-/// level, and the definitions of services and checks in Consul's configuration files.
+/// level, rate limits, and the definitions of services and checks in Consul's configuration files.
 struct Reload: Sendable {
     /// Nil: TLS is off.
     let credentialStore: CredentialStore?
@@ -18,6 +18,7 @@ struct Reload: Sendable {
     let changes: SettingChanges
     let authentication: CurrentAuthenticationRules
     let dataDirectory: String
+    let controls: RequestControls
 
     /// - Throws: `ConfigurationError` or `CredentialError`; what could not be read stays as it was.
     func perform() async throws {
@@ -29,6 +30,7 @@ struct Reload: Sendable {
             for text in found.warnings + errors { logger.warning("\(text)") }
             definitions.yield(found)
         }
+        controls.configureRates(settings)
         try peerKeys.perform(settings)
         authentication.rules = try AuthenticationSettings.rules(in: settings, data: dataDirectory)
         if let reason = try changes.apply(settings) {

@@ -17,7 +17,7 @@ package struct SettingChanges: Sendable {
     private func reloaded(in new: ResolvedSettings) -> [Setting] {
         switch started.role {
         case .server:
-            [.logLevel, .peerKeyVerifyIncoming] + Self.keys
+            [.logLevel, .peerKeyVerifyIncoming] + Self.keys + Setting.rateRows
                 + Setting.authenticationRows.filter { $0 != .zookeeperPortUnification }
         case .agent:
             // An agent takes other files, but does not turn TLS on or off.
@@ -57,6 +57,6 @@ package struct SettingChanges: Sendable {
     }
 
     private static func protects(_ setting: Setting) -> Bool {
-        setting.topic == .access || setting.topic == .security || setting == .allowWriteHttpFrom
+        [.access, .security, .audit].contains(setting.topic) || setting == .allowWriteHttpFrom
     }
 }

@@ -1,3 +1,4 @@
+import Audit
 import Bytes
 import ClusterMembers
 import ConsulConfiguration
@@ -30,6 +31,7 @@ struct FrontEnds {
         let nodeStatus: NodeStatusService
         let requests: RequestWatch
         let reload: Reload
+        let controls: RequestControls
     }
 
     /// Listening addresses by endpoint name.
@@ -47,7 +49,7 @@ struct FrontEnds {
         logger: Logger
     ) async throws -> FrontEnds {
         let zooKeeper = ZooKeeperFrontEnd(
-            settings: zooKeeperSettings(engine, configuration, shared.requests),
+            settings: zooKeeperSettings(engine, configuration, shared),
             clock: HostClock.loopClock,
             randomWord: { UInt64.random(in: .min ... .max) },
             logger: logger
@@ -186,10 +188,11 @@ struct FrontEnds {
     private static func zooKeeperSettings(
         _ engine: Engine,
         _ configuration: ServerConfiguration,
-        _ requests: RequestWatch
+        _ shared: Services
     ) -> ZooKeeperSettings {
         var settings = ZooKeeperSettings()
-        settings.requests = requests
+        settings.requests = shared.requests
+        settings.audit = shared.controls.audit
         settings.serverID = UInt8(truncatingIfNeeded: engine.node.rawValue)
         settings.tickMilliseconds = configuration.tickMilliseconds
         settings.minSessionTimeoutMilliseconds =
@@ -239,6 +242,8 @@ struct FrontEnds {
         settings.isOnMachine = { networks.contains($0) }
         settings.collect = { format, respond in Task { respond(await collector.text(format)) } }
         settings.requests = shared.requests
+        settings.audit = shared.controls.audit
+        settings.rates = shared.controls.rates
         settings.inquire = { [nodeStatus = shared.nodeStatus] in nodeStatus.respond($0) }
         settings.reload = { [reload = shared.reload] respond in
             Task {

@@ -37,6 +37,7 @@ package enum HostProcess {
             let logger = Logger(label: "roost")
             logger.warning("failed to remove the PID file", metadata: ["error": "\(error)"])
         }
+        AuditFile.close(milliseconds: milliseconds)
         LogCopies.close(milliseconds: milliseconds)
     }
 
