@@ -102,10 +102,13 @@ extension AgentMachine {
         let given = checks.map(\.definition.id)
         let earlier = replacesChecks ? state.checks.of(service: id).map(\.definition.id) : []
         let undo = state.undo(of: .service(id), checks: given + earlier)
+        // The file of an earlier service's check would come back with it.
+        let paths = state.services[id] == nil ? files.removals : []
         service.registration = undo.registration
         for place in checks.indices { checks[place].registration = undo.registration }
         return Touched(
             changes: state.register(service, checks, replacesChecks: replacesChecks, now: now),
+            paths: paths,
             subjects: [.service(id)] + given.map { .check($0) } + earlier.map { .removedCheck($0) },
             undo: undo
         )
@@ -143,7 +146,10 @@ extension AgentMachine {
         let definition = Maintenance.check(of: service, on: state.node, reason: reason)
         guard state.checks[definition.id] == nil else {
             return Touched(
-                paths: [FileChange.path(check: definition.id)],
+                paths: [
+                    FileChange.path(check: definition.id),
+                    FileChange.path(service: definition.serviceID),
+                ],
                 subjects: [.check(definition.id)]
             )
         }

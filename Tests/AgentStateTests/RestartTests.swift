@@ -167,7 +167,8 @@ import Testing
 
     @Test mutating func `tokens that Consul has stored are used, each for its purpose`() throws {
         let json =
-            #"{"agent_master":"r","default":"d","agent":"a","config_file_service_registration":"f"}"#
+            #"{"agent_master":"r","default":"d","agent":"a","#
+            + #""config_file_service_registration":"f"}"#
         settings.persistsTokens = true
         let agent = TestAgent(files: ["acl-tokens.json": Array(json.utf8)], settings: settings)
         try agent.register(#"{"Name":"api"}"#)

@@ -106,8 +106,9 @@ package struct FileChange: Equatable, Sendable {
         FileChange(.check, path: path(check: check), contents: nil)
     }
 
+    /// It is synced, or the next check of this ID might take the status.
     static func removed(memory id: ByteString) -> FileChange {
-        FileChange(.memory, path: path(memoryFolder, id), contents: nil, isDurable: false)
+        FileChange(.memory, path: path(memoryFolder, id), contents: nil)
     }
 
     /// Takes the place of a change of the same file that the disk does not have.
