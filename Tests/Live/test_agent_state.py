@@ -3,7 +3,6 @@
 import json
 
 import pytest
-
 from servers import Roost, eventually
 from test_agent import Agent, listed
 from test_agent_cluster import keep  # noqa: F401
@@ -114,3 +113,27 @@ def test_an_alias_is_critical_when_its_service_is_gone(launch, keep, tmp_path, c
     eventually(lambda: statuses(server) == statuses(front) == {"alias": "critical"}, 30)
     for process in (server, front):
         assert get(process, "/v1/agent/checks")["alias"]["Output"] == "Service db could not be found on node back"
+
+
+def test_an_alias_at_a_server_reads_with_the_token_of_its_registrant(guarded):
+    def create(kind, body):
+        return json.loads(ask(guarded, "PUT", f"/v1/acl/{kind}{AS_MANAGER}", body)[1])
+
+    def says(text):
+        eventually(lambda: text in get(guarded, f"/v1/agent/checks{AS_MANAGER}")["service:front"]["Output"], what=text)
+
+    check = {"Name": "c", "ServiceID": "db", "Status": "warning", "Output": "private"}
+    put(guarded, f"/v1/catalog/register{AS_MANAGER}",
+        {"Node": "back", "Address": "127.0.0.2", "Service": {"Service": "db"}, "Check": check})
+    own = 'service "front" { policy = "write" }'
+    policy = eventually(lambda: ask(guarded, "PUT", f"/v1/acl/policy{AS_MANAGER}", {"Name": "p", "Rules": own})[0] == 200
+                        and get(guarded, f"/v1/acl/policy/name/p{AS_MANAGER}"))
+    token = create("token", {"Policies": [{"Name": "p"}]})
+    put(guarded, f"/v1/agent/service/register?token={token['SecretID']}",
+        {"Name": "front", "Check": {"AliasNode": "back", "AliasService": "db"}})
+    says("Service db could not be found on node back")
+    more = f'{own}\nnode "back" {{ policy = "read" }}\nservice "db" {{ policy = "read" }}'
+    create(f"policy/{policy['ID']}", {"Name": "p", "Rules": more})
+    says("private")
+    assert ask(guarded, "DELETE", f"/v1/acl/token/{token['AccessorID']}{AS_MANAGER}")[0] == 200
+    says("ACL not found")

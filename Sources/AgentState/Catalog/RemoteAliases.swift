@@ -147,7 +147,7 @@ extension AgentMachine {
         aliases.watches[id]?.retriesAt = now.monotonic + pause
         aliases.retriesAt = min(aliases.retriesAt ?? .max, now.monotonic + pause)
         guard failures > 1 else { return }
-        let output = "Failure checking aliased node or service: \(response.failureText)"
-        report(id, status: .critical, output: ByteString(output))
+        let health = AliasedHealth(failure: response.failureText)
+        report(id, status: health.status, output: health.output)
     }
 }

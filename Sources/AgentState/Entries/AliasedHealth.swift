@@ -7,6 +7,12 @@ package struct AliasedHealth: Equatable {
     package private(set) var status = CheckStatus.passing
     package private(set) var output: ByteString = "No checks found."
 
+    /// What it stands for cannot be read.
+    package init(failure: String) {
+        status = .critical
+        output = ByteString("Failure checking aliased node or service: \(failure)")
+    }
+
     /// - Parameters:
     ///   - service: "": the node alone.
     ///   - checks: those of the node that the alias may read, without itself.

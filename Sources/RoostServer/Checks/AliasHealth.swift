@@ -1,48 +1,52 @@
+import AgentState
 import Bytes
 import Commands
+import ConsulACL
 import ConsulProtocol
 import HealthChecks
 import StateMachine
 
 extension CheckResult {
-    /// The status of an alias check: the worst of the checks of the service that it stands for, and
-    /// of that service's node (Consul's checks/alias.go).
+    /// The status of an alias check, by the rule of agents.
     /// - Parameters:
     ///   - id: the alias check, which does not count.
     ///   - node: where the service is.
     ///   - checks: of that node, with those of the service.
+    ///   - rights: what it may not read does not exist for it. Nil: its token is gone.
     init(
         ofAlias id: ByteString,
         _ alias: CheckProbe,
         on node: ByteString,
         _ checks: NodeChecks,
+        rights: Rights?,
         _ view: borrowing StateView
     ) throws(StateError) {
-        let isLocal = alias.aliasNode.bytes.isEmpty
-        let service = alias.aliasService
-        if !service.bytes.isEmpty, try view.service(node: node, id: service) == nil {
-            let text = "Service \(service) could not be found on node \(alias.aliasNode)"
-            self.init(status: .critical, output: ByteString(text))
+        guard let rows = rights.map(RowRights.init) else {
+            self.init(AliasedHealth(failure: "ACL not found"))
             return
         }
-        var status = CheckStatus.passing
-        var output: ByteString = "No checks found."
-        for check in checks.concerning(service: service).map(\.definition) {
-            let concerns = check.serviceID.bytes.isEmpty || check.serviceID == service
-            // An agent does not know the check of itself.
-            let isLeftOut = isLocal && (check.id == id || check.id == CheckDefinition.ofAgent)
-            guard concerns, !isLeftOut else { continue }
-            guard check.status == .critical || check.status == .warning else {
-                if status == .passing { output = "All checks passing." }
-                continue
-            }
-            let name = Strconv.quoted(check.name.text)
-            status = check.status
-            output = ByteString("Aliased check \(name) failing: \(check.output)")
-            if status == .critical { break }
+        let isLocal = alias.aliasNode.bytes.isEmpty
+        let service = alias.aliasService
+        // An agent does not know the check of itself.
+        let counted = checks.concerning(service: service).filter { rows.mayRead($0) }
+            .map(\.definition)
+            .filter { !isLocal || $0.id != id && $0.id != CheckDefinition.ofAgent }
+        var exists = !counted.isEmpty
+        if !service.bytes.isEmpty {
+            exists = try view.service(node: node, id: service).map { rows.mayRead($0) } ?? false
         }
-        // Aliases of a node quote each other, and would grow with each write.
-        let cut = output.bytes.prefix(ConsulLimits().checkOutputBytesMax)
-        self.init(status: status, output: ByteString(Array(cut)))
+        self.init(
+            AliasedHealth(
+                of: service,
+                on: alias.aliasNode,
+                exists: exists,
+                checks: counted,
+                outputBytesMax: ConsulLimits().checkOutputBytesMax
+            )
+        )
+    }
+
+    private init(_ health: AliasedHealth) {
+        self.init(status: health.status, output: health.output)
     }
 }

@@ -1,5 +1,6 @@
 import Bytes
 import Commands
+import ConsulACL
 import ConsulProtocol
 import ConsulServer
 import HealthChecks
@@ -24,6 +25,8 @@ final class CheckFollower: LoopClient {
         let definition: ByteString
         let source: CheckSource
         let probe: CheckProbe
+        /// See `CheckDefinition.aliasReader`.
+        let reader: ByteString?
         var result: CheckResult?
         /// Whether the result is on its way to the catalog.
         var isProposed = false
@@ -35,6 +38,8 @@ final class CheckFollower: LoopClient {
     private let logger: Logger
     private let fileCommands: () -> FileCommands
     private let run: (_ checks: [RunnableCheck], _ ended: [ByteString]) -> Void
+    /// Nil without ACLs.
+    private var tokens: RightsCache?
     private var slot: ClientSlot?
     /// These and the next two by ID in lower case, as the catalog compares them.
     private var followed: [ByteString: Followed] = [:]
@@ -49,11 +54,14 @@ final class CheckFollower: LoopClient {
     private var lastTag: UInt32 = 0
     private var retry: Scheduled<Void>?
 
-    /// - Parameter run: gets the checks that were added or changed, and those that were removed.
+    /// - Parameters:
+    ///   - scope: nil without ACLs.
+    ///   - run: gets the checks that were added or changed, and those that were removed.
     init(
         _ replica: ReplicaHandle,
         on loop: any EventLoop,
         node: ByteString,
+        scope: RightsScope?,
         logger: Logger,
         fileCommands: @escaping () -> FileCommands,
         run: @escaping (_ checks: [RunnableCheck], _ ended: [ByteString]) -> Void
@@ -61,6 +69,7 @@ final class CheckFollower: LoopClient {
         self.replica = replica
         self.loop = loop
         self.node = node
+        tokens = scope.map { RightsCache(scope: $0) }
         self.logger = logger
         self.fileCommands = fileCommands
         self.run = run
@@ -110,6 +119,7 @@ final class CheckFollower: LoopClient {
     /// - Returns: the checks that changed, or whose results did.
     private func readChanged(_ view: borrowing StateView) throws(StateError) -> [CheckDefinition] {
         if generation != replica.stateGeneration {
+            tokens = tokens.map { RightsCache(scope: $0.scope) }
             changed.formUnion(followed.keys)
             changed.formUnion(try view.checks(node: node).map(\.definition.id.lowercased))
         }
@@ -140,14 +150,17 @@ final class CheckFollower: LoopClient {
             guard let definition = command ?? check.probe else { continue }
             let source: CheckSource = command == nil ? .remote : .file
             let old = followed[check.id.lowercased]
-            if old?.definition == definition, old?.source == source, old?.id == check.id {
+            if old?.definition == definition, old?.source == source, old?.id == check.id,
+                old?.reader == check.aliasReader
+            {
                 outdated.remove(check.id.lowercased)
             } else if let probe = probe(definition, of: check) {
                 let entry = Followed(
                     id: check.id,
                     definition: definition,
                     source: source,
-                    probe: probe
+                    probe: probe,
+                    reader: check.aliasReader
                 )
                 new.append((check, entry))
             }
@@ -199,11 +212,19 @@ final class CheckFollower: LoopClient {
             wanted.formUnion([.nodeChecks(target), .node(target)])
             let checks = try view.checks(node: target, services: entries.map(\.probe.aliasService))
             for entry in entries {
+                var rights: Rights? = .all
+                if let tokens, let reader = entry.reader {
+                    wanted.formUnion([.token(reader), .aclRules])
+                    let name: TokenName =
+                        reader == TokenDefinition.anonymous ? .secret("") : .accessor(reader)
+                    rights = try tokens.resolve(name, at: replica.clock.wall(), in: view)?.rights
+                }
                 let result = try CheckResult(
                     ofAlias: entry.id,
                     entry.probe,
                     on: target,
                     checks,
+                    rights: rights,
                     view
                 )
                 guard result != entry.result else { continue }

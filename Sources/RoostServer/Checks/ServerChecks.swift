@@ -1,4 +1,5 @@
 import Bytes
+import Commands
 import ConsulConfiguration
 import ConsulServer
 import Foundation
@@ -15,6 +16,8 @@ final class ServerChecks: Sendable {
     private let loops: ClientLoops
     private let node: ByteString
     private let settings: CheckRunnerSettings
+    /// Nil without ACLs.
+    private let scope: RightsScope?
     private let logger: Logger
     private let hasBegun = Atomic<Bool>(false)
     private let runner = Mutex<CheckRunner?>(nil)
@@ -39,6 +42,11 @@ final class ServerChecks: Sendable {
         let files = FileDefinitions(configuration.consul?.definitions ?? ConsulDefinitions())
         fileCommands = Mutex(files.commands)
         self.settings = settings
+        let access = configuration.access
+        let datacenter = ByteString(configuration.datacenter)
+        scope =
+            access.isEnabled
+            ? RightsScope(datacenter: datacenter, allowsByDefault: access.allowsByDefault) : nil
         self.logger = logger
         follower = NIOLoopBoundBox.makeEmptyBox(
             valueType: CheckFollower.self,
@@ -68,6 +76,7 @@ final class ServerChecks: Sendable {
             loops.replica(on: loop),
             on: loop,
             node: node,
+            scope: scope,
             logger: logger,
             fileCommands: { self.fileCommands.withLock { $0 } },
             run: { runner.run($0, ending: $1) }
