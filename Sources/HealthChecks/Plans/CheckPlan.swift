@@ -44,7 +44,7 @@ struct CheckPlan {
             action = .invalid(error.text)
         }
         let targets = [probe.tcp, probe.udp, probe.grpc, probe.h2ping]
-        target = targets.first { !$0.bytes.isEmpty }?.text ?? ""
+        target = URLPassword.hidden(in: targets.first { !$0.bytes.isEmpty }?.text ?? "")
         let limits = settings.limits
         intervalMilliseconds = max(probe.interval.milliseconds, limits.intervalMillisecondsMin)
         let defaultMilliseconds =
@@ -68,6 +68,12 @@ struct CheckPlan {
         if probe.ttl.nanoseconds > 0 { return nil }
         if !probe.http.bytes.isEmpty {
             return .http(try HTTPRequest(probe), followsRedirects: !probe.disablesRedirects)
+        }
+        for target in [probe.tcp, probe.udp, probe.grpc, probe.h2ping].map(\.text) {
+            // A URL in place of an address, which other messages would quote in part.
+            let shown = URLPassword.hidden(in: target)
+            guard shown != target else { continue }
+            throw CheckError("address \(Strconv.quoted(shown)): expected HOST:PORT")
         }
         if !probe.tcp.bytes.isEmpty {
             return .tcp(try address(probe.tcp.text, "tcp"), isSecured: probe.tcpUsesTLS)
