@@ -1,5 +1,4 @@
 import ArgumentParser
-import Disk
 import Simulation
 
 /// Runs seeds of `MembershipRun` until one fails, or the number or time is reached.
@@ -16,23 +15,12 @@ struct MembershipSeedRun {
             let run = MembershipRun(seed: seed, mutant: mutant)
             if options.trace { run.tracer = { print($0) } }
             if let violation = run.run() {
-                var command = "Tools/develop/simulate --members --seed \(seed)"
-                if let mutant { command += " --mutant \(mutant.rawValue)" }
-                try StandardStream.error.write(
-                    "seed \(seed): \(violation)\nrepeat it with: \(command) --trace\n"
-                )
-                throw ExitCode(1)
+                throw try options.failure(of: seed, violation: violation, mode: "--members")
             }
             faults.merge(run.faults, uniquingKeysWith: +)
             seed += 1
         }
         let counts = OperatorFault.allCases.map { (name: $0.rawValue, count: faults[$0] ?? 0) }
-        if options.json {
-            let fields = counts.map { "\"\($0.name.replacing(" ", with: "_"))\":\($0.count)" }
-            print("{\"first\":\(first),\"seeds\":\(seed - first),\(fields.joined(separator: ","))}")
-        } else {
-            print("\(seed - first) seeds of membership from \(first) on, no violations")
-            for (name, count) in counts { print("  \(name): \(count)") }
-        }
+        options.summarize(seeds: first..<seed, of: "membership", faults: counts)
     }
 }

@@ -18,6 +18,7 @@ struct RoostSim: ParsableCommand {
               roost-sim --minutes 5 --first-of $(git rev-parse HEAD)
               roost-sim --mutants              check that deliberate bugs are found
               roost-sim --members --seeds 200  an operator's faults: who is a member, and where
+              roost-sim --agents --seeds 200   agents that crash, are replaced and are cut off
 
             EXIT CODES
               0  success                    1  a guarantee was violated, or a mutant not found
@@ -61,6 +62,9 @@ struct RoostSim: ParsableCommand {
     @Flag(help: "Simulate membership: bootstrap, new addresses, wiped and copied directories.")
     var members = false
 
+    @Flag(help: "Simulate agents: crashes, replaced machines, twins and failing disks.")
+    var agents = false
+
     @Flag(help: "Print the summary as one JSON line.")
     var json = false
 
@@ -74,20 +78,24 @@ struct RoostSim: ParsableCommand {
         if let nodes, nodes != 3, nodes != 5 {
             throw ValidationError("--nodes must be 3 or 5, not \(nodes)")
         }
-        let known =
-            members ? MembershipMutant.allCases.map(\.rawValue) : Mutant.allCases.map(\.name)
+        if members, agents { throw ValidationError("use either --members or --agents") }
+        var known = Mutant.allCases.map(\.name)
+        if members { known = MembershipMutant.allCases.map(\.rawValue) }
+        if agents { known = AgentMutant.allCases.map(\.rawValue) }
         if let mutant, !known.contains(mutant) {
             throw ValidationError(
                 "unknown --mutant \(mutant); use \(known.joined(separator: ", "))"
             )
         }
-        if members, mutants || nodes != nil {
-            throw ValidationError("--members takes no --mutants or --nodes; use --mutant NAME")
+        if members || agents, mutants || nodes != nil {
+            let mode = members ? "--members" : "--agents"
+            throw ValidationError("\(mode) takes no --mutants or --nodes; use --mutant NAME")
         }
     }
 
     func run() throws {
         if members { return try MembershipSeedRun(options: self).run() }
+        if agents { return try AgentSeedRun(options: self).run() }
         var campaign = SeedSweep(nodes: nodes, directory: directory)
         campaign.mutant = mutant.flatMap { Mutant(rawValue: $0) }
         if mutants {

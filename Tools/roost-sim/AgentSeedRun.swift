@@ -1,0 +1,50 @@
+import ArgumentParser
+import Disk
+import Simulation
+
+/// Runs seeds of `AgentRun` until one fails, or the number or time is reached.
+struct AgentSeedRun {
+    let options: RoostSim
+
+    func run() throws {
+        let start = ContinuousClock.now
+        let first = options.firstSeed
+        let mutant = options.mutant.flatMap { AgentMutant(rawValue: $0) }
+        var seed = first
+        var faults: [AgentFault: Int] = [:]
+        while options.isDue(seed, first: first, since: start) {
+            let run = try AgentRun(seed: seed, mutant: mutant, directory: options.directory)
+            if options.trace { run.tracer = { print($0) } }
+            if let violation = run.run() {
+                throw try options.failure(of: seed, violation: violation, mode: "--agents")
+            }
+            faults.merge(run.faults, uniquingKeysWith: +)
+            seed += 1
+        }
+        let counts = AgentFault.allCases.map { (name: $0.rawValue, count: faults[$0] ?? 0) }
+        options.summarize(seeds: first..<seed, of: "agents", faults: counts)
+    }
+}
+
+/// What runs of membership and of agents print.
+extension RoostSim {
+    func failure(of seed: UInt64, violation: String, mode: String) throws -> ExitCode {
+        var command = "Tools/develop/simulate \(mode) --seed \(seed)"
+        if let mutant { command += " --mutant \(mutant)" }
+        try StandardStream.error.write(
+            "seed \(seed): \(violation)\nrepeat it with: \(command) --trace\n"
+        )
+        return ExitCode(1)
+    }
+
+    func summarize(seeds: Range<UInt64>, of subject: String, faults: [(name: String, count: Int)]) {
+        let first = seeds.lowerBound
+        if json {
+            let fields = faults.map { "\"\($0.name.replacing(" ", with: "_"))\":\($0.count)" }
+            print("{\"first\":\(first),\"seeds\":\(seeds.count),\(fields.joined(separator: ","))}")
+        } else {
+            print("\(seeds.count) seeds of \(subject) from \(first) on, no violations")
+            for (name, count) in faults { print("  \(name): \(count)") }
+        }
+    }
+}
