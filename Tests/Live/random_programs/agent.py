@@ -27,6 +27,8 @@ POLL_SECONDS = 0.1
 POLLS_MAX = 50
 # Consul repeats a failed update of the catalog after 15 to 30 s.
 CONSUL_SYNC_SECONDS = 45
+# Consul's alias notices a change of its node's checks only at its next refresh, once a minute.
+ALIAS_POLLS_MAX = 70
 # After 10 s of silence servers end an agent's sessions, which is right but not comparable.
 RESTART_SECONDS_MAX = 6
 OWN_MEMBERS = {"CreateIndex", "ModifyIndex", "ContentHash"}
@@ -178,7 +180,8 @@ class AgentConversation:
 
     def settled(self, compare: Callable[[Counter[str]], Answers]) -> Answers:
         """The first equal answers, or those that still differ long after Consul's catalog has what its agent has."""
-        for _ in range(POLLS_MAX):
+        has_alias = any(check["Type"] == "alias" for check in self.sides[0].value("/v1/agent/checks").values())
+        for pause in [POLL_SECONDS] * POLLS_MAX + [1.0] * ALIAS_POLLS_MAX * has_alias:
             deadline = time.monotonic() + CONSUL_SYNC_SECONDS
             while not self.sides[0].is_in_sync():
                 if time.monotonic() > deadline:
@@ -188,7 +191,7 @@ class AgentConversation:
             answers = compare(explained)
             if not answers.what:
                 break
-            time.sleep(POLL_SECONDS)
+            time.sleep(pause)
         if answers.what and any(side.agent.product == "consul" and side.has_idle_alias() for side in self.sides):
             return self.given_up("Consul lost the first result of an alias")
         self.explained.update(explained)
