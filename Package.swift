@@ -314,15 +314,15 @@ let package = Package(
         module(
             "RoostServer",
             [
-                "LoginProviders",
-                "ClusterMembers", "NodeMetrics", "RequestTracing", "SafeText", "ZooKeeperServer",
-                "ZooKeeperProtocol", "ConsulServer", "ConsulProtocol", "DNSServer", "DNSProtocol",
-                "ConsulConfiguration", "PeerTransport", "TransportSecurity", "Settings",
-                "PeerProtocol", "Disk", "Console", "UnixSockets", "Membership", "AcceptControl",
-                "Replica", "RaftStore", "StateMachine", "Watches", "Backup", "HealthChecks", "Raft",
-                "LMDB", "Commands", "Bytes", "ServerMetrics", "ClientPorts", "Daemon", "HCL",
-                "GSSAPI", "ZooKeeperAuth", "Audit", coreMetrics, logging, nioConcurrency, nioCore,
-                nioPosix, serviceLifecycle, crypto, tracing,
+                "LoginProviders", "ClusterMembers", "NodeMetrics", "RequestTracing", "SafeText",
+                "ZooKeeperServer", "ZooKeeperProtocol", "ConsulServer", "ConsulProtocol",
+                "DNSServer", "DNSProtocol", "ConsulConfiguration", "PeerTransport",
+                "TransportSecurity", "Settings", "PeerProtocol", "Disk", "Console", "UnixSockets",
+                "Membership", "AcceptControl", "Replica", "RaftStore", "StateMachine", "Watches",
+                "Backup", "HealthChecks", "Raft", "LMDB", "Commands", "Bytes", "ServerMetrics",
+                "ClientPorts", "Daemon", "HCL", "GSSAPI", "ZooKeeperAuth", "Audit", "AgentState",
+                "ConsulACL", coreMetrics, logging, nioConcurrency, nioCore, nioPosix,
+                serviceLifecycle, crypto, tracing,
             ],
             exclude: ["Docs.docc"]
         ),
@@ -506,8 +506,7 @@ let package = Package(
             [
                 "ZooKeeperServer", "ZooKeeperProtocol", "ConsulServer", "PeerProtocol", "Replica",
                 "RaftStore", "StateMachine", "Raft", "LMDB", "Commands", "Bytes", "SeededRandom",
-                "Membership",
-                heap, logging, nioCore, nioEmbedded,
+                "Membership", "AgentState", "ConsulProtocol", heap, logging, nioCore, nioEmbedded,
             ],
             path: "Tools/Simulation"
         ),

@@ -11,7 +11,8 @@ import ArgumentParser
 /// `ClientSecurity` has its TLS options. `KeyChanges` compares two listings, `KeyTree` arranges
 /// one. `NodeReport` is a server's status, `NodeScreen` formats it. `Terminal`, `Paint` and
 /// `LiveScreen` print. `LockWatch` guards a lock whose command `ChildProcess` (of Console) runs.
-/// `ACLLinks` are what tokens and roles link. `CommandFailure` has all errors with their exit codes.
+/// `ACLLinks` are what tokens and roles link. `CommandFailure` has all errors with their exit
+/// codes.
 @main
 struct Roost: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

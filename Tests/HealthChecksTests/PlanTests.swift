@@ -70,6 +70,16 @@ import Testing
         #expect(redirected?.text.contains("sesame") == false)
     }
 
+    @Test(arguments: ["redis://:sesame@a:6379", "me:sesame@a:80", "me:sesame/x@a:80"])
+    func `a URL in place of an address does not show its password`(_ text: String) throws {
+        for field in [\CheckProbe.tcp, \.udp, \.grpc, \.h2ping] {
+            let invalid = probe { $0[keyPath: field] = ByteString(text) }
+            let plan = try #require(CheckPlan(invalid, CheckRunnerSettings()))
+            let shown = "\(plan) \(invalid.withoutSecrets[keyPath: field])"
+            #expect(shown.contains(":***@") && !shown.contains("sesame"))
+        }
+    }
+
     @Test(arguments: ["http://a:80/b@c", "http://me@[::1]/b:c@d", "http://a?b:c@d", ""])
     func `a URL without a password is shown as it is`(_ text: String) {
         #expect(URLPassword.hidden(in: text) == text)

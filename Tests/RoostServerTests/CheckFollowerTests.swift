@@ -40,6 +40,7 @@ import VirtualReplica
             replica.port,
             on: replica.eventLoop,
             node: "n1",
+            scope: nil,
             logger: Logger(label: "test"),
             fileCommands: { FileDefinitions(services: [], checks: []).commands },
             run: { checks, ended in

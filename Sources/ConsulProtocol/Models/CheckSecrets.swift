@@ -5,7 +5,9 @@ extension CheckProbe {
     package var withoutSecrets: CheckProbe {
         var probe = self
         (probe.header, probe.body, probe.arguments) = ([], "", [])
-        probe.http = ByteString(URLPassword.hidden(in: http.text))
+        for target in [\CheckProbe.http, \.tcp, \.udp, \.grpc, \.h2ping] {
+            probe[keyPath: target] = ByteString(URLPassword.hidden(in: self[keyPath: target].text))
+        }
         return probe
     }
 }

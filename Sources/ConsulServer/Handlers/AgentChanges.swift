@@ -165,6 +165,9 @@ struct AgentChanges {
     ) -> CheckDefinition {
         var check = AgentCheckDefinition.make(body, on: node, old: old, limits: loop.limits)
         check.machine = machine
+        if !body.probe.aliasNode.bytes.isEmpty {
+            check.aliasReader = request.authorizer?.accessor ?? TokenDefinition.anonymous
+        }
         return check
     }
 

@@ -33,14 +33,20 @@ enum SessionHandler {
         on loop: ConsulLoop
     ) throws(StateError) -> HandlerAction {
         if body.node?.bytes.isEmpty == true { return .respond(.text(500, "Must provide Node")) }
-        if let node = body.node, let claim = NodeClaim(of: request, to: node) {
-            // The command has no condition on the node's ID, so the newest state must decide.
-            if let wait = request.wait(for: .leader, on: loop) { return wait }
+        let claim = body.node.flatMap { NodeClaim(of: request, to: $0) }
+        let header = request.definitionHeader(loop)
+        // From level 3 on the entry checks the claim, so the usual session needs no barrier.
+        let isCheckedLater = header.level >= .three
+        if let claim {
             let standing = try claim.standing(on: loop)
+            if standing != .own || !isCheckedLater, let wait = request.wait(for: .leader, on: loop)
+            {
+                return wait
+            }
             if let reason = claim.refusal(standing) { return .respond(.text(409, reason)) }
         }
         do throws(DecodeError) {
-            let session = SessionDefinition(
+            var session = SessionDefinition(
                 id: loop.newIdentifier(),
                 name: body.name,
                 node: body.node ?? ByteString(loop.settings.nodeName),
@@ -51,7 +57,8 @@ enum SessionHandler {
                 ttlText: body.ttl,
                 ttlMilliseconds: try SessionRules.ttlMilliseconds(body.ttl, limits: loop.limits)
             )
-            let payload = CreateConsulSession(session).encode(request.definitionHeader(loop))
+            if isCheckedLater { session.claimedNodeID = claim?.id }
+            let payload = CreateConsulSession(session).encode(header)
             return .propose([payload], .sessionCreate(id: session.id))
         } catch {
             return .respond(.text(500, error.text))

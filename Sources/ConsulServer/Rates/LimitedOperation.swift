@@ -10,7 +10,9 @@ import Replica
 struct LimitedOperation: Equatable {
     let name: String
     let isWrite: Bool
+}
 
+extension LimitedOperation {
     private typealias Names = (prefix: String, read: String, write: String?, delete: String?)
 
     // swift-format-ignore

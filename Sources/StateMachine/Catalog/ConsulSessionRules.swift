@@ -4,8 +4,14 @@ internal import Commands
 /// Rules for Consul's sessions (agent/consul/state/session.go).
 extension ApplyTransaction {
     mutating func apply(_ command: CreateConsulSession) throws(StateError) -> ConsulOutcome {
-        let session = command.session
+        var session = command.session
         guard let node = try view.node(session.node) else { return .failed(.missingNode) }
+        if summary.level >= .three, let claimed = session.claimedNodeID {
+            // Another machine has taken the name since the session was proposed.
+            let id = node.definition.id
+            guard id == claimed || id.bytes.isEmpty else { return .failed(.missingNode) }
+            session.claimedNodeID = nil
+        }
         let checks = Self.checks(of: session)
         for id in checks {
             guard let check = try view.check(node: session.node, id: id) else {

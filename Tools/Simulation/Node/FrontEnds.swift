@@ -6,6 +6,7 @@ import NIOEmbedded
 import Raft
 import Replica
 import SeededRandom
+import StateMachine
 import Synchronization
 import ZooKeeperServer
 
@@ -74,6 +75,12 @@ final class FrontEnds {
     }
 
     func announce() { agent.announce() }
+
+    func read<Result>(_ body: (borrowing StateView) throws -> Result) throws -> Result {
+        try port.begin()
+        defer { port.end() }
+        return try port.read(body)
+    }
 
     func close() {
         for link in links { link.lost() }

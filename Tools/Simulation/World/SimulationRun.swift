@@ -15,7 +15,7 @@ package final class SimulationRun {
     let network: Network
     private(set) lazy var clients = Clients(run: self)
     private(set) lazy var invariants = InvariantChecker(run: self, membership: membership)
-    private lazy var injector = FaultInjector(run: self)
+    private(set) lazy var injector = FaultInjector(run: self)
     private(set) lazy var upgrade = RollingUpgrade(run: self)
     private(set) lazy var replacements = NodeReplacement(run: self)
     private(set) lazy var rollbacks = DiskRollback(run: self)
@@ -38,16 +38,19 @@ package final class SimulationRun {
     ///   - nodes: the number of voters; nil: the seed decides.
     ///   - isMutantIdle: sets the run up for the mutant without the bug.
     ///   - directory: where the nodes' states are stored; best in memory.
+    ///   - hasAgents: the servers are those of an `AgentRun`, which runs them.
     package init(
         seed: UInt64,
         nodes: Int?,
         mutant requested: Mutant?,
         isMutantIdle: Bool,
-        directory: String
+        directory: String,
+        hasAgents: Bool = false
     ) throws {
         self.seed = seed
         dice = Dice(seed: seed)
         var settings = TrialSettings(dice, nodeCount: nodes)
+        if hasAgents { settings.serveAgents() }
         requested?.adjust(&settings)
         let mutant = isMutantIdle ? nil : requested
         mutant?.spoil(&settings)
@@ -80,6 +83,8 @@ package final class SimulationRun {
     ) {
         schedule.plan(at: time, kind: kind, on: place, action)
     }
+
+    var digest: UInt64 { schedule.digest }
 
     /// Adds a value to the run's digest.
     func record(_ word: UInt64) { schedule.record(word) }
@@ -186,7 +191,7 @@ package final class SimulationRun {
         )
     }
 
-    private func pass(until end: Int64) {
+    func pass(until end: Int64) {
         while invariants.violation == nil, let event = schedule.next(until: end) { event.action() }
     }
 
@@ -199,7 +204,7 @@ package final class SimulationRun {
     }
 
     /// Runs until the condition holds; false after the timeout.
-    private func await(seconds: Int64, _ condition: () -> Bool) -> Bool {
+    func await(seconds: Int64, _ condition: () -> Bool) -> Bool {
         let end = now + seconds * 1_000_000
         while invariants.violation == nil, now < end {
             if condition() { return true }
@@ -271,7 +276,7 @@ package final class SimulationRun {
             + "silent for \(peer.ticksSinceContact) ticks)"
     }
 
-    private func clean() {
+    func clean() {
         for host in hosts where host.isUp { host.stop(.processCrash, in: self) }
         do { try FileManager.default.removeItem(atPath: directory) } catch {
             preconditionFailure("the simulator's own directory: \(error)")

@@ -42,6 +42,16 @@ struct TrialSettings {
         if dice.chance(500) { outdatedCount = dice.number(1...self.nodeCount) }
     }
 
+    /// The servers stay the same three, and serve most of the time.
+    mutating func serveAgents() {
+        let kept: [FaultKind] = [
+            .processCrash, .powerCut, .fullPartition, .pause, .slowWires, .leadershipTransfer,
+        ]
+        faults = faults.count.isMultiple(of: 3) ? [] : faults.filter(kept.contains)
+        faultMicroseconds = 20_000_000
+        outdatedCount = 0
+    }
+
     /// Small limits, so that runs reach them.
     private mutating func setRaft(_ dice: Dice) {
         raft.tailBytesMax = dice.pick([0, 4_000, 32 << 20])
