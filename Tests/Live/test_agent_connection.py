@@ -218,19 +218,43 @@ def test_cached_results_that_do_not_change_cost_the_server_nothing(launch, agent
     assert count < 2 * 50 + 30 + 5 * (time.monotonic() - began)
 
 
-def test_a_deleted_token_gets_no_cached_result(agent_of, send, tmp_path, request):
+@pytest.fixture
+def guarded(agent_of, tmp_path, request):
+    """A server that denies by default, and an agent whose default token may do everything."""
     server = Roost(tmp_path / "server", arguments=["--acl-enabled=true", "--acl-default-policy=deny"],
                    environment={"ROOST_ACL_INITIAL_MANAGEMENT_TOKEN": MANAGEMENT})
     request.addfinalizer(server.discard)
     server.serves = lambda: http_get(f"{server.http}/v1/acl/token/self?token={MANAGEMENT}")[0] == 200
-    agent = agent_of(server.start(), arguments=[f"--acl-default-token={MANAGEMENT}"]).start()
+    return server, agent_of(server.start(), arguments=[f"--acl-default-token={MANAGEMENT}"]).start()
+
+
+def status_of(port, method, target):
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=30)) as connection:
+        connection.request(method, target)
+        return connection.getresponse().status
+
+
+def test_only_a_change_of_rights_empties_the_cache(guarded, send):
+    server, agent = guarded
+    token = json.loads(put(f"{agent.http}/v1/acl/token", b"{}"))
+    path, own = f"/v1/acl/token/{token['AccessorID']}", f"/v1/catalog/services?cached&token={token['SecretID']}"
+    assert [receive(send(agent, target))[0].status for target in ("/v1/catalog/services?cached", own)] == [200] * 2
+    assert status_of(agent.port, "DELETE", f"{path}?token={token['SecretID']}") == 403
+    assert status_of(agent.port, "POST", "/v1/acl/login") != 200
+    put(f"{agent.http}/v1/acl/token", b"{}")
+    put(f"{agent.http}{path}/clone", b"{}")
+    assert status_of(server.ports["http"], "DELETE", f"{path}?token={MANAGEMENT}") == 200
+    eventually(lambda: receive(send(agent, own))[0].status == 403)
+    assert receive(send(agent, "/v1/catalog/services?cached"))[0].headers["X-Cache"] == "HIT"
+
+
+def test_a_deleted_token_gets_no_cached_result(guarded, send):
+    _, agent = guarded
     token = json.loads(put(f"{agent.http}/v1/acl/token", b"{}"))
     target = f"/v1/catalog/services?cached&token={token['SecretID']}"
     assert "consul" in json.loads(receive(send(agent, "/v1/catalog/services?cached"))[1])
     assert [receive(send(agent, target))[1] for _ in range(2)] == [b"{}"] * 2
-    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", agent.port, timeout=30)) as connection:
-        connection.request("DELETE", f"/v1/acl/token/{token['AccessorID']}")
-        assert connection.getresponse().status == 200
+    assert status_of(agent.port, "DELETE", f"/v1/acl/token/{token['AccessorID']}") == 200
     assert receive(send(agent, target))[0].status == 403
 
 

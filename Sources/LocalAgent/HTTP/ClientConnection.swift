@@ -281,7 +281,7 @@ final class ClientConnection: ChannelInboundHandler {
         bytes: ByteBuffer,
         for request: RequestHead
     ) {
-        if request.method != "GET" { forgetResults(after: request.target) }
+        if request.method != "GET" { forgetResults(after: request, status: framing.status) }
         style = ResponseStyle(request, framing, isRequestEnded: reader.hasEnded)
         let fitted = style.fitting(fields)
         let headers = agent.configuration.responseHeaders
@@ -293,8 +293,9 @@ final class ClientConnection: ChannelInboundHandler {
     }
 
     /// The client may look for the effect of its write at once.
-    private func forgetResults(after target: [UInt8]) {
-        if target.starts(with: "/v1/acl/".utf8) { agent.pool.cache.removeAll() }
+    private func forgetResults(after request: RequestHead, status: Int) {
+        let target = request.target
+        if status == 200, request.changesRights { agent.pool.cache.removeAll() }
         if target.starts(with: "/v1/catalog/".utf8) || target.starts(with: "/v1/txn".utf8) {
             agent.dns?.catalogChanged()
         }
@@ -357,6 +358,17 @@ final class ClientConnection: ChannelInboundHandler {
 }
 
 extension RequestHead {
+    /// Whether it is an operator's change of what existing tokens allow. A logout is not: any
+    /// program could empty the cache with it, and the servers end its token's queries.
+    fileprivate var changesRights: Bool {
+        guard method == "PUT" || method == "DELETE" else { return false }
+        let path = target.prefix { $0 != UInt8(ascii: "?") }
+        let words = path.split(separator: UInt8(ascii: "/"))
+            .map { String(decoding: $0, as: UTF8.self) }
+        guard words.count == 4, words.starts(with: ["v1", "acl"]) else { return false }
+        return ["token", "policy", "role", "auth-method"].contains(words[2])
+    }
+
     /// Whether it may wait for a change.
     fileprivate var isWaiting: Bool {
         let query = String(decoding: target, as: UTF8.self).split(separator: "?").last ?? ""
