@@ -135,6 +135,20 @@ private func read(_ target: String, _ fields: String = "") throws -> SharedRead?
         #expect(entry.received(response(403), now: 300, limits: limits) == .remove)
     }
 
+    @Test func `a result is read anew after a pause, in which rights may have changed`() {
+        var entry = CacheEntry(isRefreshed: true, now: 0)
+        var indexes: [UInt64] = []
+        var steps: [CacheEntry.Next] = []
+        for now in [0, 0, 1_000, 1_000] as [Int64] {
+            indexes.append(entry.send(now: now))
+            steps.append(entry.received(response(200), now: now, limits: limits))
+        }
+        #expect(indexes == [0, 5, 0, 5])
+        let pauses: [Int64] = [0, 1_000, 0, 1_000]
+        let expected = pauses.map { CacheEntry.Next.fetch(afterMilliseconds: $0) }
+        #expect(steps == expected)
+    }
+
     @Test func `other results follow Cache-Control`() throws {
         func asking(_ control: String) throws -> SharedRead {
             try #require(

@@ -46,6 +46,10 @@ struct CacheEntry {
     private var agesSince: Int64?
     private var failures = 0
     private var sentAt: Int64 = 0
+    /// Whether a pause precedes the next fetch. Rights that change in it move no index.
+    private var isPaused = false
+    /// Whether the last fetch followed such a pause.
+    private var isCatchingUp = false
     var usedAt: Int64
 
     init(isRefreshed: Bool, now: Int64) {
@@ -73,10 +77,12 @@ struct CacheEntry {
     }
 
     /// A fetch begins.
-    /// - Returns: the index to wait beyond. After a failure it is 0, so that contact shows at once.
+    /// - Returns: the index to wait beyond. After a failure or a pause it is 0, so that contact
+    ///   and other rights show at once.
     mutating func send(now: Int64) -> UInt64 {
         sentAt = now
-        return isRefreshed && agesSince == nil ? response?.index ?? 0 : 0
+        (isCatchingUp, isPaused) = (isPaused, false)
+        return isRefreshed && agesSince == nil && !isCatchingUp ? response?.index ?? 0 : 0
     }
 
     /// - Parameter new: nil: no server responded.
@@ -97,7 +103,9 @@ struct CacheEntry {
         (response, agesSince, failures) = (new, isRefreshed ? nil : now, 0)
         guard isRefreshed else { return .rest }
         // A server that does not wait must not be asked without a pause.
-        let pause = hasChanged ? 0 : max(0, sentAt + limits.state.retryMilliseconds - now)
+        let goesOn = hasChanged || isCatchingUp
+        let pause = goesOn ? 0 : max(0, sentAt + limits.state.retryMilliseconds - now)
+        isPaused = pause > 0
         return .fetch(afterMilliseconds: pause)
     }
 }
