@@ -137,3 +137,24 @@ def test_an_alias_at_a_server_reads_with_the_token_of_its_registrant(guarded):
     says("private")
     assert ask(guarded, "DELETE", f"/v1/acl/token/{token['AccessorID']}{AS_MANAGER}")[0] == 200
     says("ACL not found")
+
+
+def test_an_id_that_would_get_the_file_of_another_is_refused(launch, keep, tmp_path):  # noqa: F811
+    agent = keep(Agent(tmp_path / "agent", [launch()])).start()
+    long = "a" * 300
+    register(agent, "shop", {"CheckID": long, "TTL": "1h"}, ID=long)
+    [short] = [file.stem for file in (agent.directory / "data" / "services").iterdir()]
+    both = [{"CheckID": name, "TTL": "1h"} for name in (long, short)]
+
+    def is_refused(kind, body):
+        status, text = ask(agent, "PUT", f"/v1/agent/{kind}/register", {"Name": "other", **body})
+        return status == 400 and "same file" in text
+
+    assert is_refused("service", {"ID": short})
+    agent.kill()
+    assert list(get(agent.start(), "/v1/agent/services")) == [long]
+    assert is_refused("check", {"ID": short, "TTL": "1h"})
+    put(agent, f"/v1/agent/service/deregister/{long}")
+    assert is_refused("service", {"Checks": both})
+    register(agent, "shop", ID=short)
+    assert is_refused("service", {"ID": long})

@@ -46,15 +46,16 @@ extension LocalState {
             return "service ID \"consul\" is that of the servers"
         }
         if let other = services.namesake(of: id) { return Self.clash("service", id, with: other) }
-        var spellings: [ByteString: ByteString] = [:]
+        var spellings = IDSpellings()
         for check in given {
             let id = check.definition.id
-            if let other = spellings.updateValue(id, forKey: id.lowercased), other != id {
+            if let other = spellings.namesake(of: id) {
                 return Self.clash("check", id, with: other)
             }
+            spellings.insert(id)
             if let reason = refusal(ofOwnFields: check) { return reason }
         }
-        let count = checks.ids(ofService: id).union(spellings.values).count
+        let count = checks.ids(ofService: id).union(given.map(\.definition.id)).count
         return excess("service", id, bytes: RegistrationBody.size(of: service.definition))
             ?? excess(of: service.definition, checkCount: count)
     }
@@ -77,8 +78,11 @@ extension LocalState {
     }
 
     private static func clash(_ kind: String, _ id: ByteString, with other: ByteString) -> String {
-        "\(kind) IDs \(Strconv.quoted(id.text)) and \(Strconv.quoted(other.text)) are the same to "
-            + "the catalog, which ignores case; choose another ID"
+        let reason =
+            id.equalsIgnoringCase(other)
+            ? "are the same to the catalog, which ignores case" : "would be stored in the same file"
+        return "\(kind) IDs \(Strconv.quoted(id.text)) and \(Strconv.quoted(other.text)) "
+            + "\(reason); choose another ID"
     }
 
     private func excess(_ kind: String, _ id: ByteString, bytes: Int) -> String? {

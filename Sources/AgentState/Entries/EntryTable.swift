@@ -10,16 +10,15 @@ package protocol LocalEntry {
 package struct EntryTable<Entry: LocalEntry> {
     package private(set) var all: [ByteString: Entry] = [:]
     private var unsynced: Set<ByteString> = []
-    /// IDs by their form in lower case.
-    private var spellings: [ByteString: ByteString] = [:]
+    private var spellings = IDSpellings()
 
     package internal(set) subscript(id: ByteString) -> Entry? {
         get { all[id] }
         set {
             if let newValue {
-                if all.updateValue(newValue, forKey: id) == nil { spellings[id.lowercased] = id }
-            } else if all.removeValue(forKey: id) != nil, spellings[id.lowercased] == id {
-                spellings[id.lowercased] = nil
+                if all.updateValue(newValue, forKey: id) == nil { spellings.insert(id) }
+            } else if all.removeValue(forKey: id) != nil {
+                spellings.remove(id)
             }
             if newValue?.isInSync == false { unsynced.insert(id) } else { unsynced.remove(id) }
         }
@@ -28,10 +27,33 @@ package struct EntryTable<Entry: LocalEntry> {
     /// The one with the lowest ID.
     var firstUnsynced: Entry? { unsynced.min().flatMap { all[$0] } }
 
-    /// The ID of another entry, which the catalog takes for the same.
+    /// The ID of another entry, which the catalog or the disk takes for the same.
     func namesake(of id: ByteString) -> ByteString? {
-        all[id] == nil ? spellings[id.lowercased] : nil
+        all[id] == nil ? spellings.namesake(of: id) : nil
     }
 
     func sorted(_ ids: some Sequence<ByteString>) -> [Entry] { ids.sorted().compactMap { all[$0] } }
+}
+
+/// Finds IDs that differ only in case, or whose files have the same name.
+struct IDSpellings {
+    private var byLowerCase: [ByteString: ByteString] = [:]
+    private var byFileName: [String: ByteString] = [:]
+
+    mutating func insert(_ id: ByteString) {
+        byLowerCase[id.lowercased] = id
+        if let name = FileChange.ambiguousName(of: id) { byFileName[name] = id }
+    }
+
+    mutating func remove(_ id: ByteString) {
+        if byLowerCase[id.lowercased] == id { byLowerCase[id.lowercased] = nil }
+        guard let name = FileChange.ambiguousName(of: id), byFileName[name] == id else { return }
+        byFileName[name] = nil
+    }
+
+    func namesake(of id: ByteString) -> ByteString? {
+        let name = FileChange.ambiguousName(of: id)
+        let found = byLowerCase[id.lowercased] ?? name.flatMap { byFileName[$0] }
+        return found == id ? nil : found
+    }
 }

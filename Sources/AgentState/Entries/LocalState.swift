@@ -123,7 +123,7 @@ package struct LocalState {
             service.isInSync = old.isInSync && old.token == service.token
         }
         var changes: [FileChange] = []
-        // Only the configuration has its way against an ID in another case.
+        // Only the configuration has its way against a namesake.
         if service.isConfigured, let other = services.namesake(of: id) {
             changes += deregisterService(other, now: now)
         }

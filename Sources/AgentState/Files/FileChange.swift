@@ -124,11 +124,20 @@ package struct FileChange: Equatable, Sendable {
     /// File names have at most 255 bytes; long ones end in a hash.
     private static let nameBytesMax = 200
 
-    static func path(_ folder: String, _ id: ByteString) -> String {
+    private static let prefixBytes = nameBytesMax - 32
+
+    static func path(_ folder: String, _ id: ByteString) -> String { "\(folder)/\(name(of: id))" }
+
+    private static func name(of id: ByteString) -> String {
         let name = URLEscape.escapedQuery(id.bytes) + ".json"
-        guard name.utf8.count > nameBytesMax else { return "\(folder)/\(name)" }
-        let hash = Hexadecimal.text(XXH64.hash(id.bytes))
-        return "\(folder)/\(name.prefix(nameBytesMax - 32))-\(hash).json"
+        guard name.utf8.count > nameBytesMax else { return name }
+        return "\(name.prefix(prefixBytes))-\(Hexadecimal.text(XXH64.hash(id.bytes))).json"
+    }
+
+    /// The name of an ID's file if another ID may have it too: by an equal hash, or by spelling it
+    /// out. An escaped byte takes three.
+    static func ambiguousName(of id: ByteString) -> String? {
+        3 * id.bytes.count > prefixBytes ? name(of: id) : nil
     }
 }
 
