@@ -49,6 +49,7 @@ extension AgentConfiguration {
         tokens.fallback = ByteString(common.access.defaultToken)
         tokens.agent = ByteString(settings.text(.aclAgentToken))
         tokens.dns = ByteString(settings.text(.aclDnsToken))
+        limits.state.outputMilliseconds = Int64(settings.number(.checkUpdateMilliseconds))
         persistsTokens = settings.bool(.aclEnableTokenPersistence)
         tokens.recovery = ByteString(settings.text(.aclAgentRecoveryToken))
         checksTokens = common.access.isEnabled

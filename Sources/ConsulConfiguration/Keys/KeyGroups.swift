@@ -176,7 +176,7 @@ extension KeyGroup {
         KeyGroup(
             .absent("only the default is served"),
             text: """
-                ae_interval check_deregister_interval_min check_reap_interval check_update_interval
+                ae_interval check_deregister_interval_min check_reap_interval
                 default_query_time limits.https_handshake_timeout max_query_time session_ttl_min
                 """,
             flag: "discard_check_output",

@@ -6,6 +6,7 @@ import Foundation
 import HealthChecks
 import Logging
 import NIOCore
+import Settings
 import Synchronization
 
 /// Runs the health checks of this server's catalog node, once there are any.
@@ -37,6 +38,8 @@ final class ServerChecks: Sendable {
             enablesAll: configuration.enableScriptChecks,
             enablesLocal: configuration.enableLocalScriptChecks
         )
+        let interval = configuration.settings.number(.checkUpdateMilliseconds)
+        settings.updateOutputAfterMilliseconds = Int64(interval)
         settings.nodeTLS = configuration.security.ofChecks
         settings.environment = ProcessInfo.processInfo.environment
         let files = FileDefinitions(configuration.consul?.definitions ?? ConsulDefinitions())

@@ -2,6 +2,7 @@ extension Setting {
     static let nodeRows: [Setting] = [
         name, nodeId, nodeMeta, taggedAddresses, bind, peerPort, cluster, join, retryJoin,
         bootstrapExpect, advertise, datacenter, electionMilliseconds, holdLevel, firstIndex,
+        checkUpdateMilliseconds,
     ]
 
     package static let name = Setting(
@@ -101,6 +102,15 @@ extension Setting {
         kind: .number(500, in: 500...5_000),
         for: .servers,
         help: "How long a leader may be silent, or a write of the log take, before an election."
+    )
+
+    package static let checkUpdateMilliseconds = Setting(
+        "checkUpdateMilliseconds",
+        topic: .node,
+        kind: .number(300_000, in: 0...2_000_000_000),
+        for: .both,
+        consul: .key("check_update_interval", as: .milliseconds),
+        help: "How long a check's new output waits for the catalog while its status stays."
     )
 
     package static let advertise = Setting(

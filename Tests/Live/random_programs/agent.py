@@ -174,6 +174,8 @@ class AgentConversation:
         if answers.what or answers.is_last:
             return answers
         state = self.settled(self.compared_state)
+        if state.what and "/register" in step.path and self.has_consul_lost_sessions():
+            return self.given_up("Consul ended the sessions of a check that was registered again")
         if state.what:
             state.what = f"after {kind_of(step)}: {state.what}"
         return state if state.what or state.is_last else answers
@@ -196,6 +198,15 @@ class AgentConversation:
             return self.given_up("Consul lost the first result of an alias")
         self.explained.update(explained)
         return answers
+
+    def has_consul_lost_sessions(self) -> bool:
+        """Roost alone has some, and all their checks are well on both sides."""
+        real, own = ({one["Name"]: one["NodeChecks"] for one in side.value(f"/v1/session/node/{NODE}") or []}
+                     for side in self.sides)
+        needed = {check for name in own.keys() - real.keys() for check in own[name]} - {"serfHealth"}
+        states = [side.value("/v1/agent/checks") for side in self.sides]
+        return bool(needed) and all(check in checks and checks[check]["Status"] != "critical"
+                                    for check in needed for checks in states)
 
     def given_up(self, reason: str) -> Answers:
         self.explained[f"program ended: {reason}"] += 1
