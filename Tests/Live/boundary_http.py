@@ -115,6 +115,7 @@ TOKEN = {
     "AccessorID": "", "SecretID": "", "Description": "d", "Local": False, "Rules": "", "Roles": [], "AuthMethod": "",
     "Policies": [{"ID": "", "Name": "global-management"}], "ServiceIdentities": [], "NodeIdentities": [], "Hash": "",
     "ExpirationTTL": Duration("0s"), "ExpirationTime": "", "CreateTime": "", **INDEXES,
+    "TemplatedPolicies": [{"TemplateName": "builtin/node", "TemplateVariables": {"Name": "n"}, "Datacenters": []}],
 }
 
 

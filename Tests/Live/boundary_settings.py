@@ -37,7 +37,7 @@ TEXT_SETTINGS = {
     "auditFile": PATHS,
     **dict.fromkeys(words("auditFileMode requestLimitsMode"), TEXTS),
     **dict.fromkeys(words("aclDefaultPolicy aclInitialManagementToken"), TEXTS),
-    **dict.fromkeys(words("aclDefaultToken aclDnsToken aclAgentToken aclAgentRecoveryToken aclDownPolicy"), TEXTS),
+    **dict.fromkeys(words("peerAgents aclDefaultToken aclDnsToken aclAgentToken aclAgentRecoveryToken aclDownPolicy"), TEXTS),
     **dict.fromkeys(words("dnsDomain dnsAltDomain dnsRecursorStrategy"), TEXTS),
     **dict.fromkeys(words("httpSocketUser httpSocketGroup httpSocketMode"), TEXTS + digits()),
     **dict.fromkeys(words("nodeMeta taggedAddresses"), TEXTS + framed("a:{}")),
