@@ -29,9 +29,7 @@ extension StateView {
         case .check(let node, let id), .checkRemoval(let node, let id):
             guard let found = try check(node: node, id: id)?.definition else { return nil }
             if found.serviceID.bytes.isEmpty { return AccessRight(.node, .write, on: found.node) }
-            // A check keeps the name that its service had when the check was written.
-            let owner = try service(node: node, id: found.serviceID)?.definition.name
-            return AccessRight(.service, .write, on: owner ?? found.serviceName)
+            return AccessRight(.service, .write, on: found.serviceName)
         case .node(let name, let index):
             if let found = try node(name), index == 0 || index == found.modifyIndex { return nil }
             return AccessRight(.node, .write, on: name)
