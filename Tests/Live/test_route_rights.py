@@ -82,6 +82,7 @@ DECIDED = [
     *each("PUT DELETE", f"acl/token/{UNKNOWN} acl/policy/{UNKNOWN} acl/role/{UNKNOWN} acl/binding-rule/{UNKNOWN} "
           "acl/auth-method/x", "acl - write"),
     *each("POST", "acl/rules/translate", "acl - write"),
+    ("POST", f"internal/acl/explain?accessor={UNKNOWN}", [], ["acl - read"]),
 ]
 # Allowed with either right.
 EITHER = [("PUT", DEREGISTER, {"Node": "host", name: value}, ["service web write", "node host write"])

@@ -81,6 +81,8 @@ class ACLGenerator:
         self.pick = self.dice.choice
         self.service_levels: dict[tuple[str, str], str] = {}
         self.lone_policies = 0
+        # Consul 1.8.7 merges two identities of a service by changing the first in its cache of roles. So they agree.
+        self.identity_scopes = {name: self.pick([[], [], ["dc1"], ["dc2"]]) for name in IDENTITIES}
 
     def steps(self, count: int) -> list[Step]:
         steps = [TokenStep("DEFAULT", self.pick(["deny", "deny", "allow"])), *self.beginning()]
@@ -159,8 +161,8 @@ class ACLGenerator:
     def links(self) -> dict:
         links: dict = {"Policies": [self.link("policy", name) for name in self.several(POLICIES, 4)]}
         if self.often(0.25):
-            links["ServiceIdentities"] = [
-                {"ServiceName": self.pick(IDENTITIES), "Datacenters": self.pick([[], [], ["dc1"], ["dc2"]])}]
+            name = self.pick(IDENTITIES)
+            links["ServiceIdentities"] = [{"ServiceName": name, "Datacenters": self.identity_scopes[name]}]
         if self.often(0.25):
             links["NodeIdentities"] = [
                 {"NodeName": self.pick([*NODES, SERVER_NODE]), "Datacenter": self.pick(["dc1", "dc1", "dc2"])}]
@@ -241,7 +243,7 @@ class ACLGenerator:
 
     def check(self, node: str, service: str) -> dict:
         return {"Node": node, "CheckID": f"check-{service}", "Name": "check", "ServiceID": service,
-                "Status": self.pick(["passing", "passing", "critical"])}
+                "ServiceName": service, "Status": self.pick(["passing", "passing", "critical"])}
 
     def registration(self, node: str, service: str) -> dict:
         return {"Node": node, "Address": "10.0.0.1", "Service": self.instance(service),

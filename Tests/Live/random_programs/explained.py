@@ -50,7 +50,7 @@ EXPLANATIONS = [
                 r".*\.Type", '""', '"ttl"'),
     # Versions after 1.8.7.
     Explanation(HTTP, "404 with the reason for an agent's unknown service or check ID", r"(GET|PUT) /v1/agent/",
-                "status", r"(500|403|404) .*", r"404 (Unknown (service|check) ID|ServiceID) .*"),
+                "status", r"(500|403|404) .*", r"404 (Unknown (service|check) ID|ServiceID|No service registered) .*"),
     Explanation(HTTP, "secrets in the list of tokens", r"GET /v1/acl/tokens", r".*\.SecretID", re.escape(ABSENT)),
     Explanation(HTTP, "404 for a policy that does not exist", r"GET /v1/acl/policy/", "status",
                 "403 ACL not found", "404 .*"),
@@ -63,6 +63,9 @@ EXPLANATIONS = [
                 r"Services\.\*", RENAMED_OR_ABSENT, RENAMED_OR_ABSENT),
     Explanation(HTTP, "a registration that changes nothing, without the right", r"PUT /v1/catalog/register", "status",
                 "200 true\n?", "403 .*", diverges=True),
+    Explanation(HTTP, "a transaction changes a service or check by its ID",
+                r'PUT /v1/txn .*"(Service|Check)": \{"Verb": "(set|delete)"', "status", "200 .*",
+                "409 .*lacks permission 'service:write'.*", diverges=True),
 ]
 
 
