@@ -4,6 +4,8 @@ package import ZooKeeperAuth
 /// Which identities clients can prove by SASL and certificates, and which they must.
 package struct AuthenticationRules: Sendable {
     package var sasl = SASLPolicy()
+    /// Whether a port asks clients for certificates.
+    package var takesCertificates = false
     /// `zookeeper.superUser`.
     package var saslSuperUsers: Set<String> = []
     /// `X509AuthenticationProvider.superUser`.

@@ -33,7 +33,8 @@ enum AuthenticationSettings {
         }
         let hasTLS =
             settings.port(.zookeeperSecurePort) != nil || settings.bool(.zookeeperPortUnification)
-        guard !hasTLS || settings.text(.zookeeperClientAuth) != "need" else { return rules }
+        rules.takesCertificates = hasTLS && settings.text(.zookeeperClientAuth) == "need"
+        if rules.takesCertificates { return rules }
         let wanted = "a ZooKeeper port with TLS and client certificates with it"
         if required.contains("x509") { throw .value(.zookeeperRequireAuth, "x509", wanted: wanted) }
         if !subject.isEmpty { throw .value(.certificateSuperUser, subject, wanted: wanted) }

@@ -50,6 +50,19 @@ struct ClientAuthentication {
         }
     }
 
+    /// The access list for a command: empty, which is invalid, if it names a scheme that nobody can
+    /// prove here. The state machine knows no settings.
+    func provable(_ list: [ACLEntry]) -> [ACLEntry] {
+        let isProvable = list.allSatisfy { entry in
+            switch entry.identity.scheme {
+            case "sasl": rules.sasl.isOn
+            case "x509": rules.takesCertificates
+            default: true
+            }
+        }
+        return isProvable ? list : []
+    }
+
     /// A server without SASL responds with a null token.
     mutating func sasl(token: [UInt8], random: () -> UInt64) -> SASLResult {
         guard rules.sasl.isOn else { return .reply(nil) }

@@ -62,7 +62,9 @@ extension ZooKeeperConnection {
     private func create(_ opcode: Opcode, _ body: RawSpan) throws(JuteError) -> [UInt8] {
         var reader = JuteReader(body)
         let record = try CreateRecord(&reader, hasTimeToLive: opcode == .createTTL)
-        let acl = record.isOpen ? ACLCodec.open : ACLCodec.encode(try record.decodedACL())
+        let acl =
+            record.isOpen
+            ? ACLCodec.open : ACLCodec.encode(authentication.provable(try record.decodedACL()))
         return ZnodeEncoder.create(
             session.header,
             identities: authentication.identities,
@@ -102,7 +104,7 @@ extension ZooKeeperConnection {
         let record = try SetACLRecord(&reader)
         let operation = SetACLOperation(
             path: ByteString(copying: record.path),
-            acl: record.acl,
+            acl: authentication.provable(record.acl),
             version: record.version
         )
         return Command.setACL(operation, authentication.identities).encode(session.header)
@@ -111,9 +113,13 @@ extension ZooKeeperConnection {
     private func multi(_ xid: Int32, _ body: RawSpan) throws(JuteError) -> FrameResult {
         var reader = JuteReader(body)
         guard let record = try MultiRecord(&reader) else { return refuse(xid, .marshallingError) }
-        let payload = Command.multi(record.operations, authentication.identities).encode(
-            session.header
-        )
+        var operations = record.operations
+        for index in operations.indices {
+            guard case .create(var create) = operations[index] else { continue }
+            create.acl = authentication.provable(create.acl)
+            operations[index] = .create(create)
+        }
+        let payload = Command.multi(operations, authentication.identities).encode(session.header)
         submit(payload, xid: xid, .multi, detail: .steps(record.opcodes))
         return .handled
     }
