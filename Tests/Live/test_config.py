@@ -88,3 +88,16 @@ def test_check_reads_the_certificates(tmp_path: Path):
     files = ["--tls-cert", tmp_path / "n1.pem", "--tls-key", tmp_path / "n1-key.pem"]
     done = config("check", *map(str, flags + files))
     assert done.returncode == 0 and "warning" in done.stderr, done
+
+
+def test_check_warns_of_an_open_http_port_beside_authenticated_znodes():
+    def warns(*flags: str, **variables: str) -> bool:
+        done = config("check", "--bind", "0.0.0.0", *flags, **variables)
+        assert done.returncode == 0, done.stderr
+        return "can read all znodes" in done.stdout + done.stderr
+
+    assert not warns()
+    assert warns(ROOST_SASL_USERS="kafka:secret")
+    assert warns("--zookeeper-require-auth", "digest")
+    assert not warns("--acl-enabled=true", ROOST_SASL_USERS="kafka:secret")
+    assert not warns("--http-bind", "127.0.0.1", ROOST_SASL_USERS="kafka:secret")

@@ -5,6 +5,8 @@ import PeerTransport
 import RaftStore
 package import Settings
 import TransportSecurity
+import ZooKeeperAuth
+import ZooKeeperServer
 
 extension ServerConfiguration {
     /// The effective value of a setting that means "automatic"; nil for others.
@@ -27,7 +29,7 @@ extension ServerConfiguration {
     package var warnings: [String] {
         guard role == .server else { return commonWarnings + agentWarnings }
         return commonWarnings + roleWarnings + reachWarnings + peerPortWarnings
-            + addressSpaceWarnings
+            + znodeWarnings + addressSpaceWarnings
     }
 
     private var agentWarnings: [String] {
@@ -80,6 +82,21 @@ extension ServerConfiguration {
             "the peer port is open: anyone who reaches it can read and change everything"
                 + (access.isEnabled ? ", whatever the ACLs say" : "")
                 + "; \(advice); see Security.md"
+        ]
+    }
+
+    /// A snapshot has every znode, and only Consul's ACLs guard it.
+    private var znodeWarnings: [String] {
+        let rules = authentication.rules
+        let authenticates =
+            rules.sasl.isOn || !rules.requiredSchemes.isEmpty || rules.certificateSuperUser != nil
+        guard authenticates, !access.isEnabled, httpPort != nil,
+            !Self.isLoopback(clientAddresses.http)
+        else { return [] }
+        return [
+            "ZooKeeper's clients authenticate, but anyone who reaches the HTTP port can read all "
+                + "znodes in a snapshot; set \(Setting.aclEnabled.flag), or "
+                + "\(Setting.httpBind.flag) 127.0.0.1"
         ]
     }
 
