@@ -75,6 +75,8 @@ import VirtualReplica
         #expect(try status() == 3)
         try registerAgent()
         #expect(try status() == 1)
+        #expect(try client.ask("PUT", "\(path)?prune").status == 409)
+        try registerAgent(.critical)
         #expect(try client.ask("PUT", "\(path)?prune").status == 200)
         #expect(try status() == nil)
     }

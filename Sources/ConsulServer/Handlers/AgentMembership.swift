@@ -62,8 +62,8 @@ enum AgentMembership {
     }
 
     /// /v1/agent/force-leave: takes an agent out of the catalog with all that it has, and with
-    /// `?prune` off the list of members too. One that is alive registers its node anew. A server is
-    /// removed from the cluster, if it is dead. An agent that leaves removes only its own node.
+    /// `?prune` off the list of members too. A server is removed from the cluster. Either must be
+    /// dead, but for an agent that leaves, which removes only its own node.
     static func forceLeave(
         _ request: Request,
         on loop: ConsulLoop
@@ -85,17 +85,31 @@ enum AgentMembership {
             if isAlive { return .respond(.text(409, "\(server.node) is a server and alive")) }
             return .operate(AdminRequest(.remove, member: server.node.text))
         }
+        let health = try loop.replica.read { view throws(StateError) in
+            try view.check(node: name, id: AgentHandler.ownCheck)
+        }
+        var conditions: [TransactionOperation] = []
+        if let claim {
+            if standing == .own { conditions = [claim.condition] }
+        } else if let health, health.definition.ttlMilliseconds > 0 {
+            // Not Consul's 200: an agent of 0.6.0 leaves so, and deregisters if that fails.
+            guard health.definition.status == .critical else {
+                let advice = "stop it and wait until it has failed, or run consul leave there"
+                return .respond(.text(409, "\(name) is an agent and alive: \(advice)"))
+            }
+            // Fails if the agent is back by the time that the entry is applied.
+            conditions = [.check(.deleteIfUnchanged, health.definition, index: health.modifyIndex)]
+        }
         let isPruned = request.parameters.has("prune")
         let time = loop.replica.clock.wall()
         let operations = try loop.replica.read { view throws(StateError) in
             try departure(of: name, isPruned: isPruned, at: time, places: places, in: view)
         }
-        guard var operations else {
+        guard let operations else {
             return .respond(.text(500, "agent: No node found with name '\(name)'"))
         }
         if operations.isEmpty { return .respond(.empty(200)) }
-        if let claim, standing == .own { operations.insert(claim.condition, at: 0) }
-        let command = Transaction(operations)
+        let command = Transaction(conditions + operations)
         return .propose([command.encode(request.definitionHeader(loop))], .agentWrite)
     }
 
