@@ -8,6 +8,7 @@ package struct AgentIdentity {
     /// A server's; nil for an agent.
     package var peerPort: Int?
     package var hasACLs = false
+    package var persistsTokens = false
     package var hasOneServer = false
     /// -1: off.
     package var httpPort = -1
@@ -93,6 +94,7 @@ extension AgentStore {
     /// Nomad's fingerprint reads those about the service mesh, gRPC and DNS.
     private func writeSettings(of own: AgentIdentity, to json: inout JSONWriter) {
         let dns = own.dnsAddresses.split(separator: ",")
+        json.member("ACLEnableTokenPersistence", own.persistsTokens)
         json.member("ACLsEnabled", own.hasACLs)
         json.member("AdvertiseAddrLAN", own.node.address)
         json.member("BindAddr", own.node.address)

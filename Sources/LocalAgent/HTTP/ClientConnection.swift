@@ -41,6 +41,8 @@ final class ClientConnection: ChannelInboundHandler {
     private var receivingSince: Int64?
     private var stalledSince: Int64?
     private var local: LocalExchange?
+    /// The read that is being passed on.
+    private var passedRead: ClientRequest?
 
     init(_ agent: AgentLoop) {
         self.agent = agent
@@ -228,6 +230,7 @@ final class ClientConnection: ChannelInboundHandler {
             self?.received(event)
         }
         phase = .passing(exchange)
+        passedRead = request.isRead && request.isWhole ? request : nil
         if let read = SharedRead(request.head, forwarded: sent.head, limits: limits.http) {
             return exchange.start(as: read)
         }
@@ -252,6 +255,7 @@ final class ClientConnection: ChannelInboundHandler {
         switch event {
         case .head(let fields, let framing, let bytes):
             agent.poller.responseBegan()
+            if framing.status == 500, serveInstead(of: exchange) { return }
             if let head { begin(fields, framing, bytes: bytes, for: head) }
         case .body(let piece):
             guard piece.isContent || !style.dropsChunks else { return }
@@ -269,10 +273,22 @@ final class ClientConnection: ChannelInboundHandler {
             agent.counts.failed += 1
             context.close(promise: nil)
         case .failed(let error, isBegun: false):
+            if serveInstead(of: exchange) { return }
             agent.counts.failed += 1
             respond(.text(500, "\(error)"), closes: !reader.hasEnded)
             process()
         }
+    }
+
+    /// - Returns: false unless the agent has an answer of its own to what the servers failed at.
+    private func serveInstead(of exchange: PassedRequest) -> Bool {
+        guard let request = passedRead.take(),
+            case .agent(let own, let token) = Destination(of: request, isUnanswered: true)
+        else { return false }
+        exchange.cancel()
+        serve(own, token: token, content: request.content, audit: beginAudit(request, as: own))
+        process()
+        return true
     }
 
     private func begin(
@@ -339,7 +355,7 @@ final class ClientConnection: ChannelInboundHandler {
     /// The response is complete: the next request may follow.
     private func finish(closes: Bool) {
         guard let context else { return }
-        head = nil
+        (head, passedRead) = (nil, nil)
         guard closes || isLast else {
             context.flush()
             phase = .receiving

@@ -13,7 +13,8 @@ enum Destination {
     private static let word = Array("agent".utf8)
     private static let escape = Array("%".utf8)
 
-    init(of request: ClientRequest) {
+    /// - Parameter isUnanswered: whether the servers have failed to answer it.
+    init(of request: ClientRequest, isUnanswered: Bool = false) {
         let head = request.head
         // Most requests are for servers, and need no parsing here.
         guard
@@ -26,7 +27,9 @@ enum Destination {
             return
         }
         switch AgentRoute.match(path) {
-        case .found(let route, _) where !route.isServedByAgents: self = .server
+        case .found(let route, _)
+        where !route.isServedByAgents && !(isUnanswered && route == .members):
+            self = .server
         case .found(let route, let suffix):
             let own = AgentRequest(
                 route: route,

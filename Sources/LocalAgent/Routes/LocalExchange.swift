@@ -91,7 +91,7 @@ final class LocalExchange {
             case .wait(let service, let hash, let options):
                 wait(for: service.definition.id, hash: hash, options: options)
             case .change(let change): perform(localChange(change))
-            case .operate(let operation): perform(operation)
+            case .operate(let operation): perform(operation, for: caller)
             }
         }
     }
@@ -148,7 +148,7 @@ final class LocalExchange {
 
     // MARK: The process
 
-    private func perform(_ operation: AgentOperation) {
+    private func perform(_ operation: AgentOperation, for caller: AgentCaller) {
         switch operation {
         case .metrics(let asPrometheus): finish(metrics(asPrometheus: asPrometheus))
         case .reload: reload()
@@ -161,8 +161,23 @@ final class LocalExchange {
                 return finish(.text(404, "Token \(Strconv.quoted(name)) is unknown"))
             }
             perform(LocalChange.setToken(kind, secret: secret))
-        case .members, .forceLeave: preconditionFailure("it is passed on to a server")
+        case .members(let isWAN, let filter):
+            finish(ownMember(isWAN: isWAN, filter: filter, for: caller))
+        case .forceLeave: preconditionFailure("it is passed on to a server")
         }
+    }
+
+    /// Without a server the agent knows only of itself, and it is no member of the WAN.
+    private func ownMember(isWAN: Bool, filter: Filter?, for caller: AgentCaller) -> AgentResponse {
+        let node = agent.node
+        let own = AgentMember(name: node.name, address: node.address, id: node.id)
+        let tags = MemberTags(
+            datacenter: store.datacenter,
+            hasACLs: agent.configuration.checksTokens,
+            hasOneServer: false
+        )
+        let members = isWAN ? [] : [own]
+        return tags.list(members, isWAN: isWAN, filter: filter, for: caller, limits: store.limits)
     }
 
     private func metrics(asPrometheus: Bool) -> AgentResponse {

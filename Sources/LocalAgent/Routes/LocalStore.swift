@@ -19,6 +19,7 @@ struct LocalStore: AgentStore {
     func identity() -> AgentIdentity {
         var identity = AgentIdentity(node: agent.node)
         identity.hasACLs = agent.configuration.checksTokens
+        identity.persistsTokens = agent.configuration.persistsTokens
         identity.httpPort = agent.httpPort
         identity.dnsAddresses = agent.dnsAddresses
         identity.statistics["consul"] = ["known_servers": "\(agent.pool.list.addresses.count)"]
