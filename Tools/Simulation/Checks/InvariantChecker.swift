@@ -11,6 +11,7 @@ final class InvariantChecker {
     /// The first violation; it ends the run.
     private(set) var violation: String?
     private(set) var newestCommitted = LogIndex.zero
+    private(set) var revocations = Revocations()
 
     private struct Mark: Equatable {
         var term: Term
@@ -95,6 +96,7 @@ final class InvariantChecker {
         }
         committed[entry.index] = mark
         run.tally.entries += 1
+        if run.settings.hasTokens, revocations.committed(entry) { run.tally.lateWrites += 1 }
         run.record(mark.hash)
         newestCommitted = max(newestCommitted, entry.index)
         if entry.kind == .configuration, entry.index > membershipIndex,

@@ -7,6 +7,7 @@ final class Clients {
     private var znodeClients: [ZnodeClient] = []
     private var owners: [EphemeralClient] = []
     private var lockers: [LockClient] = []
+    private var tokenClients: [TokenClient] = []
     var ephemerals = Ephemerals()
     var fences = FencingTokens()
     private var probes: [KeyProbe] = []
@@ -35,10 +36,15 @@ final class Clients {
             owners.append(EphemeralClient(self, run: run))
             lockers.append(LockClient(self, run: run))
         }
+        if run.settings.hasTokens {
+            let issuer = TokenClient(run: run)
+            tokenClients = [issuer] + (0..<3).map { _ in TokenClient(run: run, writingFor: issuer) }
+        }
         for client in keyClients { client.begin() }
         for client in znodeClients { client.begin() }
         for client in owners { client.begin() }
         for client in lockers { client.begin() }
+        for client in tokenClients { client.begin() }
     }
 
     /// After the faults, reads every register once more, on some node: acknowledged writes must be
@@ -64,6 +70,7 @@ final class Clients {
         for client in znodeClients { client.stop() }
         for client in owners { client.stop() }
         for client in lockers { client.stop() }
+        for client in tokenClients { client.stop() }
         for probe in probes { probe.stop() }
         for probe in znodeProbes { probe.stop() }
     }

@@ -70,6 +70,8 @@ package enum Mutant: String, CaseIterable, Sendable {
     case swapsEntries
     /// Expires a session although its client came back after the decision.
     case expiresReturned
+    /// Applies a write without deciding its right again.
+    case ignoresPermits
 
     // One node's state, which the nodes must find by comparing theirs: no other check looks.
     /// Applies an entry differently on one node.
@@ -189,8 +191,16 @@ package enum Mutant: String, CaseIterable, Sendable {
             settings.nodeCount = 3
             settings.raft.appendBytesMax = 1
             settings.faults = [.processCrash, .fullPartition, .slowWires]
+        case .ignoresPermits: Self.adjustForRevocations(&settings)
         default: adjustForDiskFaults(&settings)
         }
+    }
+
+    private static func adjustForRevocations(_ settings: inout TrialSettings) {
+        settings.hasTokens = true
+        settings.outdatedCount = 0
+        settings.faultyMicroseconds = 20_000_000
+        settings.faults = [.slowDisk, .slowWires, .fullPartition, .processCrash]
     }
 
     private func adjustForDiskFaults(_ settings: inout TrialSettings) {
@@ -379,9 +389,21 @@ package enum Mutant: String, CaseIterable, Sendable {
             for offset in batch.entries.indices {
                 batch.entries[offset].payload = decidedForAll(batch.entries[offset].payload)
             }
+        case .ignoresPermits:
+            for offset in batch.entries.indices where batch.entries[offset].kind == .normal {
+                batch.entries[offset].payload = withoutPermit(batch.entries[offset].payload)
+            }
         default: break
         }
         return [.apply(batch)]
+    }
+
+    private func withoutPermit(_ payload: [UInt8]) -> [UInt8] {
+        guard case (var header, let command)? = try? Command.decode(payload.rawSpan) else {
+            return payload
+        }
+        header.permit = nil
+        return command.encode(header)
     }
 
     /// An expiry without the connection that it was decided for; other commands unchanged.

@@ -48,16 +48,21 @@ final class FrontEnds {
         )
         let logger = Logger(label: "simulation") { _ in SwiftLogNoOpLogHandler() }
         let words = Words(seed: run.dice.word())
+        var consulSettings = ConsulSettings(
+            nodeName: "n\(host.id.rawValue)",
+            nodeID: "17c0d398-f9be-3eb2-0ba7-b2964032500\(host.id.rawValue)",
+            address: "10.0.0.\(host.id.rawValue)",
+            peerPort: 8300,
+            httpPort: 8500
+        )
+        if run.settings.hasTokens {
+            consulSettings.tokens.isEnabled = true
+            consulSettings.tokens.initialManagement = Revocations.management
+        }
         consul = ConsulLoop(
             port: port,
             eventLoop: eventLoop,
-            settings: ConsulSettings(
-                nodeName: "n\(host.id.rawValue)",
-                nodeID: "17c0d398-f9be-3eb2-0ba7-b2964032500\(host.id.rawValue)",
-                address: "10.0.0.\(host.id.rawValue)",
-                peerPort: 8300,
-                httpPort: 8500
-            ),
+            settings: consulSettings,
             logger: logger,
             random: { words.next() }
         )

@@ -51,6 +51,7 @@ package final class SimulationRun {
         dice = Dice(seed: seed)
         var settings = TrialSettings(dice, nodeCount: nodes)
         if hasAgents { settings.serveAgents() }
+        settings.hasTokens = requested == nil && !hasAgents && seed.isMultiple(of: 4)
         requested?.adjust(&settings)
         let mutant = isMutantIdle ? nil : requested
         mutant?.spoil(&settings)

@@ -34,6 +34,8 @@ package struct Tally: Sendable {
     package var sessions = 0
     package var ephemeralsSeen = 0
     package var locksSeen = 0
+    /// Entries with a token that an earlier entry had deleted.
+    package var lateWrites = 0
     /// By kind, in the order of `FaultKind`.
     package var faults = [Int](repeating: 0, count: FaultKind.allCases.count)
 
@@ -56,6 +58,7 @@ package struct Tally: Sendable {
         if sessions == 0 { names.append("sessions") }
         if ephemeralsSeen == 0 { names.append("ephemerals") }
         if locksSeen == 0 { names.append("locks") }
+        if lateWrites == 0 { names.append("writes of revoked tokens") }
         if watchEvents == 0 { names.append("watch events") }
         if installed == 0 { names.append("snapshots installed") }
         if joined == 0 { names.append("nodes joined") }
@@ -87,7 +90,7 @@ package struct Tally: Sendable {
             ("requests without answer", \.unanswered), ("histories", \.histories),
             ("histories undecided", \.undecided), ("watch events", \.watchEvents),
             ("sessions", \.sessions), ("ephemerals seen", \.ephemeralsSeen),
-            ("locks seen", \.locksSeen),
+            ("locks seen", \.locksSeen), ("writes of revoked tokens", \.lateWrites),
         ]
     }
 }

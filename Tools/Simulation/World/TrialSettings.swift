@@ -23,6 +23,8 @@ struct TrialSettings {
     var faults: [FaultKind]
     /// Nodes that begin with an older version.
     var outdatedCount = 0
+    /// Whether ACLs are on, with clients whose tokens are revoked.
+    var hasTokens = false
 
     init(_ dice: Dice, nodeCount: Int?) {
         self.nodeCount = nodeCount ?? (dice.chance(650) ? 3 : 5)
