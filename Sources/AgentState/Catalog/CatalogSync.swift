@@ -43,6 +43,8 @@ struct CatalogSync {
     var wasRefused = false
     /// The agent's token may not write the node. Registrants' tokens may write their entries.
     var skipsNode = false
+    /// What the catalog is known to say of each check, and of which of its registrations.
+    var listed: [ByteString: (registration: Int, status: CheckStatus)] = [:]
     /// The node is written even if a comparison finds no difference: that does not see all of it.
     var rewritesNode = false
     /// False from a long wait for the servers until their next success.
@@ -126,6 +128,10 @@ extension AgentMachine {
             else { return skipComparison(response) }
             sync.counts.comparisons += 1
             state.compare(with: rows, own: node, forgets: isDue(sync.doubtsUntil))
+            for (id, row) in rows.checks
+            where state.checks[id]?.definition.serviceID == row.serviceID {
+                noteListed(id, as: row.status)
+            }
             // Only a registration ends a refusal.
             if tenure.refusal != nil || sync.rewritesNode { state.isNodeInSync = false }
             if state.isNodeInSync { sendFirstHeartbeat() }
@@ -144,7 +150,14 @@ extension AgentMachine {
         sync.wasRefused = response.status != 403
     }
 
+    private mutating func noteListed(_ id: ByteString, as status: CheckStatus) {
+        guard let check = state.checks[id] else { return }
+        sync.listed[id] = (check.registration, status)
+    }
+
     private mutating func beginWriting() {
+        let listed = sync.listed.filter { state.checks[$0.key] != nil }
+        sync.listed = listed
         sync.activity = .ready
         (sync.comparesAt, sync.isHurried, sync.wasRefused, sync.skipsNode) = (
             nil, false, false, false
@@ -232,8 +245,9 @@ extension AgentMachine {
         guard phase == .running else { return }
         if write.subject == .node {
             log(tenure.registered(response))
-            if response.status == 200 { sync.rewritesNode = false }
             if NodeTenure.conflict(in: response) != nil { return awaitVacancy() }
+            if write.isReduced { return bareNodeWritten(response) }
+            if response.status == 200 { sync.rewritesNode = false }
         }
         // With ACLs, servers say so if there is nothing to remove.
         let isGone =
@@ -243,15 +257,65 @@ extension AgentMachine {
             sync.isResponsive = true
             log(.info, "catalog updated", ["what": write.text])
             state.settle(write)
+            for (id, status) in zip(write.checks, write.statuses) { noteListed(id, as: status) }
             delivered(write.subjects, revision: write.revision)
         } else if response.status == 403, write.subject.isRemoval, token(of: write) != tokens.own {
             // The registrant's token may have been deleted, as when its lease has ended.
             var again = write
             again.token = ""
             offer(again, after: 0)
+        } else if response.status == 403, let reduced = reduction(of: write) {
+            if case .check = write.subject {
+                logRefusal(of: write, status: 403, reason: response.text)
+            } else {
+                refused(write, response: response)
+            }
+            offer(reduced, after: 0)
         } else {
             refused(write, response: response)
         }
+    }
+
+    /// What the catalog must learn although the write's token is gone or lacks a right: that this
+    /// machine is alive, and that checks which it lists have got worse.
+    private func reduction(of write: CatalogWrite) -> CatalogWrite? {
+        if write.isReduced { return nil }
+        if write.subject == .node { return state.bareWrite(node) }
+        // A registration whose client still waits is taken back instead.
+        if replies.contains(where: { $0.undo?.subject == write.subject }) { return nil }
+        let failing = write.checks.compactMap { id -> CheckDefinition? in
+            guard let check = state.checks[id], let listed = sync.listed[id],
+                listed.registration == check.registration
+            else { return nil }
+            let status = check.definition.status
+            let isWorse =
+                status != listed.status && (status == .critical || listed.status == .passing)
+            return isWorse ? check.definition : nil
+        }
+        return state.write(failing: failing, node, token: tokens.own)
+    }
+
+    /// The node stays due, for its metadata. A 403 is usual: the catalog has the node already.
+    private mutating func bareNodeWritten(_ response: CatalogResponse) {
+        if response.status == 403 { return }
+        guard response.status == 200 else {
+            return failed("node: \(response.failureText)", response: response)
+        }
+        sync.counts.writes += 1
+        log(.warning, "registered the node without metadata; the agent token lacks node:write", [:])
+        // The node is new, which a comparison without a token cannot find out.
+        state.compare(with: CatalogRows(), own: node, forgets: false)
+        sync.listed = [:]
+        store([])
+    }
+
+    private mutating func logRefusal(of write: CatalogWrite, status: Int, reason: String) {
+        sync.counts.failures += 1
+        log(
+            .warning,
+            "catalog refused an update",
+            ["what": write.text, "status": "\(status)", "reason": reason]
+        )
     }
 
     private mutating func refused(_ write: CatalogWrite, response: CatalogResponse) {
@@ -259,12 +323,7 @@ extension AgentMachine {
         guard let status = response.status, !response.isOutage, status != 404, status != 409,
             write.subject != .node || status == 403
         else { return failed("\(write.text): \(response.failureText)", response: response) }
-        sync.counts.failures += 1
-        log(
-            .warning,
-            "catalog refused an update",
-            ["what": write.text, "status": "\(status)", "reason": response.text]
-        )
+        logRefusal(of: write, status: status, reason: response.text)
         // Trying an entry again soon does not help against a missing right.
         sync.wasRefused = sync.wasRefused || status != 403 || write.subject == .node
         guard write.subject != .node else { return sync.skipsNode = true }

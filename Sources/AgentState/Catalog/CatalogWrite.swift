@@ -30,6 +30,10 @@ struct CatalogWrite {
     var revision = 0
     /// The checks that it contains.
     var checks: [ByteString] = []
+    /// Their statuses, in the same order.
+    var statuses: [CheckStatus] = []
+    /// Whether it is the part of a refused write that needs fewer rights.
+    var isReduced = false
 
     var subjects: [Subject] { [subject] + checks.map { .check($0) } }
 
@@ -84,6 +88,33 @@ extension LocalState {
         return CatalogWrite(subject: .node, body: body.json)
     }
 
+    /// What the peer port takes without a token, if the catalog lacks the node.
+    func bareWrite(_ own: NodeDefinition) -> CatalogWrite {
+        var bare = own
+        (bare.taggedAddresses, bare.metadata) = (nil, nil)
+        var reduced = write(bare)
+        reduced.isReduced = true
+        return reduced
+    }
+
+    /// Nil if there are no checks.
+    func write(
+        failing checks: [CheckDefinition],
+        _ own: NodeDefinition,
+        token: ByteString
+    ) -> CatalogWrite? {
+        guard let first = checks.first else { return nil }
+        return CatalogWrite(
+            subject: .check(first.id),
+            body: RegistrationBody(node: own, checks: checks).json,
+            token: token,
+            revision: revision,
+            checks: checks.map(\.id),
+            statuses: checks.map(\.status),
+            isReduced: true
+        )
+    }
+
     /// The check by which the servers' leader notices that this node is silent: its TTL is renewed
     /// by heartbeats, and after a long silence the node is deregistered.
     static func liveness(of node: ByteString, _ limits: AgentStateLimits) -> CheckDefinition {
@@ -118,7 +149,8 @@ extension LocalState {
             body: RegistrationBody(node: own, service: service.definition, checks: due).json,
             token: service.token,
             isConfigured: service.isConfigured,
-            checks: due.map(\.id)
+            checks: due.map(\.id),
+            statuses: due.map(\.status)
         )
     }
 
@@ -128,7 +160,8 @@ extension LocalState {
             body: RegistrationBody(node: own, checks: [check.definition]).json,
             token: check.token,
             isConfigured: check.isConfigured,
-            checks: [check.definition.id]
+            checks: [check.definition.id],
+            statuses: [check.definition.status]
         )
     }
 

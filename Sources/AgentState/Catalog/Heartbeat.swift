@@ -67,7 +67,7 @@ extension AgentMachine {
                 "servers do not take heartbeats; this node will be critical",
                 ["response": response.failureText]
             )
-        case .register where state.isNodeInSync:
+        case .register where state.isNodeInSync || sync.skipsNode:
             log(.notice, "servers do not know this node; registering it", [:])
             (state.isNodeInSync, sync.rewritesNode) = (false, true)
             compare()

@@ -137,6 +137,7 @@ final class ConsulConnection: LoopClient {
         guard var request = incoming.request else { return respond(incoming.response) }
         request.body = incoming.body
         request.client = client.address
+        request.isFromPeerPort = policy.isOfPeerPort
         timing.record(request)
         if loop.watch.isOn { trace.record(request, isLocal: client.isLocal) }
         if let log = loop.settings.audit {

@@ -44,6 +44,8 @@ package final class HTTPPortPolicy: Sendable {
         self.writers = writers
     }
 
+    var isOfPeerPort: Bool { agents != nil }
+
     /// The same policy, for a node that is in this cluster.
     package func serving(_ cluster: ClusterGate) -> HTTPPortPolicy {
         HTTPPortPolicy(responseHeaders: responseHeaders, writers: writers, cluster: cluster)

@@ -23,7 +23,7 @@ enum CatalogHandler {
     /// and each check's service or node.
     /// As Consul's vetRegisterWithACL: with a service or check, a client may repeat the node as it
     /// is without the right to it. Unlike there, a check replaces another only with the right to
-    /// remove that.
+    /// remove that, and this right is enough for an agent to report that a check fails.
     static func registrationRequirement(
         _ body: RegisterBody,
         for request: Request,
@@ -46,6 +46,10 @@ enum CatalogHandler {
                 if id.bytes.isEmpty {
                     rights.append(.write(.node, node))
                 } else if id != command.service?.id {
+                    if leavesNode, try reportsFailure(check, in: view) {
+                        rights.append(.checkRemoval(node: node, id: check.id))
+                        continue
+                    }
                     rights.append(.service(node: node, id: id))
                     // A right that the client lacks so far is reported first.
                     if try view.service(node: node, id: id) == nil, !leavesNode,
@@ -59,6 +63,17 @@ enum CatalogHandler {
             }
             return .rights(rights)
         }
+    }
+
+    /// Whether the catalog has the check, and its new status is neither passing nor better.
+    private static func reportsFailure(
+        _ check: CheckDefinition,
+        in view: borrowing StateView
+    ) throws(StateError) -> Bool {
+        guard let old = try view.check(node: check.node, id: check.id)?.definition,
+            old.serviceID == check.serviceID
+        else { return false }
+        return check.status == .critical || check.status == .warning && old.status != .critical
     }
 
     private static func nodeRights(
@@ -75,7 +90,7 @@ enum CatalogHandler {
         return rights + [.node(node.name, unlessAt: old.modifyIndex)]
     }
 
-    private static func command(of body: RegisterBody, on loop: ConsulLoop) -> Register {
+    static func command(of body: RegisterBody, on loop: ConsulLoop) -> Register {
         var node = body.node
         node.datacenter = ByteString(loop.settings.datacenter)
         return Register(

@@ -27,6 +27,10 @@ extension NodeClaim {
         case .vacant(let removal):
             let takeover = Transaction(removal + [.node(.set, command.node, index: 0)] + writes)
             return .propose([takeover.encode(header)], .agentWrite)
+        case .absent where command.isBareAgent:
+            // It may have no right to a node that appears meanwhile (`LivenessWaiver`).
+            let creation = Transaction([.node(.setIfUnchanged, command.node, index: 0)] + writes)
+            return .propose([creation.encode(header)], .agentWrite)
         case .own, .absent, .anonymous:
             // The state machine refuses it if another agent has taken the name meanwhile.
             return .propose([command.encode(header)], .agentWrite)

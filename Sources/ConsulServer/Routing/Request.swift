@@ -47,6 +47,8 @@ struct Request {
     var cacheControl = ""
     var body: ByteBuffer?
     var client = ClientAddress.none
+    /// Whether the peer port has admitted the client, as an agent.
+    var isFromPeerPort = false
     /// Token from a header; `?token=` takes precedence.
     var headerToken = ""
     var accept = AcceptedFormats()

@@ -51,7 +51,8 @@ enum Routes {
     private static let catalog: [Route] = [
         // These two name their datacenter in the body.
         Route(["/v1/catalog/register"], methods: .put,
-            needs: .decoded(CatalogHandler.registrationRequirement),
+            needs: .unlessWaived(.decoded(CatalogHandler.registrationRequirement),
+                waiver: LivenessWaiver.ofRegistration),
             flags: [.writesDefinitions, .ignoresDatacenter], metric: .registrations,
             decode: CatalogHandler.decodeRegistration, handler: CatalogHandler.register),
         Route(["/v1/catalog/deregister"], methods: .put,
@@ -88,7 +89,8 @@ enum Routes {
 
     private static let membership: [Route] = [
         Route(["/v1/roost/agents/alive"], methods: .put,
-            needs: .lookedUp(AgentMembership.renewalRequirement),
+            needs: .unlessWaived(.lookedUp(AgentMembership.renewalRequirement),
+                waiver: LivenessWaiver.ofHeartbeat),
             flags: .local, handler: AgentMembership.renew),
         Route(["/v1/roost/agents/servers"], methods: .get, needs: .nothing,
             flags: [.local, .stateless], respond: ServerAddresses.list),

@@ -18,6 +18,12 @@ enum Need<Input>: Sendable {
     case lookedUp(@Sendable (Request, ConsulLoop) throws(StateError) -> Requirement)
     /// The right follows from the decoded request. The function must not act.
     case decoded(@Sendable (Input, Request, ConsulLoop) throws(StateError) -> Requirement)
+    /// That need, unless the request comes from the peer port and `waiver` returns rights for it:
+    /// those that it needs if the catalog changes before it is applied. The function must not act.
+    indirect case unlessWaived(
+        Need,
+        waiver: @Sendable (Input, Request, ConsulLoop) throws(StateError) -> [WriteRight]?
+    )
 
     func requirement(
         of input: Input,
@@ -35,6 +41,7 @@ enum Need<Input>: Sendable {
         case .rows(let resource): .rows(of: resource)
         case .lookedUp(let lookUp): try lookUp(request, loop)
         case .decoded(let derive): try derive(input, request, loop)
+        case .unlessWaived(let need, _): try need.requirement(of: input, for: request, on: loop)
         }
     }
 }

@@ -1,3 +1,4 @@
+import Bytes
 import Commands
 import ConsulACL
 import ConsulProtocol
@@ -26,6 +27,15 @@ enum TokenGate {
             return .respond(try response(toInvalid: request, error: error, on: loop))
         }
         guard checksToken else { return try handler(input, request, loop) }
+        if request.isFromPeerPort, case .unlessWaived(_, let waiver) = need,
+            let rights = try waiver(input, request, loop),
+            let anonymous = try Authorizer.resolve(secret: "", on: loop)
+        {
+            var request = request
+            request.authorizer = anonymous
+            request.authorizer?.permit = permit(for: rights, of: anonymous, on: loop)
+            return try handler(input, request, loop)
+        }
         guard let authorizer = try Authorizer.resolve(request, on: loop) else {
             return request.deny(with: denial(of: request, text: ErrorTexts.unknownToken), on: loop)
         }
@@ -38,16 +48,21 @@ enum TokenGate {
         if let refusal = try refusal(of: request, by: requirement, with: authorizer, on: loop) {
             return refusal
         }
-        if !isRead, loop.replica.status.level >= .three {
-            var scope = loop.rights.scope
-            scope.allowsByDefault = authorizer.rights.allowsByDefault
-            request.authorizer?.permit = WritePermit(
-                aclIndex: loop.rights.aclIndex,
-                scope: scope,
-                rights: requirement.rights
-            )
+        if !isRead {
+            request.authorizer?.permit = permit(for: requirement.rights, of: authorizer, on: loop)
         }
         return try handler(input, request, loop)
+    }
+
+    private static func permit(
+        for rights: [WriteRight],
+        of authorizer: Authorizer,
+        on loop: ConsulLoop
+    ) -> WritePermit? {
+        guard loop.replica.status.level >= .three else { return nil }
+        var scope = loop.rights.scope
+        scope.allowsByDefault = authorizer.rights.allowsByDefault
+        return WritePermit(aclIndex: loop.rights.aclIndex, scope: scope, rights: rights)
     }
 
     private static func refusal(
