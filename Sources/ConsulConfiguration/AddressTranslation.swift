@@ -95,10 +95,20 @@ extension SettingTranslation {
         let gossipPort = keys.integer("ports.serf_lan") ?? 8301
         let peerPort = keys.integer("ports.server") ?? 8300
         if Address(ByteString(text)) == nil, let given = HostPort(text) {
-            let port = given.port == gossipPort || role == .agent ? peerPort : given.port
+            let ofServer = given.port == gossipPort ? peerPort : given.port
+            let port = role == .agent ? agentsPeerPort(gossipPort: given.port) : ofServer
             return HostPort(host: given.host, port: port).text
         }
         let host = text.filter { $0 != "[" && $0 != "]" }
-        return HostPort(host: host, port: peerPort).text
+        let port = role == .agent ? agentsPeerPort(gossipPort: gossipPort) : peerPort
+        return HostPort(host: host, port: port).text
+    }
+
+    /// Consul's clients learn a server's port by gossip, so their files seldom have it. It is
+    /// usually the one below; the agent tries 8300 next.
+    private func agentsPeerPort(gossipPort: Int) -> Int {
+        if let port = keys.integer("ports.server") { return port }
+        let isUsual = (8300...8302).contains(gossipPort) || !(2...65_535).contains(gossipPort)
+        return isUsual ? 8300 : gossipPort - 1
     }
 }

@@ -35,8 +35,10 @@ package struct AgentConfiguration: Sendable {
     package var datacenter = "dc1"
     /// Whether servers of another datacenter are refused: true if one was given.
     package var requiresDatacenter = false
-    /// See `ServerAddresses`. Others are learned from the catalog.
+    /// See `ServerAddresses`. `ServerDiscovery` learns the others.
     package var servers: [HostPort]
+    /// Whether `servers` are from Consul's `retry_join`, so that their peer ports are guesses.
+    package var hasGossipAddresses = false
     package var serverPeerPort = ServerAddresses.peerPort
     /// Only warned of: agents of 0.6.0 passed DNS queries to them.
     package var dnsServers: [HostPort] = []

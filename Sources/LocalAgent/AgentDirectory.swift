@@ -9,6 +9,7 @@ import Disk
 /// LOCK             held while an agent runs, as by a server in its own directory
 /// owned.json       see `OwnedEntries`
 /// acl-tokens.json  see `AgentTokens`
+/// servers.json     see `ServerDiscovery`
 /// services/, checks/, checks/state/: see `FileChange`
 /// ```
 final class AgentDirectory: Sendable {

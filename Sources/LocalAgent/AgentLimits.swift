@@ -22,6 +22,9 @@ package struct AgentLimits: Sendable {
     package var probeMilliseconds: Int64 = 60_000
     /// How often an agent that uses another server than its own asks that one.
     package var returnMilliseconds: Int64 = 10_000
+    /// The least time between two requests for the list of servers, and how many it may name.
+    package var discoveryMilliseconds: Int64 = 5_000
+    package var learnedServersMax = 256
     /// Open streams of a connection; further ones get another. The end of a stream takes
     /// swift-nio-http2 time in proportion to their number, here and on the server.
     package var streamsPerConnectionMax = 2_048

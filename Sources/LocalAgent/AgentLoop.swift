@@ -83,6 +83,20 @@ final class AgentLoop {
         sweepLater()
     }
 
+    /// Takes over the servers of the last run, and stores those that are learned from now on.
+    func rememberServers(from contents: [UInt8]?) {
+        if let contents { pool.discovery.restore(from: contents) }
+        pool.discovery.store = { [files, logger, eventLoop] contents, done in
+            let done = NIOLoopBound(done, eventLoop: eventLoop)
+            files.write([FileChange(path: ServerRoster.path, contents: contents)]) { failures in
+                for reason in failures.values {
+                    logger.warning("failed to store the servers", metadata: ["error": "\(reason)"])
+                }
+                eventLoop.execute { done.value(failures.isEmpty) }
+            }
+        }
+    }
+
     /// Drains the clients: each is closed after its pending response.
     func retire() { for client in Array(clients.values) { client.retire() } }
 
@@ -158,9 +172,7 @@ final class AgentLoop {
     /// Takes in the servers that the catalog lists.
     /// - Parameter records: the response of /v1/catalog/service/consul.
     func learn(_ records: [JSONValue]) {
-        let hosts = records.compactMap { ServerRecord($0)?.host }
-        let port = configuration.servers.first?.port ?? ServerAddresses.plainPort
-        pool.list.learn(hosts.map { HostPort(host: $0, port: port) })
+        pool.discovery.learn(catalogHosts: records.compactMap { ServerRecord($0)?.host })
     }
 
     /// A request of the agent itself, with its token.

@@ -110,7 +110,13 @@ package struct MachineAgent: Sendable {
         var resolved = self.configuration
         await resolved.dns?.recursors.resolveNames(logger: logger)
         let (configuration, logger) = (resolved, self.logger)
-        let agent = try await loop.submit {
+        var servers: [UInt8]?
+        do throws(DiskError) {
+            servers = try FileSystem.contents("\(directory.path)/\(ServerRoster.path)")
+        } catch {
+            logger.warning("failed to read the stored servers", metadata: ["error": "\(error)"])
+        }
+        let agent = try await loop.submit { [servers] in
             let agent = AgentLoop(
                 configuration,
                 nodeID: configuration.nodeID.map { ByteString($0.text) } ?? directory.nodeID,
@@ -119,6 +125,7 @@ package struct MachineAgent: Sendable {
                 logger: logger,
                 control: control
             )
+            agent.rememberServers(from: servers)
             return NIOLoopBound(agent, eventLoop: loop)
         }.get()
         let runner = CheckRunner(settings: runnerSettings, logger: logger) { check, result in

@@ -95,6 +95,10 @@ private final class KeyFailureHandler: ChannelInboundHandler, RemovableChannelHa
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
         guard TLSErrorText.isOne(error) else { return context.fireErrorCaught(error) }
+        guard !["EOF during", "uncleanShutdown"].contains(where: { "\(error)".contains($0) }) else {
+            let text = "server closed the connection; it may be starting, have no key, or take no "
+            return context.fireErrorCaught(TLSFailure(description: text + "agents at this port"))
+        }
         let text = "server did not accept the key; give it and this agent the same encrypt"
         context.fireErrorCaught(TLSFailure(description: text + " or --peer-key"))
     }

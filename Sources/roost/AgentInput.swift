@@ -33,6 +33,7 @@ extension AgentConfiguration {
             )
         )
         serverPeerPort = peerPort
+        if let named, case .consul = settings.entry(named).source { hasGossipAddresses = true }
         self.security = tls
         peerSecurity = try PeerPortDialler.make(for: common, tls: tls)
         checkTLS = common.security.ofChecks

@@ -43,6 +43,11 @@ package struct FileChange: Equatable, Sendable {
         self.isDurable = isDurable
     }
 
+    /// A file beside the state, at the top of the directory.
+    package init(path: String, contents: [UInt8]) {
+        self.init(.top, path: path, contents: contents)
+    }
+
     init(_ service: LocalService) {
         var json = JSONWriter()
         json.beginObject()

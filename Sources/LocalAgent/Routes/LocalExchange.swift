@@ -212,8 +212,8 @@ final class LocalExchange {
         guard let address = ServerAddresses.parse(text, port: port) else {
             return finish(.text(500, "invalid address \(Strconv.quoted(text))"))
         }
-        agent.pool.join(address) { [self] hasResponded in
-            finish(hasResponded ? .empty(200) : .text(500, "no response from \(address.text)"))
+        agent.pool.join(address) { [self] failure in
+            finish(failure.map { .text(500, $0) } ?? .empty(200))
         }
     }
 }

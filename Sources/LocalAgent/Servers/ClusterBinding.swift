@@ -4,8 +4,8 @@ import ConsulProtocol
 /// Which cluster the agent belongs to, and which servers are not of it.
 ///
 /// The agent takes the cluster of the first server in its datacenter that responds, and names it in
-/// every request (`ClusterTag`). It is kept in memory only, so that a restart follows a cluster
-/// that was restored or rebuilt.
+/// every request (`ClusterTag`). A restart takes any cluster at a configured address, so that it
+/// follows one that was restored or rebuilt.
 struct ClusterBinding {
     /// What a server says of itself when it refuses a request's tag.
     struct Refusal {
@@ -39,6 +39,8 @@ struct ClusterBinding {
     /// The same as a line of HTTP/1, with its end.
     private(set) var headerLine = Self.line(ClusterTag.absent)
     private var mismatches: [HostPort: Mismatch] = [:]
+    /// Servers that are only remembered from the last run, and the cluster that they were in.
+    private var remembered: [HostPort: ClusterTag] = [:]
 
     /// - Parameter datacenter: the one that servers must be in; nil: any.
     init(datacenter: String?) {
@@ -49,9 +51,17 @@ struct ClusterBinding {
         Array("\(ClusterTag.header): \(tag)\r\n".utf8)
     }
 
+    /// These servers cannot give the agent another cluster: their addresses may have been reused.
+    mutating func expect(_ cluster: ClusterTag, at servers: [HostPort]) {
+        for server in servers { remembered[server] = cluster }
+    }
+
+    /// Why the server is not used; nil: nothing is known against it.
+    func mismatch(at server: HostPort) -> Mismatch? { mismatches[server] }
+
     /// A server has refused a request without executing it.
     mutating func handle(_ refusal: Refusal, from server: HostPort) -> Action {
-        if let mismatch = mismatch(of: refusal) {
+        if let mismatch = mismatch(of: refusal, from: server) {
             let before = mismatches.updateValue(mismatch, forKey: server)
             return .avoid(mismatch, isNews: before != mismatch)
         }
@@ -65,9 +75,12 @@ struct ClusterBinding {
         return .resend(isNews: true)
     }
 
-    private func mismatch(of refusal: Refusal) -> Mismatch? {
+    private func mismatch(of refusal: Refusal, from server: HostPort) -> Mismatch? {
         guard let offered = refusal.cluster else { return .noCluster }
         guard let cluster else {
+            if let former = remembered[server], former != offered, !former.precedes(offered) {
+                return .otherCluster(offered)
+            }
             // Consul ignores the case of a datacenter's name.
             let isOwn = datacenter.map { $0.lowercased() == refusal.datacenter.lowercased() }
             return isOwn == false ? .otherDatacenter(refusal.datacenter) : nil

@@ -26,6 +26,9 @@ struct ServerDialler {
     var security: ServerSecurity?
     var peerSecurity: PeerPortDialler?
     private let configuration: AgentConfiguration
+    /// The peer addresses that servers have listed, and the list.
+    private var learned: [HostPort] = []
+    private var roster = ServerRoster(peers: [])
 
     init(_ configuration: AgentConfiguration) {
         security = configuration.security
@@ -33,20 +36,56 @@ struct ServerDialler {
         self.configuration = configuration
     }
 
+    private var usual: Int {
+        security == nil ? ServerAddresses.plainPort : ServerAddresses.securePort
+    }
+
+    mutating func use(_ learned: [HostPort], of roster: ServerRoster) {
+        (self.learned, self.roster) = (learned, roster)
+    }
+
     /// In the order in which they are tried. Servers of 0.6.0 take agents at the HTTP port alone,
     /// and those with Consul's default `client_addr` at the peer port alone.
     func ports(of server: HostPort) -> [ServerPort] {
-        let usual = security == nil ? ServerAddresses.plainPort : ServerAddresses.securePort
         let peer = configuration.serverPeerPort
         let all =
             switch server.port {
+            case _ where learned.contains(server): ports(ofLearned: server)
             case peer, ServerAddresses.peerPort: peerPorts(server.port) + [.http(usual)]
             case usual: [.http(usual)] + peerPorts(peer)
+            case _ where isFromRetryJoin(server):
+                peerPorts(server.port) + peerPorts(peer) + [.http(usual)]
             default: [.http(server.port)] + peerPorts(server.port)
             }
         return all.filter {
             !configuration.isOwnAddress(HostPort(host: server.host, port: $0.number))
         }
+    }
+
+    /// The kind of port goes first that does for the first configured server.
+    private func ports(ofLearned server: HostPort) -> [ServerPort] {
+        let http = roster.httpPort(of: server).map { [ServerPort.http($0)] } ?? []
+        guard let first = configuration.servers.first, !learned.contains(first),
+            case .http? = ports(of: first).first
+        else { return peerPorts(server.port) + http }
+        return http + peerPorts(server.port)
+    }
+
+    private func isFromRetryJoin(_ server: HostPort) -> Bool {
+        configuration.hasGossipAddresses && configuration.servers.contains(server)
+    }
+
+    /// The peer address in Consul's layout, if this may be an address of its gossip.
+    func belowGossip(_ address: HostPort) -> HostPort? {
+        let known = [1, usual, configuration.serverPeerPort, ServerAddresses.peerPort]
+        if known.contains(address.port) { return nil }
+        return HostPort(host: address.host, port: address.port - 1)
+    }
+
+    /// For a server at which no port is open.
+    func advice(about server: HostPort) -> String? {
+        guard isFromRetryJoin(server) else { return nil }
+        return "if the server runs with another ports.server, set that on this agent too"
     }
 
     /// Whether a connection has reached this agent's own port, by another address of its machine.

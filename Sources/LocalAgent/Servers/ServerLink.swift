@@ -30,6 +30,7 @@ final class ServerLink {
         var probe: ProtocolProbe?
         var timers: [Scheduled<Void>] = []
         var isSlow = false
+        var hasConnected = false
     }
 
     init(to server: HostPort, pool: ServerPool) {
@@ -114,6 +115,7 @@ final class ServerLink {
         pool.connected(from: channel.localAddress?.ipAddress)
         let probe = ProtocolProbe(channel, of: self) { [self] in handle($0, at: port) }
         opening?.probe = probe
+        opening?.hasConnected = true
         opening?.timers = [
             pool.after(pool.limits.connectMilliseconds) { [self] in becameSlow() },
             pool.after(pool.limits.openingMilliseconds) {
@@ -165,6 +167,9 @@ final class ServerLink {
     }
 
     private func failOpening() {
+        if opening?.hasConnected == false, let advice = pool.dialler.advice(about: server) {
+            opening?.reasons.append(advice)
+        }
         if shared == nil { pool.failed(server, reason: reasons) }
         (opening, plainPort) = (nil, nil)
         serveWithoutNewConnection()

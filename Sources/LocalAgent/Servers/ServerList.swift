@@ -96,9 +96,14 @@ struct ServerList {
     /// another port is not added: it may be the same server.
     mutating func learn(_ found: [HostPort]) {
         if found.isEmpty { return }
+        let hosts = servers.filter { !$0.isLearned }.map(\.address.host)
+        replaceLearned(with: found.filter { !hosts.contains($0.host) })
+    }
+
+    mutating func replaceLearned(with found: [HostPort]) {
         let current = self.current
         var kept = servers.filter { !$0.isLearned || found.contains($0.address) }
-        for address in found where !kept.contains(where: { $0.address.host == address.host }) {
+        for address in found where !kept.contains(where: { $0.address == address }) {
             kept.append(Server(address: address, isLearned: true))
         }
         servers = kept

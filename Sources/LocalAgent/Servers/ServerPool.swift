@@ -14,6 +14,7 @@ final class ServerPool {
     private(set) var dialler: ServerDialler
     private var links: [HostPort: ServerLink] = [:]
     private(set) var isStopped = false
+    let configured: [HostPort]
     var list: ServerList
     private(set) var binding: ClusterBinding
     private let datacenter: String
@@ -27,6 +28,7 @@ final class ServerPool {
     private(set) var localAddress: String?
     private(set) lazy var queries = SharedQueries(self)
     private(set) lazy var cache = ResponseCache(self)
+    private(set) lazy var discovery = ServerDiscovery(self)
 
     init(
         _ configuration: AgentConfiguration,
@@ -38,6 +40,7 @@ final class ServerPool {
         self.eventLoop = eventLoop
         limits = configuration.limits
         dialler = ServerDialler(configuration)
+        configured = configuration.servers
         self.clock = clock
         self.logger = logger
         datacenter = configuration.datacenter
@@ -66,7 +69,23 @@ final class ServerPool {
     var isMultiplexed: Bool { list.current.flatMap { links[$0] }?.isPlain != true }
 
     /// Adds a server if it responds.
-    func join(_ address: HostPort, _ done: @escaping (Bool) -> Void) {
+    /// - Parameter done: told why it was not added, or nil.
+    func join(_ address: HostPort, _ done: @escaping (String?) -> Void) {
+        add(address) { [self] isAdded in
+            if isAdded { return done(nil) }
+            guard binding.mismatch(at: address) == nil, let below = dialler.belowGossip(address)
+            else { return done(joinFailure(at: address) ?? "no response from \(address.text)") }
+            add(below) { [self] isAdded in
+                done(isAdded ? nil : joinFailure(at: below) ?? "no response from \(address.text)")
+            }
+        }
+    }
+
+    private func joinFailure(at server: HostPort) -> String? {
+        binding.mismatch(at: server).map { "not using server \(server.text): \($0.text)" }
+    }
+
+    private func add(_ address: HostPort, _ done: @escaping (Bool) -> Void) {
         ask(inquiry("/v1/status/leader", at: address), bytesMax: limits.responseBytesMax) {
             [self] result in
             guard case .success = result else { return done(false) }
@@ -75,7 +94,17 @@ final class ServerPool {
         }
     }
 
-    private func inquiry(_ target: String, at server: HostPort?) -> OwnRequest {
+    /// Replaces the learned servers.
+    func use(_ learned: [HostPort], of roster: ServerRoster) {
+        dialler.use(learned, of: roster)
+        list.replaceLearned(with: learned)
+    }
+
+    func expect(_ cluster: ClusterTag, at servers: [HostPort]) {
+        binding.expect(cluster, at: servers)
+    }
+
+    func inquiry(_ target: String, at server: HostPort?) -> OwnRequest {
         OwnRequest(target: target, timeoutMilliseconds: limits.requestMilliseconds, server: server)
     }
 
@@ -101,6 +130,7 @@ final class ServerPool {
         binding.accepted(by: server)
         if !warnings.isEmpty { warnings[server] = nil }
         for other in silent where other != server { drop(other) }
+        discovery.responded(server)
     }
 
     /// A server says nothing. It is given up only if another one responds: a request that waits at
@@ -210,6 +240,7 @@ final class ServerPool {
         for link in Array(links.values) { link.sweep() }
         links = links.filter { !$0.value.isUnused }
         cache.sweep()
+        discovery.sweep()
         spread()
     }
 

@@ -1,0 +1,92 @@
+import AgentState
+import Bytes
+import ConsulProtocol
+
+/// Learns the servers that the configuration does not name, and keeps them for the next start.
+///
+/// It asks a server that has just responded, so that it opens no connection to one that is away.
+final class ServerDiscovery {
+    private unowned let pool: ServerPool
+    private var isDue = true
+    private var isAsking = false
+    private var askedAt: Int64 = 0
+    /// False with servers of 0.6.0, which only the catalog lists.
+    private var isListedByServers = false
+    /// The peer address of the server at a configured HTTP address.
+    private var identities: [HostPort: HostPort] = [:]
+    private var stored: [UInt8]?
+    /// Writes the file, and tells whether that succeeded.
+    var store: ([UInt8], @escaping (Bool) -> Void) -> Void = { _, _ in }
+
+    init(_ pool: ServerPool) { self.pool = pool }
+
+    /// Takes the servers of the last run, unless the configuration names others by now.
+    func restore(from contents: [UInt8]) {
+        let depthMax = pool.limits.http.jsonDepthMax
+        guard let json = try? JSONParser.parse(contents.rawSpan, depthMax: depthMax),
+            json["Configured"]?.text?.text == ServerRoster.text(of: pool.configured),
+            let cluster = ClusterTag(text: json["Cluster"]?.text?.text ?? "")
+        else { return }
+        stored = contents
+        let roster = ServerRoster(json, usesTLS: false, countMax: pool.limits.learnedServersMax)
+        pool.expect(cluster, at: adopt(roster))
+    }
+
+    func sweep() {
+        if pool.now - askedAt >= pool.limits.discoveryMilliseconds { isDue = true }
+    }
+
+    func responded(_ server: HostPort) {
+        guard isDue, !isAsking else { return }
+        (isDue, isAsking, askedAt) = (false, true, pool.now)
+        // The response that is being read goes first.
+        pool.after(0) { [pool] in pool.discovery.ask(server) }
+    }
+
+    private func ask(_ server: HostPort) {
+        let request = pool.inquiry("/v1/roost/agents/servers", at: server)
+        pool.ask(request, bytesMax: pool.limits.responseBytesMax) { [self] result in
+            isAsking = false
+            guard case .success(let response) = result else { return }
+            if response.status == 404 { isListedByServers = false }
+            guard response.status == 200, let json = response.json(pool.limits.http) else { return }
+            learn(json, from: server)
+        }
+    }
+
+    private func learn(_ json: JSONValue, from server: HostPort) {
+        let countMax = pool.limits.learnedServersMax
+        var roster = ServerRoster(json, usesTLS: pool.usesTLS, countMax: countMax)
+        // The loopback of another machine is out of reach.
+        if !ServerRoster.isLocal(server.host), !ServerRoster.isLocal(pool.localAddress ?? "") {
+            roster.peers.removeAll { ServerRoster.isLocal($0.host) }
+        }
+        guard !roster.peers.isEmpty else { return }
+        isListedByServers = true
+        if pool.configured.contains(server) {
+            // Another agent, or a proxy, passes on what a server says of itself.
+            let peer = HostPort(json["Peer"]?.text?.text ?? "")
+            let isItself = peer?.host == server.host && roster.httpPort == server.port
+            identities[server] = isItself ? peer : nil
+        }
+        let learned = adopt(roster)
+        let contents = roster.fileContents(cluster: pool.binding.tag, configured: pool.configured)
+        guard contents != stored, stored != nil || !learned.isEmpty else { return }
+        stored = contents
+        store(contents) { [weak self] isStored in if !isStored { self?.stored = [] } }
+    }
+
+    /// - Returns: the servers beyond those of the configuration.
+    private func adopt(_ roster: ServerRoster) -> [HostPort] {
+        let learned = roster.missing(from: pool.configured, known: Array(identities.values))
+        pool.use(learned, of: roster)
+        return learned
+    }
+
+    /// Takes the hosts of the service "consul". They get the port of the first configured server.
+    func learn(catalogHosts hosts: [String]) {
+        guard !isListedByServers else { return }
+        let port = pool.configured.first?.port ?? ServerAddresses.plainPort
+        pool.list.learn(hosts.map { HostPort(host: $0, port: port) })
+    }
+}

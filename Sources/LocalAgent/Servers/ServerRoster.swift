@@ -1,0 +1,62 @@
+import AgentState
+import Bytes
+import ConsulProtocol
+
+/// The members of a cluster, as a server lists them at /v1/roost/agents/servers.
+struct ServerRoster: Equatable {
+    /// Addresses of peer ports.
+    var peers: [HostPort]
+    /// That of the server that responded, which is assumed of the others; nil: off.
+    var httpPort: Int?
+
+    /// Of the list that outlasts a restart, in the data directory.
+    static let path = "servers.json"
+
+    /// Whether the host means the machine on which it is used.
+    static func isLocal(_ host: String) -> Bool {
+        host.hasPrefix("127.") || ["::1", "localhost", "0.0.0.0", "::"].contains(host)
+    }
+
+    /// The members that no configured address stands for. A host with as many addresses as members
+    /// is complete, whichever ports they name.
+    /// - Parameter known: members that have responded at a configured address.
+    func missing(from configured: [HostPort], known: [HostPort]) -> [HostPort] {
+        peers.filter { peer in
+            !configured.contains(peer) && !known.contains(peer)
+                && configured.count { $0.host == peer.host } < peers.count { $0.host == peer.host }
+        }
+    }
+
+    /// Nil if the host has several members: the port is that of one at most.
+    func httpPort(of peer: HostPort) -> Int? {
+        peers.count { $0.host == peer.host } == 1 ? httpPort : nil
+    }
+
+    /// - Parameter configured: the file counts only as long as these stay the same.
+    func fileContents(cluster: String, configured: [HostPort]) -> [UInt8] {
+        var json = JSONWriter()
+        json.beginObject()
+        json.member("Configured", ByteString(Self.text(of: configured)))
+        json.member("Cluster", ByteString(cluster))
+        json.member("HTTPPort", httpPort ?? -1)
+        json.name("Peers")
+        json.beginArray()
+        for peer in peers { json.string(peer.text) }
+        json.endArray()
+        json.endObject()
+        return json.bytes
+    }
+
+    static func text(of addresses: [HostPort]) -> String {
+        addresses.map(\.text).sorted().joined(separator: ",")
+    }
+}
+
+extension ServerRoster {
+    init(_ json: JSONValue, usesTLS: Bool, countMax: Int) {
+        let listed = (json["Peers"]?.elements ?? []).prefix(countMax)
+        peers = listed.compactMap { $0.text.flatMap { HostPort($0.text) } }
+        let port = usesTLS ? json["HTTPSPort"] : json["HTTPPort"]
+        httpPort = port?.integer.flatMap { (1...65_535).contains($0) ? Int($0) : nil }
+    }
+}
