@@ -166,7 +166,7 @@ private final class Calls: Sendable {
         let (node, session) = try populatedNode()
         let client = try node.connect()
         _ = try client.ask("PUT", "/v1/session/renew/\(session)?token=root")
-        _ = try client.ask("GET", "/v1/acl/nothing")
+        _ = try client.ask("GET", "/v1/acl/list")
         let counts = node.loop.collectCounts(beginsInterval: false)
         let names = [
             "PUT.v1.agent.service.register", "PUT.v1.kv._", "PUT.v1.session.create",

@@ -242,7 +242,7 @@ def test_the_check_judges_a_client_as_a_client(tmp_path):
     file.write_text(client)
     done = run("config", "check", "-config-file", str(file))
     assert (done.returncode, done.stderr) == (0, "") and "leaveOnTerminate" in done.stdout, done
-    assert "peerPort" not in done.stdout
+    assert "zookeeperPort" not in done.stdout
     done = run("config", "check", "--role", "server", "-config-file", str(file))
     assert done.returncode == 0 and "start it with roost agent" in done.stderr, done
     file.write_text(client + 'check { name = "a", ttl = "9s", service_id = "wbe" }')
@@ -256,10 +256,15 @@ def test_a_client_may_be_in_its_own_list_of_servers(tmp_path):
     file.write_text(client + 'retry_join = ["127.0.0.1", "n1"]')
     done = run("validate", str(file))
     assert (done.returncode, done.stderr) == (0, ""), done
+    # A server on this host may have the peer port, but the HTTP port is the agent's own.
     file.write_text(client + 'retry_join = ["127.0.0.1"]')
+    assert run("validate", str(file)).returncode == 0
+    done = run("agent", "-config-file", str(file), "--servers=127.0.0.1:8500")
+    assert done.returncode == 4 and "is this agent itself" in done.stderr, done
+    file.write_text(client)
     for words, code in ((["config", "check"], 0), (["agent"], 4)):
         done = run(*words, "-config-file", str(file))
-        assert done.returncode == code and "other than this agent itself" in done.stderr, done
+        assert done.returncode == code and "no server is named" in done.stderr, done
 
 
 def test_the_manual_page_has_each_row_of_the_reference():

@@ -144,6 +144,12 @@ extension TokenDefinition {
         set { optional[3] = newValue.bytes.isEmpty ? nil : newValue }
     }
 
+    /// The accessor as its client wrote it, for responses.
+    public var spelledAccessor: ByteString {
+        get { optional[4] ?? accessor }
+        set { optional[4] = newValue.bytes.isEmpty || newValue == accessor ? nil : newValue }
+    }
+
     public func isExpired(at time: Int64) -> Bool { expiresAt.map { $0 <= time } ?? false }
 }
 

@@ -30,7 +30,7 @@ enum ACLResponses {
     static func writeMembers(of token: TokenRecord, names: LinkNames, to json: inout JSONWriter) {
         let definition = token.definition
         let links = definition.links
-        json.member("AccessorID", definition.accessor)
+        json.member("AccessorID", definition.spelledAccessor)
         json.member("SecretID", definition.secret)
         json.member("Description", definition.description)
         write(links, names: names, to: &json)

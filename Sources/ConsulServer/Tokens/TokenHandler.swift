@@ -217,6 +217,8 @@ enum TokenHandler {
         for request: Request,
         on loop: ConsulLoop
     ) -> HandlerAction {
+        var token = token
+        if isNew, loop.replica.status.level >= .three { token.spelledAccessor = body.accessor }
         do throws(DecodeError) {
             let now = loop.replica.clock.wall()
             return propose(
@@ -271,6 +273,7 @@ enum TokenHandler {
         let links = token.links
         let names = try loop.replica.read { view throws(StateError) in try view.names(of: links) }
         token.accessor = loop.newIdentifier()
+        token.spelledAccessor = token.accessor
         token.secret = loop.newIdentifier()
         if let description = body.description, !description.bytes.isEmpty {
             token.description = description

@@ -86,7 +86,7 @@ package struct AccessConfiguration: Sendable {
 
     /// As in Consul's data directory: holds the index that a refused bootstrap reported.
     private static let resetFile = "acl-bootstrap-reset"
-    private static let resetBytesMax = 32
+    private static let resetBytesMax = 4_096
 
     /// Any client can cause this read, so its log lines are limited.
     private static func resetIndex(
@@ -99,8 +99,9 @@ package struct AccessConfiguration: Sendable {
             guard let text = try FileSystem.contents(path, bytesMax: resetBytesMax) else {
                 return 0
             }
-            let digits = String(decoding: text, as: UTF8.self).filter { !$0.isWhitespace }
-            if let index = UInt64(digits) { return index }
+            // Consul's guide appends to the file.
+            let words = String(decoding: text, as: UTF8.self).split(whereSeparator: \.isWhitespace)
+            if let index = words.last.flatMap({ UInt64($0) }) { return index }
             reason = "not a number"
         } catch {
             reason = "\(error)"

@@ -156,6 +156,7 @@ extension Identity {
         case nil: "?:"
         case "auth"?: "auth:"
         case "digest"?: DigestIdentity.name(of: id.bytes)
+        case "sasl"?: "sasl:\(ByteString(DigestIdentity.user(of: id)))"
         case let known?: "\(known):\(id.text)"
         }
     }
