@@ -71,9 +71,6 @@ package enum AgentRoute: CaseIterable, Sendable {
     /// An agent passes the others on: a server knows all members.
     package var isServedByAgents: Bool { self != .members && self != .forceLeave }
 
-    /// A server's tokens are those of its configuration.
-    package var isServedByServers: Bool { self != .token }
-
     /// Whether `?ns=` is ignored, and not refused: the route is not about services and checks.
     package var ignoresNamespace: Bool {
         switch right {

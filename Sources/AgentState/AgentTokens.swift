@@ -87,7 +87,15 @@ package struct AgentTokens: Equatable, Sendable {
 /// acl-tokens.json   {"default":"...","agent":"...",...}, as Consul's
 /// ```
 extension AgentTokens {
-    static let path = "acl-tokens.json"
+    package static let path = "acl-tokens.json"
+
+    package init?(contents: [UInt8]) {
+        let depthMax = ConsulLimits().jsonDepthMax
+        guard let json = try? JSONParser.parse(contents.rawSpan, depthMax: depthMax) else {
+            return nil
+        }
+        self.init(json)
+    }
 
     init?(_ json: JSONValue) {
         guard case .object = json else { return nil }
@@ -110,15 +118,15 @@ extension AgentTokens {
 
 /// Chooses between the tokens of the configuration and those of the API, as Consul does
 /// (agent/token): one of the API wins, until the next reload or, if it is stored, for good.
-struct TokenStore {
-    private(set) var current = AgentTokens()
+package struct TokenStore: Sendable {
+    package private(set) var current = AgentTokens()
     /// What the file has.
     private var stored: AgentTokens
     private var persists = false
 
-    init(stored: AgentTokens = AgentTokens()) { self.stored = stored }
+    package init(stored: AgentTokens = AgentTokens()) { self.stored = stored }
 
-    mutating func load(_ configured: AgentTokens, persists: Bool) {
+    package mutating func load(_ configured: AgentTokens, persists: Bool) {
         self.persists = persists
         current = configured
         guard persists else { return }
@@ -127,7 +135,7 @@ struct TokenStore {
         }
     }
 
-    mutating func set(_ kind: AgentTokens.Kind, to secret: ByteString) -> [FileChange] {
+    package mutating func set(_ kind: AgentTokens.Kind, to secret: ByteString) -> [FileChange] {
         current[kind] = secret
         guard persists else { return [] }
         stored[kind] = secret

@@ -43,11 +43,8 @@ package struct DNSSettings: Sendable {
         package var allowsByDefault = true
         /// As policies and identities name it.
         fileprivate(set) var datacenter: ByteString = ""
-        /// Secret IDs: the one for DNS, else the default one. With neither they are anonymous.
-        package var dnsToken: ByteString = ""
-        package var defaultToken: ByteString = ""
-
-        var secret: ByteString { dnsToken.bytes.isEmpty ? defaultToken : dnsToken }
+        /// The secret ID that they have now; "": they are anonymous.
+        package var secret: @Sendable () -> ByteString = { "" }
 
         package init() {}
     }

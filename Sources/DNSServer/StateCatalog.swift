@@ -98,7 +98,7 @@ final class StateCatalog {
     /// Nil: the token is unknown, or has expired.
     private func currentRights(_ view: borrowing StateView) throws(StateError) -> Rights? {
         guard settings.access.isEnabled else { return .all }
-        let token = TokenName.secret(settings.access.secret)
+        let token = TokenName.secret(settings.access.secret())
         return try tokens.resolve(token, at: replica.clock.wall(), in: view)?.rights
     }
 

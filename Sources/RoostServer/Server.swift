@@ -63,6 +63,7 @@ package struct Server: Sendable {
         definitions.continuation.yield(configuration.consul?.definitions ?? ConsulDefinitions())
         let settings = configuration.settings
         let controls = try RequestControls(settings, registry: registry, logger: logger)
+        let tokens = try ServerTokens(settings, directory: configuration.dataDirectory)
         let reload = Reload(
             credentialStore: security.credentialStore,
             source: configuration.consul,
@@ -72,7 +73,8 @@ package struct Server: Sendable {
             changes: SettingChanges(since: settings, logLevel: logLevel, logger: logger),
             authentication: configuration.authentication,
             dataDirectory: configuration.dataDirectory,
-            controls: controls
+            controls: controls,
+            tokens: tokens
         )
         // Starts before the engine: peers may refuse this node until its certificate is renewed.
         async let _: Void = reload.watch(signals.hangups)
@@ -93,7 +95,8 @@ package struct Server: Sendable {
                 nodeStatus: nodeStatus,
                 requests: requests.watch,
                 reload: reload,
-                controls: controls
+                controls: controls,
+                tokens: tokens
             ),
             logger: logger
         )

@@ -201,6 +201,7 @@ struct MultiplexingTests {
         "the peer port refuses what concerns the server itself",
         arguments: [
             "PUT /v1/agent/reload", "PUT /v1/agent/leave", "PUT /v1/agent/join/x",
+            "PUT /v1/agent/token/default",
             "GET /v1/agent/self", "GET /v1/agent/metrics", "PUT /v1/agent/service/register",
             "PUT /v1/agent/check/register", "PUT /v1/agent/maintenance?enable=true",
             "GET /v1/roost/znodes", "PUT /v1/roost/members/remove", "PUT /v1/roost/log-level",

@@ -222,7 +222,7 @@ struct StreamTests {
         let node = try TestNode {
             $0.access.isEnabled = true
             $0.access.allowsByDefault = allows
-            $0.access.defaultToken = ByteString(fallback)
+            $0.access.secret = { ByteString(fallback) }
         }
         let channel = try node.connect()
         try channel.writeInbound(ByteBuffer(bytes: TestNode.framed("web.node.consul")))

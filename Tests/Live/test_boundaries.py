@@ -241,9 +241,9 @@ class Deployment:
     def furnish(self):
         """Stores what the usual requests refer to."""
         service = {"Name": "web", "Tags": ["a"], "Meta": {"note": PRIVATE}, "Check": {"TTL": "1h", "Status": "passing"}}
-        for kind, secret in (("default", ""), ("agent", "root")):
-            exchange(self.agent.port, put(f"/v1/agent/token/{kind}", {"Token": secret}))
         for process in self.both:
+            for kind, secret in (("default", ""), ("agent", "root")):
+                exchange(process.port, put(f"/v1/agent/token/{kind}", {"Token": secret}))
             assert exchange(process.port, put("/v1/agent/service/register", service))[0] == 200
         nodes = [put("/v1/catalog/register", {"Node": name, "Address": "127.0.0.1"}) for name in ("far", "wide")]
         for request in (*nodes, put("/v1/kv/key", PRIVATE), put("/v1/acl/token", {"AccessorID": ACCESSOR})):

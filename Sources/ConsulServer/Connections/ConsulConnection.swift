@@ -178,6 +178,7 @@ final class ConsulConnection: LoopClient {
             runOffLoop(.json) { $0.operate(request, $1) }
         case .export(let isStale): export(isStale: isStale)
         case .reload: runOffLoop(.none) { $0.reload($1) }
+        case .setToken(let kind, let secret): runOffLoop(.none) { $0.tokens.set(kind, secret, $1) }
         case .collect(let format):
             runOffLoop(format == .json ? .json : .prometheus) { $0.collect(format, $1) }
         }

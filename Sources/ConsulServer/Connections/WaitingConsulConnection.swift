@@ -112,7 +112,7 @@ private final class WaitingHandler: ChannelInboundHandler {
     private func isPermitted(_ token: String) -> Bool {
         let tokens = settings.tokens
         guard tokens.isEnabled, !tokens.allowsByDefault else { return true }
-        let given = Array((token.isEmpty ? tokens.fallback : token).utf8)
+        let given = tokens.secret(sent: ByteString(token)).bytes
         let wanted = Array(tokens.initialManagement.utf8)
         // In a time that does not tell where they differ.
         return !wanted.isEmpty && given.count == wanted.count

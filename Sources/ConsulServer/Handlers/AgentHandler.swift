@@ -13,7 +13,7 @@ enum AgentHandler {
     static let ownService = ServiceDefinition.ofServers
     static let ownCheck = CheckDefinition.ofAgent
 
-    static let routes: [Route] = AgentRoute.allCases.filter(\.isServedByServers).map(row)
+    static let routes: [Route] = AgentRoute.allCases.map(row)
 
     private typealias Input = (request: AgentRequest, call: AgentCall)
 
@@ -122,7 +122,10 @@ enum AgentHandler {
         case .forceLeave: try AgentMembership.forceLeave(request, on: loop)
         case .members(let isWAN, let filter):
             .respond(try AgentMembers.list(isWAN: isWAN, filter: filter, for: request, on: loop))
-        case .setToken: preconditionFailure("a server has no row for it")
+        case .setToken(let kind, let secret):
+            loop.settings.tokens.isEnabled
+                ? .setToken(kind: kind, secret: secret)
+                : .respond(.text(401, "ACL support disabled"))
         }
     }
 }

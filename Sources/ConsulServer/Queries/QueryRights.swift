@@ -6,6 +6,7 @@ import StateMachine
 
 /// Who asks a query. Its token is looked up for each result, since a query may have waited.
 struct QueryClient: Hashable {
+    /// As sent; "": the server's default, which may change while the query waits.
     let secret: ByteString
     let accessor: ByteString
     /// Milliseconds since 1970.
@@ -15,7 +16,7 @@ struct QueryClient: Hashable {
     /// nil if ACLs are disabled, or the endpoint needs no right.
     init?(_ request: Request) {
         guard let authorizer = request.authorizer else { return nil }
-        secret = authorizer.secret
+        secret = authorizer.isDefault ? "" : authorizer.secret
         accessor = authorizer.accessor ?? TokenDefinition.anonymous
         expiresAt = authorizer.expiresAt
         hasIndexOnDenial = request.hasIndexOnDenial
@@ -34,7 +35,8 @@ extension StateQuery {
         guard let client else { return self }
         let found: Authorizer?
         do throws(StateError) {
-            found = try Authorizer.resolve(secret: client.secret, on: loop)
+            let secret = loop.settings.tokens.secret(sent: client.secret)
+            found = try Authorizer.resolve(secret: secret, on: loop)
         } catch {
             throw Response.text(500, "\(error)")
         }

@@ -18,7 +18,8 @@ enum TokenEvaluation {
         func refusal(_ text: String) -> QueryResult {
             QueryResult(response: .text(403, text), index: table.aclIndex)
         }
-        guard let client = try loop.rights.resolve(.secret(query.secret), at: now, in: view) else {
+        let secret = loop.settings.tokens.secret(sent: query.secret)
+        guard let client = try loop.rights.resolve(.secret(secret), at: now, in: view) else {
             let isOwn = query.subject == .ownToken
             return refusal(isOwn ? ErrorTexts.missingToken : ErrorTexts.unknownToken)
         }
@@ -33,7 +34,7 @@ enum TokenEvaluation {
             let index = max(changed, table.rulesIndex)
             return QueryResult(response: .json(RightsBody.encode(client)), index: index)
         case .ownToken:
-            guard let own = try view.token(secret: query.secret) else {
+            guard let own = try view.token(secret: secret) else {
                 return refusal(ErrorTexts.missingToken)
             }
             let response = ACLResponses.token(own, names: try view.names(of: own.definition.links))

@@ -166,6 +166,8 @@ enum HandlerAction {
     case collect(MetricsFormat)
     /// Read the configuration again, then respond.
     case reload
+    /// Set one of this server's tokens, then respond.
+    case setToken(kind: String, secret: ByteString)
     /// Respond with a copy of the state; `isStale`: this node's own.
     case export(isStale: Bool)
 }

@@ -67,7 +67,7 @@ extension QueryRequest {
         on loop: ConsulLoop,
         acl subject: ACLQuery.Subject
     ) throws(Response) -> QueryRequest {
-        let query = ACLQuery(subject: subject, secret: request.secret(loop.settings.tokens))
+        let query = ACLQuery(subject: subject, secret: request.sentSecret)
         return try decode(request, on: loop, subject: .acl(query), namesConsistency: false)
     }
 }

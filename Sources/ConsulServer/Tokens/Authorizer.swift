@@ -16,6 +16,8 @@ struct Authorizer: Equatable {
     var rights: Rights
     /// Goes into the request's commands; nil for a read, and below level 3.
     var permit: WritePermit?
+    /// Whether the client sent no token, and so has the server's default.
+    var isDefault = false
 
     private static let management = Rights(AccessRule.management, allowsByDefault: false)
 
@@ -30,8 +32,10 @@ struct Authorizer: Equatable {
 
     /// Looks the request's token up in the open snapshot; nil if it does not exist or has expired.
     static func resolve(_ request: Request, on loop: ConsulLoop) throws(StateError) -> Authorizer? {
-        let secret = request.secret(loop.settings.tokens)
+        let sent = request.sentSecret
+        let secret = loop.settings.tokens.secret(sent: sent)
         guard var found = try resolve(secret: secret, on: loop) else { return nil }
+        found.isDefault = sent.bytes.isEmpty
         if found.rights.allowsByDefault, request.endpoint.flags.contains(.ignoresDefaultPolicy) {
             found.rights = Rights(found.rights.rules, allowsByDefault: false)
         }
@@ -55,11 +59,10 @@ struct Authorizer: Equatable {
 }
 
 extension Request {
-    /// The secret ID that the client sent, or the configured default; "": none.
-    func secret(_ settings: TokenSettings) -> ByteString {
+    /// The secret ID that the client sent; "": none.
+    var sentSecret: ByteString {
         let parameter = parameters.isEmpty ? "" : parameters.first("token")
-        let sent = parameter.isEmpty ? headerToken : parameter
-        return ByteString(sent.isEmpty ? settings.fallback : sent)
+        return ByteString(parameter.isEmpty ? headerToken : parameter)
     }
 
     /// A follower first catches up with the leader and decides again, since a client uses a token

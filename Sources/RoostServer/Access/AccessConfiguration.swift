@@ -1,3 +1,4 @@
+import Bytes
 import ConsulServer
 import Disk
 import Logging
@@ -77,7 +78,7 @@ package struct AccessConfiguration: Sendable {
         tokens.allowsByDefault = allowsByDefault
         tokens.enablesKeyListPolicy = enablesKeyListPolicy
         tokens.initialManagement = initialManagementToken
-        tokens.fallback = defaultToken
+        tokens.fallback = { [secret = ByteString(defaultToken)] in secret }
         let path = dataDirectory + "/" + Self.resetFile
         let limiter = LogRateLimiter()
         tokens.bootstrapReset = { Self.resetIndex(path, logger, limiter) }

@@ -6,7 +6,7 @@ import ZooKeeperAuth
 import ZooKeeperServer
 
 /// Reads again what can change without a restart: TLS files, peer keys, SASL's users, the log
-/// level, rate limits, and the definitions of services and checks in Consul's configuration files.
+/// level, rate limits, the default and DNS tokens, and the services and checks of Consul's files.
 struct Reload: Sendable {
     /// Nil: TLS is off.
     let credentialStore: CredentialStore?
@@ -19,6 +19,7 @@ struct Reload: Sendable {
     let authentication: CurrentAuthenticationRules
     let dataDirectory: String
     let controls: RequestControls
+    let tokens: ServerTokens
 
     /// - Throws: `ConfigurationError` or `CredentialError`; what could not be read stays as it was.
     func perform() async throws {
@@ -31,6 +32,7 @@ struct Reload: Sendable {
             definitions.yield(found)
         }
         controls.configureRates(settings)
+        try tokens.load(settings)
         try peerKeys.perform(settings)
         authentication.rules = try AuthenticationSettings.rules(in: settings, data: dataDirectory)
         if let reason = try changes.apply(settings) {

@@ -17,17 +17,19 @@ package struct SettingChanges: Sendable {
     private func reloaded(in new: ResolvedSettings) -> [Setting] {
         switch started.role {
         case .server:
-            [.logLevel, .peerKeyVerifyIncoming] + Self.keys + Setting.rateRows
+            [.logLevel, .peerKeyVerifyIncoming] + Self.keys + Self.tokens + Setting.rateRows
                 + Setting.authenticationRows.filter { $0 != .zookeeperPortUnification }
         case .agent:
             // An agent takes other files, but does not turn TLS on or off.
-            [.logLevel, .nodeMeta, .aclEnableTokenPersistence] + Self.keys
-                + [.aclDefaultToken, .aclAgentToken, .aclDnsToken, .aclAgentRecoveryToken]
+            [.logLevel, .nodeMeta, .aclAgentToken, .aclAgentRecoveryToken] + Self.keys + Self.tokens
                 + (Self.usesTLS(started) == Self.usesTLS(new) ? Self.tlsFiles : [])
         }
     }
 
     private static let keys: [Setting] = [.peerKey, .peerKeyFile, .peerKeyVerifyOutgoing]
+    private static let tokens: [Setting] = [
+        .aclDefaultToken, .aclDnsToken, .aclEnableTokenPersistence,
+    ]
     private static let tlsFiles: [Setting] = [.tlsCa, .tlsCert, .tlsKey]
 
     private static func usesTLS(_ settings: ResolvedSettings) -> Bool {

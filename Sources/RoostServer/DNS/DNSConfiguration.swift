@@ -56,8 +56,6 @@ package struct DNSConfiguration: Sendable {
         dns.cachedMillisecondsMax = cachedSeconds == 0 ? nil : Int64(cachedSeconds) * 1_000
         dns.access.isEnabled = access.isEnabled
         dns.access.allowsByDefault = access.allowsByDefault
-        dns.access.dnsToken = ByteString(settings.text(.aclDnsToken))
-        dns.access.defaultToken = ByteString(access.defaultToken)
         try Self.readTimes(settings, &dns)
         dns.recursors = try Self.recursors(settings)
         self.settings = dns

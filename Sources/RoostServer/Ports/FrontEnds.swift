@@ -4,6 +4,7 @@ import ClusterMembers
 import ConsulConfiguration
 import ConsulProtocol
 import ConsulServer
+import DNSServer
 import Logging
 import LoginProviders
 import Membership
@@ -32,6 +33,7 @@ struct FrontEnds {
         let requests: RequestWatch
         let reload: Reload
         let controls: RequestControls
+        let tokens: ServerTokens
     }
 
     /// Listening addresses by endpoint name.
@@ -93,7 +95,9 @@ struct FrontEnds {
         try await engine.loops.onEach { replica, loop in
             zooKeeper.open(replica, on: loop)
             consulLoops.open(replica, on: loop, settings, logger)
-            dnsLoops.open(replica, on: loop, settings: configuration.dns.settings, logger: logger)
+            var names = configuration.dns.settings
+            names.access.secret = { [tokens = shared.tokens] in tokens.dns }
+            dnsLoops.open(replica, on: loop, settings: names, logger: logger)
         }
         try await consulLoops.announce(on: engine.loops.contexts[0].loop)
         try await zooKeeperListener.accept()
@@ -230,6 +234,10 @@ struct FrontEnds {
         settings.httpsPort = listener.port("https") ?? -1
         settings.datacenter = configuration.datacenter
         settings.tokens = configuration.access.tokens(in: configuration.dataDirectory, logger)
+        settings.tokens.fallback = { [tokens = shared.tokens] in tokens.fallback }
+        settings.tokens.set = { [tokens = shared.tokens] kind, secret, respond in
+            Task { respond(await tokens.set(kind, to: secret)) }
+        }
         settings.limits.validatesKeys = configuration.access.validatesKeys
         settings.limits.valueBytesMax = configuration.keyValueBytesMax
         settings.limits.transactionBytesMax = configuration.transactionBytesMax

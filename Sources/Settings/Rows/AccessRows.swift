@@ -1,6 +1,7 @@
 extension Setting {
     static let accessRows: [Setting] = [
         aclEnabled, aclDefaultPolicy, aclInitialManagementToken, aclDefaultToken, aclDnsToken,
+        aclEnableTokenPersistence,
         aclEnableKeyListPolicy,
         superDigest, validateKeys, enableScriptChecks, enableLocalScriptChecks,
     ]
@@ -41,6 +42,15 @@ extension Setting {
         trait: .secret,
         consul: .key("acl.tokens.default", as: .combined),
         help: "Token secret for HTTP requests that send none."
+    )
+
+    package static let aclEnableTokenPersistence = Setting(
+        "aclEnableTokenPersistence",
+        topic: .access,
+        kind: .bool(false),
+        for: .both,
+        consul: .key("acl.enable_token_persistence"),
+        help: "true: store tokens that are set by /v1/agent/token/; they outlast a restart."
     )
 
     package static let aclDnsToken = Setting(

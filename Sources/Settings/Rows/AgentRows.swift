@@ -1,6 +1,6 @@
 extension Setting {
     static let agentRows: [Setting] = [
-        servers, dnsServers, aclAgentToken, aclEnableTokenPersistence, leaveOnTerminate,
+        servers, dnsServers, aclAgentToken, leaveOnTerminate,
         skipLeaveOnInterrupt, aclAgentRecoveryToken, aclDownPolicy,
     ]
 
@@ -28,15 +28,6 @@ extension Setting {
         trait: .secret,
         consul: .key("acl.tokens.agent"),
         help: "Token secret for the agent's own requests; empty: --acl-default-token."
-    )
-
-    package static let aclEnableTokenPersistence = Setting(
-        "aclEnableTokenPersistence",
-        topic: .agent,
-        kind: .bool(false),
-        for: .agents,
-        consul: .key("acl.enable_token_persistence"),
-        help: "true: store tokens that are set by /v1/agent/token/; they outlast a restart."
     )
 
     package static let leaveOnTerminate = Setting(

@@ -1,0 +1,76 @@
+import AgentState
+import Bytes
+import ConsulProtocol
+import Disk
+import Replica
+import Settings
+import Synchronization
+
+/// The tokens of a server's clients that send none, from its configuration and /v1/agent/token/.
+final class ServerTokens: Sendable {
+    private let directory: String
+    /// Held while the file is read or written, so no event loop takes it.
+    private let store = Mutex(TokenStore())
+    private let published = Mutex(AgentTokens())
+
+    init(_ settings: ResolvedSettings, directory: String) throws(ConfigurationError) {
+        self.directory = directory
+        try load(settings)
+    }
+
+    var fallback: ByteString { published.withLock { $0.fallback } }
+    var dns: ByteString { published.withLock { $0.dns } }
+
+    /// For the start and each reload.
+    func load(_ settings: ResolvedSettings) throws(ConfigurationError) {
+        var configured = AgentTokens(fallback: ByteString(settings.text(.aclDefaultToken)))
+        configured.dns = ByteString(settings.text(.aclDnsToken))
+        let persists = settings.bool(.aclEnableTokenPersistence)
+        try store.withLock { store throws(ConfigurationError) in
+            store = TokenStore(stored: persists ? try readFile() : AgentTokens())
+            store.load(configured, persists: persists)
+            let tokens = store.current
+            published.withLock { $0 = tokens }
+        }
+    }
+
+    /// - Parameter name: the kind, as in the route's path.
+    func set(_ name: String, to secret: ByteString) async -> AdminResponse {
+        guard let kind = AgentTokens.Kind(route: name) else {
+            return .failure(404, "Token \(Strconv.quoted(name)) is unknown")
+        }
+        do {
+            try await onOwnThread(named: "tokens") { try self.change(kind, to: secret) }
+            return AdminResponse(status: 200, body: [])
+        } catch {
+            return .failure(500, "failed to store the token: \(error)")
+        }
+    }
+
+    /// The token takes effect only once the disk has it.
+    private func change(_ kind: AgentTokens.Kind, to secret: ByteString) throws {
+        try store.withLock { store in
+            var changed = store
+            for file in changed.set(kind, to: secret) {
+                try FileSystem.replace(path, with: file.contents ?? [], in: directory)
+            }
+            store = changed
+            let tokens = changed.current
+            published.withLock { $0 = tokens }
+        }
+    }
+
+    private var path: String { "\(directory)/\(AgentTokens.path)" }
+
+    private func readFile() throws(ConfigurationError) -> AgentTokens {
+        let contents: [UInt8]?
+        do throws(DiskError) { contents = try FileSystem.contents(path) } catch {
+            throw .file(path: path, reason: error.reason)
+        }
+        guard let contents else { return AgentTokens() }
+        guard let tokens = AgentTokens(contents: contents) else {
+            throw .file(path: path, reason: "not a JSON object; remove it and set the tokens again")
+        }
+        return tokens
+    }
+}
