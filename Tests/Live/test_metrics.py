@@ -99,9 +99,9 @@ def mntr(server: Server) -> dict[str, str]:
 
 
 def settle(node: Roost) -> None:
-    """Until the entries of the start are there: the leader's first, the node's registration, and, half
+    """Until the entries of the start are there: the cluster's, the leader's first, the node's registration, and, half
     a second later, the leader's word that it is alive."""
-    eventually(lambda: value(node, "roost_raft_applied_index") >= 3, 20, "the node in the catalog, alive")
+    eventually(lambda: value(node, "roost_raft_applied_index") >= 4, 20, "the node in the catalog, alive")
 
 
 def promtool(text: str) -> tuple[int, list[str]]:
