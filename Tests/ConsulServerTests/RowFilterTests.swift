@@ -281,7 +281,9 @@ extension TestAnswer {
         try server.put("agent/service/register", ["ID": "one", "Name": "api"])
         let token = try server.token(#"service "api" { policy = "read" }"#).secret
         let hash = try #require(try server.get("agent/service/one").header("X-Consul-Contenthash"))
-        let waiter = try server.waiting(for: "agent/service/one?hash=\(hash)", token: token)
+        let waiter = try server.node.connect()
+        try waiter.request("GET", GuardedNode.path("agent/service/one?hash=\(hash)", token: token))
+        try #require(try waiter.received() == "")
         try server.put("agent/service/register", ["ID": "one", "Name": "db"])
         #expect(TestAnswer(try waiter.received()).status == 403)
     }

@@ -42,7 +42,13 @@ class Key:
             return {"kid": self.name, "kty": "OKP", "crv": "Ed25519", "x": encoded(der[-32:])}
         if self.algorithm in CURVES:
             curve, size = CURVES[self.algorithm]
-            return {"kid": self.name, "kty": "EC", "crv": curve, "x": encoded(der[-2 * size:-size]), "y": encoded(der[-size:])}
+            return {
+                "kid": self.name,
+                "kty": "EC",
+                "crv": curve,
+                "x": encoded(der[-2 * size : -size]),
+                "y": encoded(der[-size:]),
+            }
         return {"kid": self.name, "kty": "RSA", "n": encoded(der[-261:-5]), "e": "AQAB"}
 
     def token(self, **claims):
@@ -54,7 +60,9 @@ class Key:
             message = self.path.with_suffix(".message")
             message.write_bytes(data)
             return openssl("pkeyutl", "-sign", "-rawin", "-inkey", self.path, "-in", message)
-        padding = ["-sigopt", "rsa_padding_mode:pss", "-sigopt", "rsa_pss_saltlen:digest"] * self.algorithm.startswith("PS")
+        padding = ["-sigopt", "rsa_padding_mode:pss", "-sigopt", "rsa_pss_saltlen:digest"] * self.algorithm.startswith(
+            "PS"
+        )
         signature = openssl("dgst", f"-sha{self.algorithm[2:]}", *padding, "-sign", self.path, data=data)
         if self.algorithm not in CURVES:
             return signature

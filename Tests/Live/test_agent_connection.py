@@ -176,7 +176,9 @@ def test_long_and_chunked_bodies_and_old_clients_pass(launch, agent_of):
         connection.request("HEAD", "/v1/kv/none")
         assert connection.getresponse().read() == b""
         padding = [b" " * 500_000] * 3
-        connection.request("PUT", "/v1/catalog/register", iter([b'{"Node": "far",', *padding, b'"Address": "10.0.0.9"}']))
+        connection.request(
+            "PUT", "/v1/catalog/register", iter([b'{"Node": "far",', *padding, b'"Address": "10.0.0.9"}'])
+        )
         assert connection.getresponse().read() == b"true"
     with socket.create_connection(("127.0.0.1", agent.port), 30) as connection:
         connection.sendall(b"GET /v1/kv/a?raw HTTP/1.0\r\n\r\n")

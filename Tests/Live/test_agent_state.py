@@ -126,8 +126,12 @@ def test_an_alias_at_a_server_reads_with_the_token_of_its_registrant(guarded):
     put(guarded, f"/v1/catalog/register{AS_MANAGER}",
         {"Node": "back", "Address": "127.0.0.2", "Service": {"Service": "db"}, "Check": check})
     own = 'service "front" { policy = "write" }'
-    policy = eventually(lambda: ask(guarded, "PUT", f"/v1/acl/policy{AS_MANAGER}", {"Name": "p", "Rules": own})[0] == 200
-                        and get(guarded, f"/v1/acl/policy/name/p{AS_MANAGER}"))
+    policy = eventually(
+        lambda: (
+            ask(guarded, "PUT", f"/v1/acl/policy{AS_MANAGER}", {"Name": "p", "Rules": own})[0] == 200
+            and get(guarded, f"/v1/acl/policy/name/p{AS_MANAGER}")
+        )
+    )
     token = create("token", {"Policies": [{"Name": "p"}]})
     put(guarded, f"/v1/agent/service/register?token={token['SecretID']}",
         {"Name": "front", "Check": {"AliasNode": "back", "AliasService": "db"}})

@@ -71,19 +71,36 @@ def test_invalid_methods_and_rules_are_refused_in_consuls_words(operator, key):
     config = {"JWTValidationPubKeys": [key.pem], "ClaimMappings": {"sub": "sub"}}
     method = {"Name": "m", "Type": "jwt", "Config": config}
     made = operator.put("auth-method", **method, MaxTokenTTL="5m")
-    assert made == {**method, "MaxTokenTTL": "5m0s", "CreateIndex": made["CreateIndex"], "ModifyIndex": made["CreateIndex"]}
+    assert made == {
+        **method,
+        "MaxTokenTTL": "5m0s",
+        "CreateIndex": made["CreateIndex"],
+        "ModifyIndex": made["CreateIndex"],
+    }
     assert operator.ask("GET", "auth-method/M").json() == made
     assert "Config" not in operator.ask("GET", "auth-methods").json()[0]
     rule = {"AuthMethod": "m", "BindType": "service", "BindName": "web"}
     for path, body, text in [
         ("auth-method", {**method, "Name": ""}, "Invalid Auth Method: no Name is set"),
         ("auth-method", {**method, "Name": "a b"}, "Invalid Auth Method: invalid Name."),
-        ("auth-method", {**method, "Name": "n", "Type": "x"}, "Invalid Auth Method: Type should be one of: [jwt kubernetes]"),
+        (
+            "auth-method",
+            {**method, "Name": "n", "Type": "x"},
+            "Invalid Auth Method: Type should be one of: [jwt kubernetes]",
+        ),
         ("auth-method", {**method, "Type": "kubernetes"}, "the Type field of an Auth Method is immutable"),
         ("auth-method", {**method, "Config": {}}, "Invalid Auth Method: exactly one of 'JWTValidationPubKeys'"),
         ("auth-method", {**method, "Config": {**config, "Other": 1}}, "'' has invalid keys: Other"),
-        ("auth-method", {**method, "Config": {"JWTValidationPubKeys": ["x"]}}, "error parsing public key JWTValidationPubKeys[0]"),
-        ("auth-method", {**method, "Config": {**config, "JWTSupportedAlgs": ["HS256"]}}, "Invalid supported algorithm: HS256"),
+        (
+            "auth-method",
+            {**method, "Config": {"JWTValidationPubKeys": ["x"]}},
+            "error parsing public key JWTValidationPubKeys[0]",
+        ),
+        (
+            "auth-method",
+            {**method, "Config": {**config, "JWTSupportedAlgs": ["HS256"]}},
+            "Invalid supported algorithm: HS256",
+        ),
         ("auth-method", {**method, "MaxTokenTTL": "1s"}, "MaxTokenTTL 1s cannot be less than 1m0s"),
         ("auth-method", {**method, "TokenLocality": "x"}, "TokenLocality should be one of 'local' or 'global'"),
         ("auth-method", {"Name": "k", "Type": "kubernetes"}, "Invalid Auth Method: Config.Host is required"),
@@ -91,7 +108,11 @@ def test_invalid_methods_and_rules_are_refused_in_consuls_words(operator, key):
         ("binding-rule", {**rule, "AuthMethod": "n"}, 'cannot find auth method with name "n"'),
         ("binding-rule", {**rule, "BindType": "x"}, 'Invalid Binding Rule: unknown BindType "x"'),
         ("binding-rule", {**rule, "BindName": "A B"}, "Invalid Binding Rule: invalid BindName"),
-        ("binding-rule", {**rule, "BindName": "${value.x}"}, "invalid BindName: 1:3: unknown variable accessed: value.x"),
+        (
+            "binding-rule",
+            {**rule, "BindName": "${value.x}"},
+            "invalid BindName: 1:3: unknown variable accessed: value.x",
+        ),
         ("binding-rule", {**rule, "Selector": "x == a"}, 'Selector is invalid: Selector "x" is not valid'),
         ("binding-rule/x", rule, "Binding Rule ID invalid UUID"),
     ]:
@@ -105,8 +126,15 @@ def test_invalid_methods_and_rules_are_refused_in_consuls_words(operator, key):
 @pytest.mark.skipif(not CONSUL.exists(), reason="no consul here; Tools/develop/peers unpacks it")
 def test_consuls_commands_log_in_and_out(operator, key, tmp_path):
     def run(words, *more, secret=operator.root, code=0):
-        done = subprocess.run([CONSUL, *words.split(), *more], capture_output=True, text=True, timeout=60, check=False,
-                              cwd=tmp_path, env=dict(os.environ, CONSUL_HTTP_ADDR=operator.address, CONSUL_HTTP_TOKEN=secret))
+        done = subprocess.run(
+            [CONSUL, *words.split(), *more],
+            capture_output=True,
+            text=True,
+            timeout=60,
+            check=False,
+            cwd=tmp_path,
+            env=dict(os.environ, CONSUL_HTTP_ADDR=operator.address, CONSUL_HTTP_TOKEN=secret),
+        )
         assert done.returncode == code, done
         return done.stdout + done.stderr
 
@@ -118,7 +146,9 @@ def test_consuls_commands_log_in_and_out(operator, key, tmp_path):
     run("acl role create -name team -policy-name app")
     run("acl auth-method create -name m -type jwt -max-token-ttl 1h -config", json.dumps(config))
     rule = json.loads(run("acl binding-rule create -method m -bind-type role -bind-name team -format json"))["ID"]
-    assert "list.groups" in run(f"acl binding-rule update -id {rule[:8]} -bind-type role -selector", "dev in list.groups")
+    assert "list.groups" in run(
+        f"acl binding-rule update -id {rule[:8]} -bind-type role -selector", "dev in list.groups"
+    )
     assert "changed" in run("acl auth-method update -name m -description changed")
     assert "changed" in run("acl auth-method list") and rule in run("acl binding-rule list -method m")
     assert operator.login(key.token(user={"groups": ["ops"]})).status_code == 403
@@ -159,11 +189,19 @@ def test_each_algorithm_works_and_no_forgery_does(operator, provider, key, tmp_p
 
 @pytest.mark.roost_only
 def test_keys_are_discovered_and_rotate_without_a_fetch_for_each_login(operator, provider, key, tmp_path):
-    provider.documents["/.well-known/openid-configuration"] = {"issuer": provider.url, "jwks_uri": f"{provider.url}/keys"}
+    provider.documents["/.well-known/openid-configuration"] = {
+        "issuer": provider.url,
+        "jwks_uri": f"{provider.url}/keys",
+    }
     provider.documents["/keys"] = {"keys": [key.web_key()]}
-    untrusted = {"OIDCDiscoveryURL": provider.url, "OIDCDiscoveryCACert": Authority(tmp_path / "other").certificate.read_text()}
+    untrusted = {
+        "OIDCDiscoveryURL": provider.url,
+        "OIDCDiscoveryCACert": Authority(tmp_path / "other").certificate.read_text(),
+    }
     assert "TLS failed" in operator.ask("PUT", "auth-method", {"Name": "m", "Type": "jwt", "Config": untrusted}).text
-    operator.jwt_method(OIDCDiscoveryURL=provider.url, OIDCDiscoveryCACert=provider.authority, JWTSupportedAlgs=["RS256", "ES256"])
+    operator.jwt_method(
+        OIDCDiscoveryURL=provider.url, OIDCDiscoveryCACert=provider.authority, JWTSupportedAlgs=["RS256", "ES256"]
+    )
     old = key.token(sub="web", iss=provider.url)
     assert services(operator.login(old)) == ["web"]
     second, third = Key(tmp_path, "second", "ES256"), Key(tmp_path, "third", "ES384")
@@ -186,12 +224,19 @@ def kubernetes(operator, provider, key):
     reviewer, token = key.token(sub="reviewer"), key.token(sub="web")
     user = {"username": "system:serviceaccount:shop:web", "uid": "u1"}
     provider.documents[REVIEWS] = lambda review: {
-        **review, "status": {"authenticated": True, "user": user} if review["spec"]["token"] == token else {}}
+        **review,
+        "status": {"authenticated": True, "user": user} if review["spec"]["token"] == token else {},
+    }
     provider.documents["/api/v1/namespaces/shop/serviceaccounts/web"] = {"metadata": {}}
     config = {"Host": provider.url, "CACert": provider.authority, "ServiceAccountJWT": reviewer}
     operator.put("auth-method", Name="m", Type="kubernetes", Config=config)
-    operator.put("binding-rule", AuthMethod="m", BindType="service", BindName="${serviceaccount.name}-${serviceaccount.uid}",
-                 Selector="serviceaccount.namespace == shop")
+    operator.put(
+        "binding-rule",
+        AuthMethod="m",
+        BindType="service",
+        BindName="${serviceaccount.name}-${serviceaccount.uid}",
+        Selector="serviceaccount.namespace == shop",
+    )
     return config, token
 
 
@@ -199,7 +244,8 @@ def test_kubernetes_says_whose_a_token_is(operator, provider, key):
     config, token = kubernetes(operator, provider, key)
     assert services(operator.login(token)) == ["web-u1"]
     provider.documents["/api/v1/namespaces/shop/serviceaccounts/web"] = {
-        "metadata": {"annotations": {"consul.hashicorp.com/service-name": "front"}}}
+        "metadata": {"annotations": {"consul.hashicorp.com/service-name": "front"}}
+    }
     assert services(operator.login(token)) == ["front-u1"]
     assert operator.login(key.token(sub="db")).text == "lookup failed: service account jwt not valid"
     assert {bearer for _, bearer in provider.requests} == {f"Bearer {config['ServiceAccountJWT']}"}
@@ -239,8 +285,13 @@ def test_a_login_through_an_agent_binds_policies_and_templates(operator, key, tm
     operator.jwt_method(JWTValidationPubKeys=[key.pem])
     for kind, name in [("policy", "app"), ("role", "missing"), ("node", "${value.sub}")]:
         operator.put("binding-rule", AuthMethod="m", BindType=kind, BindName=name)
-    operator.put("binding-rule", AuthMethod="m", BindType="templated-policy", BindName="builtin/node",
-                 BindVars={"Name": "n-${value.sub}"})
+    operator.put(
+        "binding-rule",
+        AuthMethod="m",
+        BindType="templated-policy",
+        BindName="builtin/node",
+        BindVars={"Name": "n-${value.sub}"},
+    )
     token = operator.login(key.token(sub="web"), address=agent.http).json()
     assert ([policy["Name"] for policy in token["Policies"]], token.get("Roles")) == (["app"], None)
     assert token["NodeIdentities"] == [{"NodeName": "web", "Datacenter": "dc1"}]

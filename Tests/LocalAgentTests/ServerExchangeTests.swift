@@ -9,6 +9,9 @@ import Testing
 
 @testable import LocalAgent
 
+/// The agent's own requests for the list of servers, which are not counted.
+private let ownPath = "/v1/"
+
 /// A server that treats each request alike.
 private final class MockServer: Sendable {
     let address: HostPort
@@ -70,7 +73,9 @@ private final class MockServer: Sendable {
                 let refusal = ByteBuffer(string: "HTTP/1.1 400 Bad Request\r\n\r\n")
                 return context.writeAndFlush(wrapOutboundOut(refusal), promise: nil)
             }
-            server.whenSuccess { $0.requests.wrappingAdd(1, ordering: .relaxed) }
+            if !unwrapInboundIn(data).readableBytesView.starts(with: "GET \(ownPath)".utf8) {
+                server.whenSuccess { $0.requests.wrappingAdd(1, ordering: .relaxed) }
+            }
             guard let response else { return context.close(promise: nil) }
             context.writeAndFlush(wrapOutboundOut(ByteBuffer(string: response)), promise: nil)
         }
@@ -103,8 +108,10 @@ private final class StreamResponder: ChannelInboundHandler {
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         let frame = unwrapInboundIn(data)
-        guard case .headers = frame.payload else { return }
-        server.whenSuccess { $0.requests.wrappingAdd(1, ordering: .relaxed) }
+        guard case .headers(let head) = frame.payload else { return }
+        if head.headers.first(name: ":path")?.hasPrefix(ownPath) != true {
+            server.whenSuccess { $0.requests.wrappingAdd(1, ordering: .relaxed) }
+        }
         func send(_ payload: HTTP2Frame.FramePayload, on id: HTTP2StreamID) {
             let frame = HTTP2Frame(streamID: id, payload: payload)
             context.writeAndFlush(wrapOutboundOut(frame), promise: nil)
