@@ -82,6 +82,14 @@ def test_py_consul_manages_policies_roles_and_tokens(managed):
     assert acl.token.delete(made["AccessorID"]) and acl.policy.delete(policy["ID"])
 
 
+def test_an_accessor_keeps_its_capitals_and_a_clone_gets_its_own(managed):
+    address, root = managed
+    chosen = "00000000-DEAD-BEEF-0000-000000000000"
+    assert ask(address, root, "PUT", "/v1/acl/token", {"AccessorID": chosen}).json()["AccessorID"] == chosen
+    assert ask(address, root, "GET", f"/v1/acl/token/{chosen.lower()}").json()["AccessorID"] == chosen
+    assert ask(address, root, "PUT", f"/v1/acl/token/{chosen}/clone", {}).json()["AccessorID"].upper() != chosen
+
+
 @pytest.mark.long
 @pytest.mark.roost_only
 def test_a_query_that_waits_ends_when_its_token_expires(managed):
