@@ -373,7 +373,7 @@ def test_the_usual_bodies_are_accepted(deployment):
             # 409: a transaction was tried.
             if status not in (200, 409):
                 refused.add(text[:25])
-    assert refused == {b"Docker checks are not sup", b"Permission denied: ACL bo", b"Invalid URL path: not a r"}
+    assert refused == {b"Docker checks are not sup", b"Permission denied: ACL bo"}
 
 
 def test_a_sample_of_requests_ends_no_process(deployment, seeded):
