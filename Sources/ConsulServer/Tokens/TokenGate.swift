@@ -33,7 +33,7 @@ enum TokenGate {
         {
             var request = request
             request.authorizer = anonymous
-            request.authorizer?.permit = permit(for: rights, of: anonymous, on: loop)
+            request.authorizer?.permit = try permit(for: rights, of: anonymous, on: loop)
             return try handler(input, request, loop)
         }
         guard let authorizer = try Authorizer.resolve(request, on: loop) else {
@@ -49,7 +49,8 @@ enum TokenGate {
             return refusal
         }
         if !isRead {
-            request.authorizer?.permit = permit(for: requirement.rights, of: authorizer, on: loop)
+            let rights = requirement.rights
+            request.authorizer?.permit = try permit(for: rights, of: authorizer, on: loop)
         }
         return try handler(input, request, loop)
     }
@@ -58,8 +59,12 @@ enum TokenGate {
         for rights: [WriteRight],
         of authorizer: Authorizer,
         on loop: ConsulLoop
-    ) -> WritePermit? {
-        guard loop.replica.status.level >= .three else { return nil }
+    ) throws(StateError) -> WritePermit? {
+        if loop.replica.status.level < .three {
+            // The status may lag behind the state in which the token was found.
+            let level = try loop.replica.read { view throws(StateError) in try view.summary.level }
+            if level < .three { return nil }
+        }
         var scope = loop.rights.scope
         scope.allowsByDefault = authorizer.rights.allowsByDefault
         return WritePermit(aclIndex: loop.rights.aclIndex, scope: scope, rights: rights)
