@@ -54,7 +54,7 @@ struct Manifest {
 }
 
 extension SourceFile {
-    fileprivate var importedModules: [String] {
+    var importedModules: [String] {
         codeLines.compactMap { line in
             let words = line.split(separator: " ")
             guard words.dropLast().contains("import") else { return nil }

@@ -37,6 +37,32 @@ struct SourceTree: Sendable {
             by: { String($0.path.split(separator: "/")[1]) }
         )
     }
+
+    /// A rule names something that has no files, and would pass without looking.
+    struct NotFound: Error {
+        let name: String
+    }
+
+    func files(ofModules names: [String]) throws -> [SourceFile] {
+        let modules = modules
+        return try names.flatMap { name in
+            guard let files = modules[name] else { throw NotFound(name: name) }
+            return files
+        }
+    }
+
+    func files(in folders: String...) throws -> [SourceFile] {
+        try folders.flatMap { folder in
+            let found = files.filter { $0.path.hasPrefix("\(folder)/") }
+            guard !found.isEmpty else { throw NotFound(name: folder) }
+            return found
+        }
+    }
+
+    func file(named name: String) throws -> SourceFile {
+        guard let file = files.first(where: { $0.name == name }) else { throw NotFound(name: name) }
+        return file
+    }
 }
 
 /// One file: its text, and its code without comments and the contents of string literals.
@@ -53,7 +79,6 @@ struct SourceFile: Sendable {
         codeLines = CodeScanner.code(of: text)
     }
 
-    var module: Substring { path.split(separator: "/")[1] }
     var name: Substring { (path.split(separator: "/").last ?? "").dropLast(".swift".count) }
 }
 

@@ -72,49 +72,44 @@ import Testing
     }
 
     @Test func `nothing traps on purpose outside preconditions`() {
-        #expect(tree.lines { $0.contains("try!") || $0.contains("fatalError(") } == [])
+        #expect(tree.files.lines { $0.contains("try!") || $0.contains("fatalError(") } == [])
         #expect(
-            tree.lines { code in
+            tree.files.lines { code in
                 code.contains(" as! ") || code.contains("nonisolated(unsafe)")
                     || code.contains("unowned(unsafe)")
             } == []
         )
     }
 
-    @Test func `an error is not thrown away`() {
-        #expect(tree.lines(in: "Sources/") { $0.contains("catch {}") } == [])
+    @Test func `an error is not thrown away`() throws {
+        #expect(try tree.files(in: "Sources").lines { $0.contains("catch {}") } == [])
     }
 
-    @Test func `unsafe code lives at the bottom of the house`() {
-        let allowed = [
-            "Sources/Bytes/", "Sources/LMDB/", "Sources/Disk/", "Sources/Console/", "Fuzz/",
-            "Sources/GSSAPI/", "Sources/ByteStreams/GzipSource.swift", "Tests/",
-        ]
-        let found = tree.lines { code in
+    @Test func `unsafe code stays in the modules that wrap C`() throws {
+        let wrappers = try tree.files(ofModules: ["Bytes", "LMDB", "Disk", "Console", "GSSAPI"])
+        let allowed = Set(try (wrappers + [tree.file(named: "GzipSource")]).map(\.path))
+        let others = try tree.files(in: "Sources", "Tools").filter { !allowed.contains($0.path) }
+        let found = others.lines { code in
             code.contains("unsafe ") || code.contains("Unsafe") && code.contains("Pointer")
         }
-        #expect(found.filter { line in !allowed.contains { line.hasPrefix($0) } } == [])
+        #expect(found == [])
     }
 
-    @Test func `pure modules import no NIO, Foundation or Dispatch`() {
-        let pure = [
-            "Bytes", "Commands", "Raft", "StateMachine", "Watches", "Replica", "ZooKeeperProtocol",
-            "ConsulACL", "HCL", "PolicyLanguage", "AgentAPI", "AgentState", "ZooKeeperAuth",
-            "ConsulProtocol", "LMDB", "Disk", "RaftStore", "ServerMetrics", "Backup", "Membership",
-            "AgentState", "ConsulConfiguration", "DNSProtocol", "SafeText", "Settings",
-            "LoginRules", "Audit", "ConsulAudit", "ZnodeAccess", "ClientFormats", "ChangeRecords",
-            "ZooKeeperFiles",
-        ]
+    @Test(arguments: [
+        "Bytes", "Commands", "Raft", "StateMachine", "Watches", "Replica", "ZooKeeperProtocol",
+        "ConsulACL", "HCL", "PolicyLanguage", "AgentAPI", "AgentState", "ZooKeeperAuth",
+        "ConsulProtocol", "LMDB", "Disk", "RaftStore", "ServerMetrics", "Backup", "Membership",
+        "ConsulConfiguration", "DNSProtocol", "SafeText", "Settings", "LoginRules", "Audit",
+        "ConsulAudit", "ZnodeAccess", "ClientFormats", "ChangeRecords", "ZooKeeperFiles",
+    ])
+    func `a pure module imports no NIO, Foundation or Dispatch`(_ module: String) throws {
+        let imported = try tree.files(ofModules: [module]).flatMap(\.importedModules)
         let banned = ["NIO", "Foundation", "Dispatch"]
-        let found = tree.lines(in: "Sources/") { code in
-            let words = code.split(separator: " ")
-            guard let place = words.firstIndex(of: "import"), place < 2, place + 1 < words.count
-            else { return false }
-            return banned.contains { words[place + 1].hasPrefix($0) }
-        }
-        let offenders = found.filter { line in pure.contains { line.hasPrefix("Sources/\($0)/") } }
-        #expect(offenders == [])
-        #expect(tree.lines(in: "Sources/Raft/") { $0.hasPrefix("import ") } == [])
+        #expect(imported.filter { banned.contains(where: $0.hasPrefix) } == [])
+    }
+
+    @Test func `Raft imports nothing`() throws {
+        #expect(try tree.files(ofModules: ["Raft"]).flatMap(\.importedModules) == [])
     }
 
     @Test func `a name says what a thing is`() {
@@ -137,36 +132,29 @@ import Testing
         ("patience", "timeout"), ("trouble", "error"), ("vitals", "health inputs"),
         ("tenancy", "slot"), ("roll call", "health reporter"),
     ])
-    func `a retired word is not used`(_ word: String, _ instead: String) {
+    func `a retired word is not used`(_ word: String, _ instead: String) throws {
         // Behind or before _ it is part of another program's name.
         let pattern = "(?i)(?<![a-z_])\(word)(?![a-z_])"
-        let used = tree.files.filter {
-            $0.path.hasPrefix("Sources/") || $0.path.hasPrefix("Tools/")
-        }
-        // ClickHouse's server has that name.
-        .filter { file in word != "keeper" || !file.lines.contains { $0.contains("ClickHouse") } }
-        // Consul has a field of that name.
-        .filter { word != "tenancy" || !$0.path.hasSuffix("/ConfigSchema.swift") }
-        .filter { file in
-            file.lines.joined(separator: "\n").range(of: pattern, options: .regularExpression)
-                != nil
-        }
-        .map(\.path)
+        let schema = try tree.file(named: "ConfigSchema")
+        let used = try tree.files(in: "Sources", "Tools")
+            .filter { $0.text.range(of: pattern, options: .regularExpression) != nil }
+            // ClickHouse's server has that name.
+            .filter { word != "keeper" || !$0.text.contains("ClickHouse") }
+            // Consul has a field of that name.
+            .filter { word != "tenancy" || $0.path != schema.path }
+            .map(\.path)
         #expect(used == [], "say \(instead)")
     }
 
     @Test func `no type bears its module's name`() {
-        let modules = tree.modules.keys
-        let same = tree.files.filter { $0.path.hasPrefix("Sources/") }
-            .filter { file in file.declaredTypes.contains { modules.contains($0) } }
-            .filter { file in file.declaredTypes.contains { $0 == file.module } }
+        let same = tree.modules.flatMap { name, files in
+            files.filter { $0.declaredTypes.contains(name) }
+        }
         #expect(same.map(\.path) == [])
     }
 
     @Test func `a module opens with its purpose and a map`() {
-        let silent = tree.modules.filter { name, files in
-            !["CLMDB", "CSpawn"].contains(name) && !files.contains { $0.hasMap }
-        }
+        let silent = tree.modules.filter { !$0.value.contains(where: \.hasMap) }
         #expect(silent.keys.sorted() == [])
     }
 
@@ -177,19 +165,26 @@ import Testing
         #expect(many.map { "\($0.key): \($0.value)" } == [])
     }
 
-    @Test func `tests cannot pass without looking`() {
+    @Test func `tests cannot pass without looking`() throws {
         let weak = ["#expect(true)", "#expect(Bool(true))", ".disabled(", "withKnownIssue"]
-        let found = tree.lines(in: "Tests/") { code in weak.contains { code.contains($0) } }
+        let found = try tree.files(in: "Tests").lines { weak.contains(where: $0.contains) }
         #expect(found == [])
     }
 
-    @Test func `tests do not sleep`() {
-        #expect(tree.lines(in: "Tests/") { $0.contains("Task.sleep") } == [])
+    @Test func `tests do not sleep`() throws {
+        #expect(try tree.files(in: "Tests").lines { $0.contains("Task.sleep") } == [])
     }
 }
 
 /// The rules must be able to fail.
 @Suite struct TidyCanaries {
+    @Test func `a rule fails if a module, folder or file that it names is missing`() throws {
+        let tree = try SourceTree.shared.get()
+        #expect(throws: SourceTree.NotFound.self) { try tree.files(ofModules: ["Raft", "Moved"]) }
+        #expect(throws: SourceTree.NotFound.self) { try tree.files(in: "Sources", "Moved") }
+        #expect(throws: SourceTree.NotFound.self) { try tree.file(named: "Moved") }
+    }
+
     @Test func `a long function is seen`() {
         let body = String(repeating: "    work()\n", count: 70)
         let file = SourceFile(path: "Sources/X/Y.swift", text: "func long() {\n\(body)}\n")
@@ -210,14 +205,13 @@ import Testing
     }
 }
 
-extension SourceTree {
+extension [SourceFile] {
     /// `PATH:LINE: TEXT` of every line of code that `picks` accepts.
-    func lines(in folder: String = "", where picks: (String) -> Bool) -> [String] {
-        files.filter { $0.path.hasPrefix(folder) && !$0.path.hasPrefix("Tests/TidyTests") }
-            .flatMap { file in
-                file.codeLines.enumerated().filter { picks($0.element) }
-                    .map { "\(file.path):\($0.offset + 1): \($0.element)" }
-            }
+    func lines(where picks: (String) -> Bool) -> [String] {
+        flatMap { file in
+            file.codeLines.enumerated().filter { picks($0.element) }
+                .map { "\(file.path):\($0.offset + 1): \($0.element)" }
+        }
     }
 }
 
