@@ -32,9 +32,12 @@ def texts(longest):
 
 
 def source(*patterns):
-    """The text of the project's files below Sources."""
-    paths = [path for pattern in patterns for path in sorted((REPOSITORY / "Sources").glob(pattern))]
-    assert paths, f"no such sources: {patterns}"
+    """The text of the project's files; a pattern begins with the module's folder."""
+    paths = []
+    for pattern in patterns:
+        found = sorted((REPOSITORY / "Sources").glob(f"*/{pattern}"))
+        assert found, f"no such sources: {pattern}"
+        paths += found
     return "\n".join(path.read_text() for path in paths)
 
 

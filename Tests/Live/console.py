@@ -11,7 +11,7 @@ from importlib.resources import files
 from playwright.sync_api import expect, sync_playwright
 from servers import REPOSITORY
 
-FILES = REPOSITORY / "Sources/CWebConsole/files"
+FILES = REPOSITORY / "Sources/Consul/CWebConsole/files"
 WAIT_MILLISECONDS = 60_000
 DESKTOP, PHONE = {"width": 1360, "height": 860}, {"width": 375, "height": 760}
 

@@ -22,7 +22,7 @@ import yaml
 
 from servers import REPOSITORY, http_get
 
-MANUAL = REPOSITORY / "Sources/RoostServer/Docs.docc/Deploying.md"
+MANUAL = REPOSITORY / "Sources/Documentation/Deploying.md"
 CONTAINERFILE = REPOSITORY / "Tools/container/Containerfile"
 BINARY = os.environ.get("ROOST_BIN", str(REPOSITORY / ".build/debug/roost"))
 NAMESPACES = ["--net", "--mount", "--uts", "--pid"]

@@ -14,7 +14,7 @@ from servers import REPOSITORY, eventually, http_get
 
 pytestmark = pytest.mark.roost_only
 
-PAGE = REPOSITORY / "Sources/RoostServer/Docs.docc/Tokens.md"
+PAGE = REPOSITORY / "Sources/Documentation/Tokens.md"
 ROOT = "5d0c5e2a-7b1f-4c3d-9e8a-6f4b2a1c0d9e"
 APP = '# Für die App\r\nkey_prefix "app/" {\r\n\tpolicy = "write"\r\n}\r\n'
 

@@ -26,7 +26,7 @@ from kazoo.security import make_digest_acl
 from cluster import roost
 from servers import PEERS_HOME, REPOSITORY, Server, eventually
 
-MANUAL = REPOSITORY / "Sources/RoostServer/Docs.docc"
+MANUAL = REPOSITORY / "Sources/Documentation"
 BINARY = os.environ.get("ROOST_BIN", str(REPOSITORY / ".build/debug/roost"))
 CONSUL = Path("/usr/bin/consul"), PEERS_HOME / "consul/usr/bin/consul"
 ESCAPES = re.compile(r"\x1b\[[?0-9;]*[A-Za-z]")

@@ -68,7 +68,7 @@ def test_what_show_prints_is_a_file_that_says_the_same(tmp_path: Path):
 
 
 def test_the_reference_is_the_committed_page():
-    page = REPOSITORY / "Sources/RoostServer/Docs.docc/Configuration.md"
+    page = REPOSITORY / "Sources/Documentation/Configuration.md"
     assert config("reference").stdout == page.read_text()
 
 

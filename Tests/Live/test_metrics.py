@@ -446,7 +446,7 @@ def test_a_cluster_tells_lags_and_roles(cluster: Cluster) -> None:
 
 def documented() -> dict[str, str]:
     """The kinds of the names in the table of Monitoring.md."""
-    text = (HERE.parents[1] / "Sources/RoostServer/Docs.docc/Monitoring.md").read_text()
+    text = (HERE.parents[1] / "Sources/Documentation/Monitoring.md").read_text()
     table = text.split("| roost_... |")[1].split("\n\n")[0]
     kinds = {}
     for line in table.splitlines()[2:]:

@@ -14,7 +14,7 @@ from test_browsing import call, kazoo, new_session  # noqa: F401
 
 pytestmark = pytest.mark.roost_only
 
-DESCRIPTION = json.loads((REPOSITORY / "Sources/CWebConsole/openapi.json").read_text())
+DESCRIPTION = json.loads((REPOSITORY / "Sources/Consul/CWebConsole/openapi.json").read_text())
 OPERATIONS = {(method.upper(), path): operation
               for path, methods in DESCRIPTION["paths"].items() for method, operation in methods.items()}
 QUESTIONS = [{"Resource": "key", "Segment": "app", "Access": "read"}, {"Resource": "acl", "Access": "write"}]

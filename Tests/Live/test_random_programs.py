@@ -130,7 +130,7 @@ def test_a_program_of_agents_or_acls_follows_from_its_seed(generator):
 
 
 def test_the_manual_says_what_explains_a_difference():
-    manual = REPOSITORY / "Sources/RoostServer/Docs.docc"
+    manual = REPOSITORY / "Sources/Documentation"
     assert [row.words for row in EXPLANATIONS if row.words not in (manual / f"{row.page}.md").read_text()] == []
 
 

@@ -12,7 +12,7 @@ import pytest
 from servers import PEERS_HOME, REPOSITORY, die_with_parent
 
 pytestmark = pytest.mark.roost_only
-TEXT = REPOSITORY / "Sources/RoostServer/Docs.docc/Security.md"
+TEXT = REPOSITORY / "Sources/Documentation/Security.md"
 CONSUL = PEERS_HOME / "consul/usr/bin/consul"
 
 

@@ -1,5 +1,5 @@
 /// The reference of all settings, generated from `Setting`. `roost config reference` prints it; a
-/// test compares it with `Docs.docc/Configuration.md`.
+/// test compares it with `Documentation/Configuration.md`.
 package enum SettingReference {
     package static var markdown: String { head + SettingTopic.allCases.map(section).joined() }
 

@@ -128,7 +128,7 @@ private func head(
 
     @Test func `the binary has each file of the folder as it is now`() throws {
         let folder = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
-            .appendingPathComponent("../../Sources/CWebConsole/files").standardized
+            .appendingPathComponent("../../../Sources/Consul/CWebConsole/files").standardized
         let names = try FileManager.default.contentsOfDirectory(atPath: folder.path)
         #expect(ConsoleFile.embedded.keys.sorted() == names.sorted())
         for (name, file) in ConsoleFile.embedded {

@@ -60,7 +60,7 @@ final class ConsulScene {
     /// Written by `test_import_consul.py --record`.
     static func recorded(_ version: String) throws -> [UInt8] {
         let tests = URL(fileURLWithPath: #filePath).resolvingSymlinksInPath()
-            .deletingLastPathComponent().deletingLastPathComponent()
+            .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
         return Array(
             try Data(
                 contentsOf: tests.appendingPathComponent("Live/Recorded/consul/\(version).snap")

@@ -21,7 +21,7 @@ final class ZooKeeperScene {
 
     /// Written by `Tools/develop/compare-move record`.
     static let recorded = URL(fileURLWithPath: #filePath).resolvingSymlinksInPath()
-        .deletingLastPathComponent().deletingLastPathComponent()
+        .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
         .appendingPathComponent("Live/Recorded/zookeeper")
 
     let path = FileManager.default.temporaryDirectory.path + "/roost-zookeeper-\(UUID())"

@@ -9,6 +9,7 @@ import Testing
 @Suite struct SettingTests {
     private static let repository = URL(fileURLWithPath: #filePath).resolvingSymlinksInPath()
         .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
+        .deletingLastPathComponent()
 
     private static let key = "AQEBAQEBAQEBAQEBAQEBAQ=="
 
@@ -38,7 +39,7 @@ import Testing
 
     @Test func `the committed reference is what the settings say`() throws {
         let page = Self.repository
-            .appendingPathComponent("Sources/RoostServer/Docs.docc/Configuration.md")
+            .appendingPathComponent("Sources/Documentation/Configuration.md")
         let wanted = SettingReference.markdown
         if ProcessInfo.processInfo.environment["ROOST_REWRITE"] == "1" {
             try wanted.write(to: page, atomically: true, encoding: .utf8)
@@ -80,7 +81,7 @@ import Testing
     }
 
     @Test func `every row is in a list, under its own name`() throws {
-        let folder = Self.repository.appendingPathComponent("Sources/Settings/Rows")
+        let folder = Self.repository.appendingPathComponent("Sources/Base/Settings/Rows")
         var names: [String] = []
         for file in try FileManager.default.contentsOfDirectory(atPath: folder.path) {
             let text = try String(contentsOf: folder.appendingPathComponent(file), encoding: .utf8)

@@ -120,6 +120,7 @@ enum FuzzInputs {
     private static func files(_ folder: String, mayBeAbsent: Bool = false) throws -> [[UInt8]] {
         let root = URL(fileURLWithPath: #filePath).resolvingSymlinksInPath()
             .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
+            .deletingLastPathComponent()
         let path = root.appendingPathComponent("Fuzz").appendingPathComponent(folder)
         if mayBeAbsent, !FileManager.default.fileExists(atPath: path.path) { return [] }
         let names = try FileManager.default.contentsOfDirectory(atPath: path.path).sorted()

@@ -46,7 +46,7 @@ struct Document {
 }
 
 @Suite struct DocumentTests {
-    private static let manual = "Sources/RoostServer/Docs.docc"
+    private static let manual = "Sources/Documentation"
     let root: URL
     let pages: [String: Document]
 
@@ -75,7 +75,7 @@ struct Document {
         #expect(broken.sorted() == [])
     }
 
-    @Test(arguments: ["README.md", "Sources/RoostServer/Docs.docc/Roost.md"])
+    @Test(arguments: ["README.md", "Sources/Documentation/Roost.md"])
     func `every page is listed`(_ list: String) throws {
         let listed = try #require(pages[list]).links.compactMap { $0.split(separator: "/").last }
         let names = pages.keys.filter { $0.hasPrefix(Self.manual) }

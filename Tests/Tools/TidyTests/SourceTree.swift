@@ -11,7 +11,7 @@ struct SourceTree: Sendable {
     private static func load() throws -> SourceTree {
         let here = URL(fileURLWithPath: #filePath).resolvingSymlinksInPath()
         let root = here.deletingLastPathComponent().deletingLastPathComponent()
-            .deletingLastPathComponent()
+            .deletingLastPathComponent().deletingLastPathComponent()
         var tree = SourceTree(files: [], root: root)
         for folder in ["Sources", "Tests", "Tools", "Fuzz"] { try tree.add(folder) }
         return tree
@@ -30,11 +30,11 @@ struct SourceTree: Sendable {
         files.sort { $0.path < $1.path }
     }
 
-    /// Files of Sources/MODULE by module.
+    /// Files of Sources/GROUP/MODULE by module.
     var modules: [String: [SourceFile]] {
         Dictionary(
             grouping: files.filter { $0.path.hasPrefix("Sources/") },
-            by: { String($0.path.split(separator: "/")[1]) }
+            by: { String($0.path.split(separator: "/")[2]) }
         )
     }
 
@@ -80,6 +80,14 @@ struct SourceFile: Sendable {
     }
 
     var name: Substring { (path.split(separator: "/").last ?? "").dropLast(".swift".count) }
+
+    var importedModules: [String] {
+        codeLines.compactMap { line in
+            let words = line.split(separator: " ")
+            guard words.dropLast().contains("import") else { return nil }
+            return words.last.map { String($0.prefix { $0 != "." }) }
+        }
+    }
 }
 
 /// Blanks comments and string literals, so that a rule sees code only. Interpolations are blanked

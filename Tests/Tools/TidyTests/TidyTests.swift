@@ -8,7 +8,7 @@ import Testing
     init() throws { tree = try SourceTree.shared.get() }
 
     @Test func `the tree is found`() {
-        #expect(tree.files.contains { $0.path == "Tests/TidyTests/TidyTests.swift" })
+        #expect(tree.files.contains { $0.path == "Tests/Tools/TidyTests/TidyTests.swift" })
         #expect(tree.modules["Bytes"] != nil)
     }
 

@@ -17,7 +17,7 @@ enum DiskOperation {
     case mark(Int)
 }
 
-/// The recorder of the test process, see Tests/DiskRecorder. One recording at a time: what uses
+/// The recorder of the test process, see Tests/Consensus/DiskRecorder. One recording at a time: what uses
 /// it is in the serialized suite `PowerCutTests`.
 enum DiskRecording {
     /// Runs `body` and returns what it did below `directory`.
