@@ -9,81 +9,79 @@ import PackageDescription
 /// also import `Name` and all that `Name` imports. Names that begin with `roost` are programs.
 let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
     "Base": [
-        "Audit": "SafeText",
-        "ByteStreams": "CZlib Disk",
+        "Audit": "Bytes",
+        "ByteStreams": "CZlib Platform",
         "Bytes": "",
-        "Console": "CSpawn Disk",
-        "Daemon": "Bytes Console Disk Logging ServerMetrics",
-        "Disk": "CFileSystem",
+        "Daemon": "Bytes Logging MetricTypes Platform",
+        "GoFormats": "Bytes",
         "HCL": "",
-        "SafeText": "",
-        "ServerMetrics": "",
+        "JSON": "Bytes GoFormats",
+        "MetricTypes": "",
+        "Platform": "CFileSystem CSpawn",
         "Settings": "",
-        "AuditTests": "Bytes ConsulAudit ConsulProtocol",
+        "AuditTests": "ConsulAudit HTTP",
         "DaemonTests": "",
-        "ServerMetricsTests": "",
+        "GoFormatsTests": "HTTP",
+        "JSONTests": "",
+        "MetricTypesTests": "",
     ],
     "Consensus": [
         "LMDB": "Bytes CLMDB",
         "Raft": "",
-        "RaftStore": "Bytes Crypto Disk LMDB Raft ServerMetrics",
-        "LMDBTests": "Disk",
+        "RaftStore": "Bytes Crypto LMDB MetricTypes Platform Raft",
+        "LMDBTests": "Platform",
         "RaftStoreTests": "DiskRecorder SeededRandom",
         "RaftTests": "SeededRandom",
     ],
     "State": [
-        "ChangeRecords": "Bytes Commands",
-        "Commands": "Bytes ConsulACL Crypto",
+        "ChangeRecords": "Bytes LogCommands",
         "ConsulACL": "Bytes",
-        "HistoryStore": "Bytes ChangeRecords Disk",
-        "StateMachine": "Bytes ChangeRecords Commands ConsulACL Crypto DNSProtocol LMDB",
-        "Watches": "Bytes Commands",
+        "HistoryStore": "Bytes ChangeRecords Platform",
+        "LogCommands": "Bytes ConsulACL Crypto",
+        "StateMachine": "Bytes ChangeRecords ConsulACL Crypto DNSProtocol LMDB LogCommands",
+        "Watches": "Bytes LogCommands",
         "ChangeRecordsTests": "SeededRandom",
-        "CommandsTests": "",
         "ConsulACLTests": "PolicyLanguage SeededRandom",
-        "HistoryStoreTests": "Commands SeededRandom",
+        "HistoryStoreTests": "LogCommands SeededRandom",
+        "LogCommandsTests": "",
         "StateMachineTests": "SeededRandom",
         "WatchesTests": "",
     ],
     "Network": [
-        "AcceptControl": "Disk Logging NIOCore NIOPosix",
-        "ClientPorts": "Bytes Console Logging NIOCore NIOPosix",
+        "HTTP": "Bytes GoFormats",
+        "Listeners": "Bytes Logging NIOCore NIOPosix Platform",
         "Multiplexing": "NIOCore NIOHTTP2",
         "TransportSecurity": """
-        Bytes Crypto Disk Logging NIOCore NIOSSL NIOTLS ServerMetrics SwiftASN1 X509
+        Bytes Crypto Logging MetricTypes NIOCore NIOSSL NIOTLS Platform SwiftASN1 X509
         """,
-        "UnixSockets": "NIOCore NIOPosix",
-        "AcceptControlTests": "NIOEmbedded",
-        "ClientPortsTests": "",
+        "HTTPTests": "ConsulProtocol SeededRandom",
+        "ListenersTests": "NIOEmbedded",
         "TransportSecurityTests": "NIOEmbedded",
     ],
     "Cluster": [
-        "ClusterMembers": """
-        Bytes Commands ConsulProtocol Disk HistoryStore Logging Membership NIOCore PeerProtocol
-        PeerTransport Raft RaftStore Replica StateMachine Watches
+        "ClusterOverview": "Bytes JSON",
+        "KeyRotation": "JSON Logging Platform TransportSecurity",
+        "Membership": "Bytes LogCommands PeerProtocol Raft StateMachine",
+        "MembershipDriver": """
+        Bytes ConsulProtocol GoFormats HTTP HistoryStore JSON LogCommands Logging Membership NIOCore
+        PeerProtocol PeerTransport Platform Raft RaftStore Replica StateMachine Watches
         """,
-        "ClusterOverview": "Bytes ConsulProtocol",
-        "KeyRotation": "ConsulProtocol Disk Logging TransportSecurity",
-        "Membership": "Bytes Commands PeerProtocol Raft StateMachine",
-        "PeerProtocol": "Bytes Commands HistoryStore Raft Replica StateMachine",
+        "PeerProtocol": "Bytes HistoryStore LogCommands Raft Replica StateMachine",
         "PeerTransport": """
-        AcceptControl Bytes ClientPorts Commands Console Disk HistoryStore Logging Membership
-        NIOConcurrencyHelpers NIOCore NIOPosix NIOSSL NIOTLS PeerProtocol Raft RaftStore Replica
-        TransportSecurity
+        Bytes HistoryStore Listeners LogCommands Logging Membership NIOConcurrencyHelpers NIOCore
+        NIOPosix NIOSSL NIOTLS PeerProtocol Platform Raft RaftStore Replica TransportSecurity
         """,
         "Replica": """
-        Bytes Commands DequeModule HeapModule HistoryStore LMDB Raft RaftStore ServerMetrics
+        Bytes DequeModule HeapModule HistoryStore LMDB LogCommands MetricTypes Raft RaftStore
         StateMachine Watches
         """,
-        "RequestTracing": """
-        Bytes ConsulProtocol Disk Logging Replica SafeText ServerMetrics Tracing
-        """,
+        "RequestTracing": "Bytes JSON Logging MetricTypes Platform Replica Tracing",
         "VirtualReplica": """
-        Commands HistoryStore LMDB NIOCore NIOEmbedded Raft Replica StateMachine Watches
+        HistoryStore LMDB LogCommands NIOCore NIOEmbedded Raft Replica StateMachine Watches
         """,
-        "ClusterMembersTests": "NIOPosix VirtualReplica",
         "ClusterOverviewTests": "",
         "KeyRotationTests": "SeededRandom",
+        "MembershipDriverTests": "NIOPosix VirtualReplica",
         "MembershipTests": "SeededRandom",
         "PeerProtocolTests": "",
         "PeerTransportTests": "LMDB NIOEmbedded StateMachine",
@@ -92,15 +90,15 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
     ],
     "ZooKeeper": [
         "GSSAPI": "CGSSAPI ZooKeeperAuth",
-        "ZnodeAccess": "Bytes Commands Crypto ZooKeeperAuth ZooKeeperProtocol",
+        "ZnodeAccess": "Bytes Crypto LogCommands ZooKeeperAuth ZooKeeperProtocol",
         "ZooKeeperAdmin": """
-        Bytes Commands NIOCore NIOHTTP1 ServerMetrics StateMachine ZnodeAccess ZooKeeperProtocol
+        Bytes LogCommands MetricTypes NIOCore NIOHTTP1 StateMachine ZnodeAccess ZooKeeperProtocol
         """,
         "ZooKeeperAuth": "Crypto HCL",
-        "ZooKeeperConfiguration": "Bytes Commands HCL Settings ZooKeeperAuth",
-        "ZooKeeperProtocol": "Bytes Commands ServerMetrics",
+        "ZooKeeperConfiguration": "Bytes HCL LogCommands Settings ZooKeeperAuth",
+        "ZooKeeperProtocol": "Bytes LogCommands MetricTypes",
         "ZooKeeperServer": """
-        Audit Bytes CNIOLinux Commands DequeModule LMDB Logging NIOCore Raft Replica ServerMetrics
+        Audit Bytes CNIOLinux DequeModule LMDB LogCommands Logging MetricTypes NIOCore Raft Replica
         StateMachine Watches ZnodeAccess ZooKeeperProtocol
         """,
         "ZooKeeperAuthTests": "GSSAPI",
@@ -109,118 +107,131 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "ZooKeeperServerTests": "NIOEmbedded VirtualReplica",
     ],
     "Consul": [
-        "AgentAPI": "Bytes Commands ConsulACL ConsulProtocol SafeText ServerMetrics",
-        "ConsulAudit": "Audit Bytes Commands ConsulProtocol",
-        "ConsulConfiguration": "Bytes Commands ConsulProtocol DNSProtocol Disk HCL Settings",
-        "ConsulProtocol": "Bytes Commands ConsulACL ServerMetrics",
+        "AgentAPI": """
+        Bytes ConsulACL ConsulProtocol Filters GoFormats HTTP JSON LogCommands MetricTypes
+        """,
+        "ConfiguredWatches": """
+        AgentAPI Bytes ConsulConfiguration ConsulProtocol GoFormats HealthChecks JSON Logging
+        NIOCore NIOPosix Platform
+        """,
+        "ConsulAudit": "Audit Bytes ConsulProtocol HTTP JSON LogCommands",
+        "ConsulConfiguration": """
+        Bytes ConsulProtocol DNSProtocol Filters GoFormats HCL JSON LogCommands Platform Settings
+        """,
+        "ConsulProtocol": "Bytes ConsulACL Filters GoFormats HTTP JSON LogCommands MetricTypes",
         "ConsulServer": """
-        AgentAPI Audit Bytes ChangeRecords ClusterOverview Commands ConsulACL ConsulAudit
-        ConsulProtocol Crypto DNSProtocol DequeModule Discovery HistoryStore Logging LoginRules
-        Multiplexing NIOCore NIOHPACK NIOHTTP2 PolicyLanguage Replica ServerMetrics StateMachine
-        Watches WebConsole ZnodeAccess
+        AgentAPI Audit Bytes ChangeRecords ClusterOverview ConsulACL ConsulAudit ConsulProtocol
+        Crypto DNSProtocol DequeModule Discovery Filters GoFormats HTTP HistoryStore JSON
+        LogCommands Logging LoginRules MetricTypes Multiplexing NIOCore NIOHPACK NIOHTTP2
+        PolicyLanguage Replica StateMachine Watches WebConsole ZnodeAccess
         """,
         "DNSProtocol": "Bytes",
         "DNSServer": """
-        Bytes Commands Console ConsulACL ConsulProtocol DNSProtocol DequeModule Discovery Disk
-        Logging NIOCore NIOPosix Replica ServerMetrics StateMachine Watches
+        Bytes ConsulACL ConsulProtocol DNSProtocol DequeModule Discovery LogCommands Logging
+        MetricTypes NIOCore NIOPosix Platform Replica StateMachine Watches
         """,
-        "Discovery": "Bytes Commands ConsulACL ConsulProtocol DNSProtocol StateMachine",
+        "Discovery": """
+        Bytes ConsulACL ConsulProtocol DNSProtocol GoFormats LogCommands StateMachine
+        """,
+        "Filters": "Bytes GoFormats JSON",
         "HealthChecks": """
-        Bytes Commands Console ConsulProtocol DequeModule Disk Logging NIOCore NIOHPACK NIOHTTP2
-        NIOPosix NIOSSL NIOTLS TransportSecurity
+        Bytes ConsulProtocol DequeModule GoFormats HTTP LogCommands Logging NIOCore NIOHPACK
+        NIOHTTP2 NIOPosix NIOSSL NIOTLS Platform TransportSecurity
         """,
         "LoginProviders": """
-        AsyncHTTPClient Bytes Commands ConsulProtocol JWTKit LoginRules NIOCore NIOHTTP1 NIOSSL
+        AsyncHTTPClient Bytes GoFormats JWTKit LogCommands LoginRules NIOCore NIOHTTP1 NIOSSL
         """,
-        "LoginRules": "Bytes Commands ConsulACL ConsulProtocol",
+        "LoginRules": "Bytes ConsulACL ConsulProtocol Filters GoFormats JSON LogCommands",
         "PolicyLanguage": "Bytes ConsulACL HCL",
-        "WatchHandlers": """
-        AgentAPI Bytes Console ConsulConfiguration ConsulProtocol HealthChecks Logging NIOCore
-        NIOPosix
-        """,
-        "WebConsole": "Bytes CWebConsole Commands ConsulProtocol",
+        "WebConsole": "Bytes CWebConsole HTTP JSON LogCommands",
         "ConsulConfigurationTests": "SeededRandom",
-        "ConsulProtocolTests": "SeededRandom",
+        "ConsulProtocolTests": "",
         "ConsulServerTests": "NIOEmbedded Raft SeededRandom VirtualReplica",
         "DNSProtocolTests": "",
         "DNSServerTests": "NIOEmbedded VirtualReplica",
+        "FiltersTests": "",
         "HealthChecksTests": "Crypto SeededRandom SwiftASN1 X509",
         "LoginRulesTests": "",
         "WebConsoleTests": "",
     ],
     "Agent": [
-        "AgentState": "Bytes Commands ConsulProtocol",
+        "AgentState": "Bytes ConsulProtocol GoFormats JSON LogCommands",
         "LocalAgent": """
-        AcceptControl AgentAPI AgentState Audit Bytes ClientPorts ClusterOverview Commands Console
-        ConsulACL ConsulAudit ConsulConfiguration ConsulProtocol DNSProtocol DNSServer Daemon Disk
-        HealthChecks KeyRotation Logging Multiplexing NIOCore NIOHPACK NIOHTTP2 NIOPosix NIOSSL
-        NIOTLS ServerMetrics TransportSecurity UnixSockets WatchHandlers WebConsole
+        AgentAPI AgentState Audit Bytes ClusterOverview ConfiguredWatches ConsulACL ConsulAudit
+        ConsulConfiguration ConsulProtocol DNSProtocol DNSServer Daemon Filters GoFormats HTTP
+        HealthChecks JSON KeyRotation Listeners LogCommands Logging MetricTypes Multiplexing NIOCore
+        NIOHPACK NIOHTTP2 NIOPosix NIOSSL NIOTLS Platform TransportSecurity WebConsole
         """,
         "AgentStateTests": "SeededRandom",
         "LocalAgentTests": "HCL NIOEmbedded",
     ],
     "Migration": [
-        "Backup": "Bytes ConsulProtocol Crypto Disk LMDB Raft RaftStore StateMachine",
-        "ConsulSnapshot": "Backup ByteStreams Bytes Commands ConsulProtocol Crypto",
-        "Import": """
-        Backup ByteStreams Bytes Commands ConsulACL ConsulProtocol ConsulSnapshot Crypto Disk HCL
-        HeapModule LMDB LoginRules PolicyLanguage Raft RaftStore StateMachine ZooKeeperFiles
-        ZooKeeperProtocol
+        "Backup": "Bytes Crypto GoFormats JSON LMDB Platform Raft RaftStore StateMachine",
+        "ConsulSnapshot": """
+        Backup ByteStreams Bytes ConsulProtocol Crypto GoFormats JSON LogCommands
         """,
-        "ZooKeeperFiles": "ByteStreams Bytes Commands ZooKeeperProtocol",
+        "Import": """
+        Backup ByteStreams Bytes ConsulACL ConsulProtocol ConsulSnapshot Crypto GoFormats HCL
+        HeapModule LMDB LogCommands LoginRules Platform PolicyLanguage Raft RaftStore StateMachine
+        ZooKeeperFiles ZooKeeperProtocol
+        """,
+        "ZooKeeperFiles": "ByteStreams Bytes LogCommands ZooKeeperProtocol",
         "BackupTests": "",
         "ImportTests": "SeededRandom",
     ],
     "Programs": [
-        "ClientFormats": "Bytes ConsulProtocol",
-        "NodeMetrics": """
-        AgentAPI ClusterOverview Commands ConsulServer CoreMetrics DNSServer Disk HistoryStore
-        Logging Raft RaftStore Replica RequestTracing ServerMetrics ServiceLifecycle StateMachine
-        ZooKeeperProtocol ZooKeeperServer
-        """,
+        "ClientFormats": "Bytes GoFormats JSON",
         "RoostServer": """
-        AcceptControl AgentAPI AgentState Audit Backup ByteStreams Bytes ClientPorts ClusterMembers
-        ClusterOverview Commands Console ConsulACL ConsulConfiguration ConsulProtocol ConsulServer
-        CoreMetrics Crypto DNSProtocol DNSServer Daemon Discovery Disk GSSAPI HCL HealthChecks
-        HistoryStore Import KeyRotation LMDB Logging LoginProviders Membership NIOConcurrencyHelpers
-        NIOCore NIOPosix NodeMetrics PeerProtocol PeerTransport Raft RaftStore Replica
-        RequestTracing SafeText ServerMetrics ServiceLifecycle Settings StateMachine Tracing
-        TransportSecurity UnixSockets WatchHandlers Watches WebConsole ZnodeAccess ZooKeeperAdmin
-        ZooKeeperAuth ZooKeeperConfiguration ZooKeeperProtocol ZooKeeperServer
+        AgentAPI AgentState Audit Backup ByteStreams Bytes ClusterOverview ConfiguredWatches
+        ConsulACL ConsulConfiguration ConsulProtocol ConsulServer CoreMetrics Crypto DNSProtocol
+        DNSServer Daemon Discovery GSSAPI GoFormats HCL HTTP HealthChecks HistoryStore Import JSON
+        KeyRotation LMDB Listeners LogCommands Logging LoginProviders Membership MembershipDriver
+        MetricTypes NIOConcurrencyHelpers NIOCore NIOPosix PeerProtocol PeerTransport Platform Raft
+        RaftStore Replica RequestTracing ServerMetrics ServiceLifecycle Settings StateMachine
+        Tracing TransportSecurity Watches WebConsole ZnodeAccess ZooKeeperAdmin ZooKeeperAuth
+        ZooKeeperConfiguration ZooKeeperProtocol ZooKeeperServer
+        """,
+        "ServerMetrics": """
+        AgentAPI ClusterOverview ConsulServer CoreMetrics DNSServer HistoryStore LogCommands Logging
+        MetricTypes Platform Raft RaftStore Replica RequestTracing ServiceLifecycle StateMachine
+        ZooKeeperProtocol ZooKeeperServer
         """,
         "roost": """
         AgentState ArgumentParser AsyncHTTPClient Audit Backup ByteStreams Bytes ClientFormats
-        Commands Console ConsulACL ConsulConfiguration ConsulProtocol CoreMetrics Crypto Disk HCL
-        Import LocalAgent Logging NIOCore NIOHTTP1 NIOPosix NIOSSL NodeMetrics Raft RaftStore
-        RequestTracing RoostServer SafeText Settings SwiftASN1 TransportSecurity X509 ZooKeeperFiles
-        ZooKeeperProtocol
+        ConsulACL ConsulConfiguration ConsulProtocol CoreMetrics Crypto GoFormats HCL HTTP Import
+        JSON LocalAgent LogCommands Logging NIOCore NIOHTTP1 NIOPosix NIOSSL Platform Raft RaftStore
+        RequestTracing RoostServer ServerMetrics Settings SwiftASN1 TransportSecurity X509
+        ZooKeeperFiles ZooKeeperProtocol
         """,
         "ClientFormatsTests": "",
         "CommandLineTests": "",
-        "NodeMetricsTests": "",
         "RoostServerTests": "VirtualReplica",
+        "ServerMetricsTests": "",
     ],
     "Tools": [
         "FuzzEntry": """
-        Backup ByteStreams Bytes ChangeRecords ClientFormats Commands ConsulACL ConsulConfiguration
-        ConsulProtocol ConsulSnapshot DNSProtocol Disk HCL HealthChecks HistoryStore Import
-        LocalAgent LoginRules Membership NIOCore PeerProtocol PolicyLanguage RaftStore Settings
-        StateMachine ZooKeeperAuth ZooKeeperConfiguration ZooKeeperFiles ZooKeeperProtocol
+        Backup ByteStreams Bytes ChangeRecords ClientFormats ConsulACL ConsulConfiguration
+        ConsulProtocol ConsulSnapshot DNSProtocol Filters GoFormats HCL HTTP HealthChecks
+        HistoryStore Import JSON LocalAgent LogCommands LoginRules Membership NIOCore PeerProtocol
+        Platform PolicyLanguage RaftStore Settings StateMachine ZooKeeperAuth ZooKeeperConfiguration
+        ZooKeeperFiles ZooKeeperProtocol
         """,
         "SeededRandom": "",
         "Simulation": """
-        AgentState Bytes ChangeRecords Commands ConsulProtocol ConsulServer Disk HeapModule
-        HistoryStore LMDB Logging Membership NIOCore NIOEmbedded PeerProtocol Raft RaftStore Replica
-        SeededRandom StateMachine Watches ZooKeeperProtocol ZooKeeperServer
+        AgentState Bytes ChangeRecords ConsulProtocol ConsulServer GoFormats HeapModule HistoryStore
+        LMDB LogCommands Logging Membership NIOCore NIOEmbedded PeerProtocol Platform Raft RaftStore
+        Replica SeededRandom StateMachine Watches ZooKeeperProtocol ZooKeeperServer
         """,
-        "roost-bench": "ArgumentParser Bytes ConsulProtocol Disk NIOCore NIOPosix",
-        "roost-churn": "ArgumentParser Disk Raft RaftStore SeededRandom",
-        "roost-fill": "ArgumentParser Bytes Commands Disk Raft RaftStore SeededRandom StateMachine",
+        "roost-bench": "ArgumentParser Bytes HTTP NIOCore NIOPosix Platform",
+        "roost-churn": "ArgumentParser Platform Raft RaftStore SeededRandom",
+        "roost-fill": """
+        ArgumentParser Bytes LogCommands Platform Raft RaftStore SeededRandom StateMachine
+        """,
         "roost-log": """
-        ArgumentParser Backup Bytes Commands ConsulProtocol Disk HistoryStore LMDB Raft RaftStore
-        SafeText StateMachine
+        ArgumentParser Backup Bytes ConsulProtocol HistoryStore JSON LMDB LogCommands Platform Raft
+        RaftStore StateMachine
         """,
-        "roost-sim": "ArgumentParser Disk Simulation",
+        "roost-sim": "ArgumentParser Platform Simulation",
         "FuzzReplayTests": "FuzzEntry",
         "InspectorTests": "SeededRandom",
         "SimulationTests": "",

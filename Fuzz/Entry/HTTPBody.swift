@@ -1,5 +1,5 @@
 import Bytes
-import ConsulProtocol
+import HTTP
 
 /// Bodies of requests and responses: however they are split, the result is the same.
 ///
@@ -31,9 +31,7 @@ package enum HTTPBodyEntry {
         bytesPerCall: Int
     ) -> Outcome {
         // Low enough for short inputs to reach them.
-        var limits = ConsulLimits()
-        (limits.chunkLineBytesMax, limits.headBytesMax) = (32, 64)
-        var reader = BodyReader(framing, limits: limits)
+        var reader = BodyReader(framing, lineBytesMax: 32, trailerBytesMax: 64)
         var outcome = Outcome()
         var offset = 0
         do throws(ChunkError) {

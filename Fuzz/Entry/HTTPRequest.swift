@@ -1,5 +1,9 @@
 import Bytes
 import ConsulProtocol
+import Filters
+import GoFormats
+import HTTP
+import JSON
 
 /// Input of the HTTP API for every parser: the head of a request, the target of its first line, its
 /// parameters, and bodies of all kinds.
@@ -83,7 +87,7 @@ package enum HTTPRequestEntry {
         let record = FilterSchema.record([
             "a": .text, "b": .integer, "c": .list(.text), "d": .map(.text), "e": .bool,
         ])
-        guard let filter = try? Filter(text, schema: record, limits: ConsulLimits()) else { return }
+        guard let filter = try? Filter(text, schema: record) else { return }
         let json = Array("{\"a\":\"x\",\"b\":1,\"c\":[\"y\"],\"d\":{\"k\":\"v\"},\"e\":true}".utf8)
         guard let value = try? JSONParser.parse(json.rawSpan, depthMax: 64) else { return }
         _ = filter.matches(value)

@@ -1,6 +1,6 @@
 import Bytes
-import Disk
 import HistoryStore
+import Platform
 
 /// A file of history on a damaged disk, at a start and under its readers.
 package enum HistoryFileEntry {

@@ -1,5 +1,5 @@
 import Bytes
-import Commands
+import LogCommands
 import RaftStore
 
 /// Payloads of log entries on a damaged disk, and snapshot manifests from a peer.

@@ -1,6 +1,8 @@
 import Bytes
-import Commands
 import ConsulProtocol
+import GoFormats
+import JSON
+import LogCommands
 import LoginRules
 
 /// The input as each thing that a login reads: bodies, a JWT, its claims, and what providers send.

@@ -1,6 +1,8 @@
 import Bytes
-import Commands
 import ConsulProtocol
+import Filters
+import JSON
+import LogCommands
 
 /// The input as a prepared query, a config entry and a coordinate; and its lines as a template's
 /// regexp, its service and the name that is asked for.

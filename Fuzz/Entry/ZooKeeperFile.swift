@@ -1,7 +1,7 @@
 import ByteStreams
 import Bytes
-import Disk
 import Import
+import Platform
 import ZooKeeperFiles
 
 /// A snapshot or a log of ZooKeeper: through its reader, and then into a state.

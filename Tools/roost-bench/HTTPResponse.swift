@@ -1,4 +1,4 @@
-import ConsulProtocol
+import HTTP
 import NIOCore
 
 /// A minimal parser of HTTP/1.1 responses, sufficient for Consul's API.

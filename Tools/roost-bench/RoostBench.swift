@@ -1,7 +1,7 @@
 import ArgumentParser
-import Disk
 import Foundation
 import NIOPosix
+import Platform
 
 /// roost-bench: measures throughput and latency of any server that speaks ZooKeeper's client
 /// protocol or Consul's HTTP API.

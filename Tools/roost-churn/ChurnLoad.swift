@@ -1,4 +1,4 @@
-import Disk
+import Platform
 import Raft
 import RaftStore
 import SeededRandom

@@ -1,6 +1,6 @@
 import ArgumentParser
-import Disk
 import Glibc
+import Platform
 
 /// roost-churn: appends to the real write-ahead log and compacts it continuously. Checks that the
 /// file's size stays limited and commits do not slow down.

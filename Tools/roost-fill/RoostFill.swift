@@ -1,6 +1,6 @@
 import ArgumentParser
-import Disk
 import Foundation
+import Platform
 
 /// roost-fill: creates a node's data directory with many entries, for measurements of `roost-log`
 /// and of startup. Faster than a server with clients.

@@ -1,5 +1,5 @@
 import Bytes
-import Commands
+import LogCommands
 import SeededRandom
 
 /// Commands as clients would send them, from a seed.

@@ -1,7 +1,6 @@
 import ArgumentParser
 import Bytes
-import ConsulProtocol
-import Disk
+import Platform
 import Raft
 import RaftStore
 import StateMachine

@@ -1,6 +1,5 @@
 import ArgumentParser
 import Backup
-import ConsulProtocol
 import HistoryStore
 import RaftStore
 

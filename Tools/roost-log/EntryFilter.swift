@@ -1,5 +1,5 @@
 import Bytes
-import Commands
+import LogCommands
 
 /// Selects entries. All criteria must match; of several values of one criterion, any.
 struct EntryFilter {

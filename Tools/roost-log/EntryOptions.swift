@@ -1,6 +1,6 @@
 import ArgumentParser
 import Bytes
-import Commands
+import LogCommands
 import Raft
 
 /// Options that select keys, znodes and other items, in entries or in a state.

@@ -1,6 +1,6 @@
-import Commands
+import Bytes
+import LogCommands
 import Raft
-import SafeText
 
 /// Entries as table rows. Column widths are fixed, because rows are printed immediately.
 enum EntryTable {

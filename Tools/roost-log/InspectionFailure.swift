@@ -1,5 +1,5 @@
 import ArgumentParser
-import Disk
+import Platform
 import RaftStore
 import StateMachine
 

@@ -1,6 +1,6 @@
 import ArgumentParser
 import Bytes
-import Commands
+import LogCommands
 import Raft
 import RaftStore
 import StateMachine

@@ -1,7 +1,6 @@
 import Bytes
-import ConsulProtocol
-import Disk
-import SafeText
+import JSON
+import Platform
 
 /// Buffered standard output. After a failed write nothing more is written, and `flush` reports the
 /// error. All text is escaped here, since most of it comes from clients.

@@ -1,6 +1,6 @@
 import ArgumentParser
 import Bytes
-import ConsulProtocol
+import JSON
 import Raft
 import RaftStore
 

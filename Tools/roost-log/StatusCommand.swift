@@ -1,7 +1,7 @@
 import ArgumentParser
 import Bytes
-import ConsulProtocol
 import HistoryStore
+import JSON
 import Raft
 import RaftStore
 import StateMachine

@@ -1,5 +1,5 @@
 import ArgumentParser
-import Disk
+import Platform
 import Simulation
 
 /// Runs seeds of `AgentRun` until one fails, or the number or time is reached.

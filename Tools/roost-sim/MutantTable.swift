@@ -1,5 +1,5 @@
 import ArgumentParser
-import Disk
+import Platform
 import Simulation
 
 /// Runs every mutant until it is found. A mutant that survives shows a check that does not work.

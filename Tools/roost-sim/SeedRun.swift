@@ -1,6 +1,6 @@
 import ArgumentParser
-import Disk
 import Foundation
+import Platform
 import Simulation
 
 /// Runs seeds until one fails, or the number or time is reached.

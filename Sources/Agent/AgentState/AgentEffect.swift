@@ -1,5 +1,5 @@
 package import Bytes
-package import ConsulProtocol
+package import JSON
 
 /// What an `AgentMachine` wants done.
 package enum AgentEffect {

@@ -1,6 +1,7 @@
 package import Bytes
-package import Commands
 package import ConsulProtocol
+package import JSON
+package import LogCommands
 
 /// What happens to an agent.
 package enum AgentEvent {

@@ -1,6 +1,6 @@
 import Bytes
-package import Commands
 import ConsulProtocol
+package import LogCommands
 
 /// All that an agent knows and decides: its services and checks, its tokens, what the catalog has
 /// of them, and whether the node is its own. Events go in, effects come out.

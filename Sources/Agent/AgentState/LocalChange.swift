@@ -1,6 +1,6 @@
 package import Bytes
-package import Commands
 package import ConsulProtocol
+package import LogCommands
 
 /// What a client asks of its agent. Bodies are valid, and the client has the right.
 package enum LocalChange: Sendable {

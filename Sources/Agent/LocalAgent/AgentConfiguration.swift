@@ -2,13 +2,13 @@ package import AgentAPI
 package import AgentState
 package import Audit
 package import Bytes
-import ClientPorts
-package import Commands
 package import ConsulConfiguration
 package import ConsulProtocol
 package import DNSServer
+package import HTTP
+package import Listeners
+package import LogCommands
 package import TransportSecurity
-package import UnixSockets
 package import WebConsole
 
 /// All settings of an agent, checked.

@@ -1,7 +1,7 @@
 import AgentState
 import Audit
 import DNSServer
-import ServerMetrics
+import MetricTypes
 
 /// What the agent counted since its start, for /v1/agent/metrics.
 struct AgentCounts {

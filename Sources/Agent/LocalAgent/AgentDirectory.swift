@@ -1,6 +1,6 @@
 import Bytes
-import Commands
-import Disk
+import LogCommands
+import Platform
 
 /// The agent's data directory, used by one process at a time.
 ///

@@ -1,13 +1,14 @@
 import AgentState
 import Bytes
-import Commands
-import ConsulProtocol
-import Disk
+import HTTP
 import HealthChecks
+import JSON
 import KeyRotation
+import LogCommands
 import Logging
+import MetricTypes
 import NIOCore
-import ServerMetrics
+import Platform
 
 /// Connects the agent's parts: its state, its servers and its clients. Everything is used on one
 /// event loop.

@@ -1,10 +1,8 @@
-import AcceptControl
-import ClientPorts
 import DNSServer
+import Listeners
 import Logging
 import NIOCore
 import NIOPosix
-import UnixSockets
 
 /// The ports and the Unix socket that programs of this machine connect to.
 struct AgentPorts: Sendable {

@@ -1,20 +1,18 @@
 import AgentAPI
 import AgentState
 import Bytes
-import Commands
-import Console
-import ConsulProtocol
+import ConfiguredWatches
 import DNSServer
 import Daemon
-import Disk
 import Glibc
 import HealthChecks
 import KeyRotation
+import LogCommands
 package import Logging
 import NIOCore
 import NIOPosix
+import Platform
 import TransportSecurity
-import WatchHandlers
 import WebConsole
 
 /// What a Consul client agent is: a small process on each machine that runs services. Programs ask

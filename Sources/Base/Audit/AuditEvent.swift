@@ -1,4 +1,4 @@
-import SafeText
+import Bytes
 
 /// A request, or one operation of a transaction.
 package struct AuditEvent: Sendable {

@@ -1,4 +1,4 @@
-internal import Disk
+internal import Platform
 
 package protocol ByteSource: AnyObject {
     /// What errors call the input.

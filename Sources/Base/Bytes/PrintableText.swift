@@ -1,11 +1,8 @@
 /// Makes others' text safe for terminals and text logs: it ends no line, moves no cursor, and
 /// neither hides nor reorders what is around it.
 ///
-/// The module has the one rule for which characters are escaped. It must never print. Whoever
-/// writes a line for people passes it through here; values that a user asked for go to pipes and
-/// files unchanged.
-///
-/// Map: `PrintableText` is all of it.
+/// This is the one rule for which characters are escaped. Whoever writes a line for people passes
+/// it through here; values that a user asked for go to pipes and files unchanged.
 package enum PrintableText {
     /// Writes each unprintable character as `\u{1b}`. Escaping the result again changes nothing.
     package static func escaping(_ text: String) -> String {

@@ -1,6 +1,5 @@
-import Console
-package import Disk
 package import Logging
+package import Platform
 import Synchronization
 
 /// Passes log lines to a destination on a thread of its own, so that a slow one stalls nobody.

@@ -1,6 +1,5 @@
-import Console
-package import Disk
 import Logging
+package import Platform
 import Synchronization
 
 /// A rotating file behind a `LogQueue`, whose readers must know if it is complete: lost lines are

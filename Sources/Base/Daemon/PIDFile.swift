@@ -1,6 +1,6 @@
 import Bytes
-package import Disk
 import Glibc
+package import Platform
 
 /// A file with this process's ID. It is locked while the process lives, so that a second start by
 /// mistake neither replaces nor removes it, while the file of a killed process is taken over.

@@ -1,5 +1,4 @@
-package import Console
-import Disk
+package import Platform
 
 /// A log file that is rotated as Consul's is: the current one keeps its name, `consul.log`, and an
 /// older one has the time of its end in nanoseconds since 1970, `consul-1700000000000000000.log`.

@@ -1,5 +1,5 @@
-import Console
 package import Logging
+import Platform
 
 /// Tells systemd the state of a service with `Type=notify`, as sd_notify(3) does.
 ///

@@ -1,6 +1,6 @@
-package import Console
 import Glibc
 package import Logging
+package import Platform
 
 /// Sends log lines to this machine's syslog daemon, which adds time and host.
 ///

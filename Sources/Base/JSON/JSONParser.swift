@@ -1,4 +1,5 @@
 import Bytes
+public import GoFormats
 
 /// Parses the first JSON value of a text and ignores what follows, as Go's `json.Decoder.Decode`.
 /// The errors are those of Go 1.15's scanner.

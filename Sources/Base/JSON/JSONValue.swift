@@ -1,5 +1,10 @@
 public import Bytes
 
+/// JSON as Go's encoding/json reads and writes it, with its error texts. The module is pure.
+///
+/// Map: `JSONParser` makes a `JSONValue`, `JSONWriter` writes without one, `JSONIndent` formats,
+/// `UTF8Repair` replaces invalid bytes.
+///
 /// A parsed JSON value. Numbers keep their text, objects the order and repetition of their members,
 /// as Go's decoder sees them.
 public indirect enum JSONValue: Equatable, Sendable {

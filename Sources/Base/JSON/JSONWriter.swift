@@ -1,4 +1,5 @@
 public import Bytes
+public import GoFormats
 
 /// Writes JSON as Go's encoding/json: no spaces, `<`, `>` and `&` escaped. Members are in the order
 /// of the calls; commas are added automatically.

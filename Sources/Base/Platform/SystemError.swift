@@ -1,13 +1,13 @@
 internal import Glibc
 
-/// Terminals, child processes and host names: system calls without unsafe code above.
+/// Safe, typed wrappers of Linux's system calls, so that no module above needs unsafe code. The
+/// module must never log, or decide what a failure means.
 ///
-/// The module must never print, decide when something ends, or know what a command is for.
+/// Map: `Files` (reads, writes, syncs, locks, paths; they throw `DiskError`), `Threads` (blocking
+/// work, waking and polling), `Processes` (children, signals, limits, terminals), `Sockets` (host
+/// lookups, interfaces, sends outside an event loop).
 ///
-/// Map: `TerminalModes` and `TerminalSize`, `SignalListener`, `ChildProcess` of the command line,
-/// `PipedProcess` of a server, `OwnChildren` of both, `ServiceProcess`, `HostLookup`,
-/// `InterfaceFlags`, `AppendedFile`, `DaemonSocket`, `SocketPair`, `DatagramSender`,
-/// `SystemError`.
+/// `SystemError` is the error of a call that concerns no file.
 package struct SystemError: Error, Sendable {
     package let code: Int32
 

@@ -1,5 +1,5 @@
 import Bytes
-import ConsulProtocol
+import JSON
 
 /// Something that is wrong, and what to do about it.
 struct Finding: Equatable, Sendable {

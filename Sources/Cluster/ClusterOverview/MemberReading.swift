@@ -1,5 +1,5 @@
 import Bytes
-import ConsulProtocol
+import JSON
 
 /// What is known of one member.
 package struct MemberReading: Sendable {

@@ -1,5 +1,5 @@
 import Bytes
-import ConsulProtocol
+import JSON
 
 /// Whether a cluster is well, and if not, what is wrong and what to do: /v1/roost/overview, which
 /// the console and `roost status` show.

@@ -1,7 +1,7 @@
-import Disk
 import Dispatch
 import Foundation
 package import Logging
+import Platform
 import Synchronization
 package import TransportSecurity
 

@@ -1,4 +1,4 @@
-import Commands
+import LogCommands
 package import Raft
 package import StateMachine
 

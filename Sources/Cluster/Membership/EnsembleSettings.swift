@@ -1,5 +1,5 @@
 import Bytes
-package import Commands
+package import LogCommands
 package import Raft
 import StateMachine
 

@@ -1,5 +1,5 @@
 import Bytes
-import Commands
+import LogCommands
 package import PeerProtocol
 package import Raft
 

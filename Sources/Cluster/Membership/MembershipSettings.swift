@@ -1,4 +1,4 @@
-package import Commands
+package import LogCommands
 
 /// What a node was told about itself and its cluster.
 ///

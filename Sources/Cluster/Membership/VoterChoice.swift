@@ -1,4 +1,4 @@
-import Commands
+import LogCommands
 import PeerProtocol
 import Raft
 

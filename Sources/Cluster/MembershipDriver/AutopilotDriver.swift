@@ -1,10 +1,10 @@
 import Bytes
-import Commands
 import ConsulProtocol
-import Disk
+import LogCommands
 import Logging
 import Membership
 import PeerProtocol
+import Platform
 import Raft
 import Replica
 import StateMachine

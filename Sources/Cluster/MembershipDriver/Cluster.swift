@@ -1,11 +1,11 @@
 import Bytes
-package import Commands
-import Disk
 package import HistoryStore
+package import LogCommands
 package import Logging
 package import Membership
 import PeerProtocol
 package import PeerTransport
+import Platform
 package import Raft
 package import RaftStore
 package import Replica

@@ -1,9 +1,9 @@
-import Commands
-import Disk
+import LogCommands
 package import Logging
 import Membership
 import PeerProtocol
 import PeerTransport
+import Platform
 package import Raft
 import RaftStore
 package import Replica

@@ -1,9 +1,9 @@
 import Bytes
-import Disk
 package import Logging
 import Membership
 package import PeerProtocol
 package import PeerTransport
+import Platform
 package import RaftStore
 package import Replica
 import Synchronization

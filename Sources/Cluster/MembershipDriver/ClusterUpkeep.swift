@@ -1,9 +1,9 @@
-import Commands
-import Disk
+import LogCommands
 import Logging
 package import Membership
 import PeerProtocol
 import PeerTransport
+import Platform
 import Raft
 import Replica
 import Synchronization

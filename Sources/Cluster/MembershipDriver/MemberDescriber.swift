@@ -1,4 +1,4 @@
-package import Commands
+package import LogCommands
 package import Logging
 package import Membership
 import Raft

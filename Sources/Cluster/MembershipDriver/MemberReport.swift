@@ -1,6 +1,6 @@
 import Bytes
-import Commands
-import ConsulProtocol
+import JSON
+import LogCommands
 import PeerProtocol
 import Raft
 import RaftStore

@@ -1,5 +1,5 @@
-import Disk
 package import Membership
+import Platform
 package import RaftStore
 
 /// The data directory's file `members`, which holds a `StoredMembership`.

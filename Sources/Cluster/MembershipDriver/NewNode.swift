@@ -1,9 +1,9 @@
 import Bytes
-import Commands
-import Disk
+import LogCommands
 package import Logging
 package import Membership
 import PeerProtocol
+import Platform
 import Raft
 package import RaftStore
 

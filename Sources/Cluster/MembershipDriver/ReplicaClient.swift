@@ -1,6 +1,6 @@
-package import Commands
-import Disk
+package import LogCommands
 package import NIOCore
+import Platform
 import Raft
 package import Replica
 import StateMachine

@@ -1,6 +1,6 @@
-import Disk
 package import Logging
 package import Membership
+import Platform
 import Raft
 import Replica
 

@@ -1,5 +1,5 @@
 package import Bytes
-package import Commands
+package import LogCommands
 package import Raft
 
 /// A member, or a server that wants to be one.

@@ -1,6 +1,6 @@
 package import Bytes
-package import Commands
 package import HistoryStore
+package import LogCommands
 package import Raft
 package import Replica
 

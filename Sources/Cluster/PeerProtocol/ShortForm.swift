@@ -1,4 +1,4 @@
-import Commands
+import LogCommands
 import Raft
 
 /// Versions before level 3 close a connection at a frame that they do not know, or that is longer

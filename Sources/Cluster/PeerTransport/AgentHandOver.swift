@@ -1,5 +1,5 @@
-import AcceptControl
 import Glibc
+import Listeners
 package import NIOCore
 import NIOPosix
 import Synchronization

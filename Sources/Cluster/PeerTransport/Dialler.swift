@@ -1,9 +1,9 @@
-import Console
 import Logging
 import Membership
 import NIOCore
 import NIOPosix
 package import PeerProtocol
+import Platform
 import Raft
 
 /// Why a request to a peer failed.

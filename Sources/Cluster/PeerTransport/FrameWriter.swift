@@ -1,5 +1,5 @@
-import Disk
 import NIOCore
+import Platform
 import Synchronization
 
 /// Writes frames to one connection in the order of the calls, from any thread, and never blocks.

@@ -1,8 +1,7 @@
-import ClientPorts
-import Console
-import Disk
+import Listeners
 import NIOCore
 import NIOPosix
+import Platform
 import Synchronization
 
 /// Finds the addresses of peers' host names.

@@ -1,9 +1,9 @@
-import Disk
 import Logging
 import Membership
 import NIOConcurrencyHelpers
 import NIOCore
 import PeerProtocol
+import Platform
 import Raft
 import Replica
 import TransportSecurity

@@ -1,11 +1,11 @@
-import Commands
-import Disk
 import Glibc
+import LogCommands
 import Logging
 import Membership
 import NIOCore
 import NIOPosix
 import PeerProtocol
+import Platform
 import Raft
 import Synchronization
 

@@ -1,5 +1,5 @@
-package import Commands
 package import HistoryStore
+package import LogCommands
 package import Membership
 package import PeerProtocol
 package import Raft

@@ -1,6 +1,5 @@
-import AcceptControl
-import ClientPorts
 package import HistoryStore
+import Listeners
 package import Logging
 package import Membership
 import NIOConcurrencyHelpers

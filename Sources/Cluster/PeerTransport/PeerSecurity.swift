@@ -1,10 +1,10 @@
-import Commands
-import Disk
+import LogCommands
 package import Logging
 import NIOCore
 import NIOSSL
 import NIOTLS
 import PeerProtocol
+import Platform
 package import TransportSecurity
 
 /// TLS between nodes. Both sides present a certificate of the cluster's CA that names them as

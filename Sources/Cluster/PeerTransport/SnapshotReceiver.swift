@@ -1,9 +1,9 @@
 import Bytes
-import Disk
 import Logging
 import NIOCore
 import NIOPosix
 import PeerProtocol
+import Platform
 import Raft
 import RaftStore
 import Synchronization

@@ -1,9 +1,9 @@
-import Disk
 import Logging
 import NIOConcurrencyHelpers
 import NIOCore
 import NIOPosix
 import PeerProtocol
+import Platform
 import Raft
 import RaftStore
 

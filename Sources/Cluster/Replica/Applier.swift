@@ -1,6 +1,6 @@
-import Commands
 package import HistoryStore
 package import LMDB
+import LogCommands
 package import Raft
 package import StateMachine
 

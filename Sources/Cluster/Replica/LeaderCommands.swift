@@ -1,5 +1,5 @@
 import Bytes
-import Commands
+import LogCommands
 
 /// Commands that the leader proposes by itself.
 enum LeaderCommands {

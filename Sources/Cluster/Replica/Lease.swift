@@ -1,5 +1,5 @@
 package import Bytes
-package import Commands
+package import LogCommands
 
 /// Ends unless it is renewed.
 package enum Lease: Hashable, Sendable {

@@ -1,4 +1,4 @@
-package import Commands
+package import LogCommands
 package import Raft
 
 /// Decides when the leader raises the cluster's level, and which nodes can join at it.

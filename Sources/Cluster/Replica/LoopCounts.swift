@@ -1,4 +1,4 @@
-package import ServerMetrics
+package import MetricTypes
 
 /// Counters of one event loop since the start.
 package struct LoopCounts: Sendable {

@@ -1,5 +1,5 @@
 import Bytes
-import Commands
+import LogCommands
 
 /// Requests of one event loop that are handed over at the end of its turn.
 struct OutgoingRequests {

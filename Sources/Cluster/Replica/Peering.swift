@@ -1,4 +1,4 @@
-package import Commands
+package import LogCommands
 package import Raft
 package import RaftStore
 

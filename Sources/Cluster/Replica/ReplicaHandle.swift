@@ -1,8 +1,8 @@
 package import Bytes
-package import Commands
 import DequeModule
 package import HistoryStore
 package import LMDB
+package import LogCommands
 package import StateMachine
 package import Watches
 

@@ -1,5 +1,5 @@
 package import Bytes
-package import Commands
+package import LogCommands
 package import Watches
 
 /// Identifies a request: the event loop and connection it came from, and its tag.

@@ -1,4 +1,4 @@
-package import Commands
+package import LogCommands
 
 /// Decides the proposals of a restore into the running cluster, one at a time. Steps may be
 /// repeated, so one whose outcome is lost is proposed again. After a failure the restore is

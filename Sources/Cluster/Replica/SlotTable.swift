@@ -1,4 +1,4 @@
-import Commands
+import LogCommands
 import Watches
 
 /// The connections of one event loop, and the ZooKeeper sessions that they hold.

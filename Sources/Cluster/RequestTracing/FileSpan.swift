@@ -1,4 +1,4 @@
-import ConsulProtocol
+import JSON
 import Synchronization
 package import Tracing
 

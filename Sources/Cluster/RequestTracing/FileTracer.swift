@@ -1,6 +1,6 @@
 import Bytes
-package import Disk
 package import Logging
+package import Platform
 import Replica
 import Synchronization
 package import Tracing

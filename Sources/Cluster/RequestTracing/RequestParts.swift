@@ -1,4 +1,4 @@
-import ServerMetrics
+import MetricTypes
 
 /// A request's time by stage, as far as this node knows.
 struct RequestParts: Equatable {

@@ -1,5 +1,5 @@
 package import Logging
-package import ServerMetrics
+package import MetricTypes
 package import Tracing
 
 /// Logs slow requests, and makes spans of traced ones.

@@ -1,5 +1,5 @@
-import Disk
-import ServerMetrics
+import MetricTypes
+import Platform
 import Tracing
 
 /// Makes spans of a traced request: one of the whole, and one of each part.

@@ -1,6 +1,6 @@
+import Bytes
 import Logging
-import SafeText
-import ServerMetrics
+import MetricTypes
 import Synchronization
 
 /// Logs slow requests, with a limit per second; the next line says how many were omitted.

@@ -1,5 +1,5 @@
-internal import Disk
 internal import LMDB
+internal import Platform
 package import Raft
 
 /// Why the store failed.

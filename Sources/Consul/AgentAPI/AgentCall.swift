@@ -1,6 +1,9 @@
 package import Bytes
-package import Commands
 package import ConsulProtocol
+package import Filters
+package import GoFormats
+package import JSON
+package import LogCommands
 
 /// A valid request. No store has been asked yet.
 package enum AgentCall {
@@ -143,7 +146,7 @@ extension AgentRequest {
     {
         let text = parameters.first("filter")
         if text.isEmpty { return nil }
-        do throws(DecodeError) { return try Filter(text, schema: schema, limits: limits) } catch {
+        do throws(DecodeError) { return try Filter(text, schema: schema) } catch {
             throw .text(500, error.text)
         }
     }

@@ -1,6 +1,7 @@
 package import Bytes
-package import Commands
 package import ConsulProtocol
+package import GoFormats
+package import LogCommands
 
 /// What an allowed call leads to.
 package enum AgentOutcome {

@@ -1,6 +1,8 @@
 package import Bytes
-import Commands
 package import ConsulProtocol
+package import GoFormats
+package import HTTP
+import LogCommands
 
 /// A request of an `AgentRoute`, without its body.
 package struct AgentRequest {

@@ -1,7 +1,7 @@
 package import Bytes
-import Commands
 package import ConsulACL
 import ConsulProtocol
+import LogCommands
 
 /// What a client needs for one call, as Consul's agent decides it (agent/acl.go).
 package enum AgentRequirement: Equatable {

@@ -1,6 +1,6 @@
 package import Bytes
-package import Commands
 package import ConsulProtocol
+package import LogCommands
 
 /// Consul's `/v1/agent/`, for servers and agents alike.
 ///

@@ -1,7 +1,7 @@
-import Console
-import ConsulProtocol
+import GoFormats
 package import NIOCore
 import NIOPosix
+import Platform
 
 /// The HTTP API of this process. A watch is its client over a pair of sockets, so it gets the
 /// answers and the access control of any client, whichever ports are open and whatever they demand.

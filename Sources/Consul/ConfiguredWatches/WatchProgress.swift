@@ -1,6 +1,8 @@
 import Bytes
 import ConsulConfiguration
 import ConsulProtocol
+import GoFormats
+import JSON
 
 /// Decides what a watch asks next, and whether a response is worth a run of its handler.
 struct WatchProgress {

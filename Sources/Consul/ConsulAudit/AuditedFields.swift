@@ -1,5 +1,7 @@
 import Bytes
 import ConsulProtocol
+import HTTP
+import JSON
 
 /// The parts of requests and responses that name something, and hold no secret.
 enum AuditedFields {

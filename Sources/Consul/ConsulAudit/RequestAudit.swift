@@ -1,6 +1,6 @@
 package import Audit
 package import Bytes
-package import ConsulProtocol
+package import HTTP
 
 /// What the audit log says of a request of Consul's API, at a server or an agent.
 ///

@@ -1,7 +1,8 @@
 import Audit
 import Bytes
-import Commands
 import ConsulProtocol
+import JSON
+import LogCommands
 
 /// The operations of a request to /v1/txn, and which of them were denied.
 struct TransactionSteps {

@@ -1,6 +1,7 @@
-import Commands
 import ConsulProtocol
+import GoFormats
 import HCL
+import LogCommands
 
 extension ConsulDefinitions {
     /// Adds those of a block `config_entries`. An invalid one is left out with a warning: nothing

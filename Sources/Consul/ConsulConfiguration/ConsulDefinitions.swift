@@ -1,7 +1,9 @@
 import Bytes
-package import Commands
 package import ConsulProtocol
+package import GoFormats
 import HCL
+package import JSON
+package import LogCommands
 
 /// The services, checks and watches that configuration files define.
 package struct ConsulDefinitions: Equatable, Sendable {

@@ -1,5 +1,5 @@
-import Disk
 import HCL
+import Platform
 package import Settings
 
 /// The files and flags of a configuration, merged in Consul's order.

@@ -1,6 +1,6 @@
 import Bytes
-package import ConsulProtocol
 package import HCL
+package import JSON
 
 extension SourceValue {
     package var json: JSONValue {

@@ -12,18 +12,11 @@ public struct ConsulLimits: Sendable {
     public var bodyBytesMax = 2_097_152
     /// Nesting of JSON; Go 1.15 allows 10,000, which no request of the API needs.
     public var jsonDepthMax = 64
-    /// The request line and headers together; 1 MiB in Go, which no request of the API needs.
-    public var headBytesMax = 81_920
-    /// The line before a chunk of a body, as in Go.
-    public var chunkLineBytesMax = 4_096
     /// The longest key. Log entries and responses contain it.
     public var keyBytesMax = 65_536
     /// Whether keys are refused that others may read as a path (`KeyRules`). Consul does so since
     /// 1.22, unless `disable_kv_key_validation` is set.
     public var validatesKeys = false
-    /// Length and nesting of a filter.
-    public var filterBytesMax = 8_192
-    public var filterDepthMax = 32
 
     /// `default_query_time` and `max_query_time`.
     public var waitDefaultMilliseconds: Int64 = 300_000
@@ -136,10 +129,9 @@ public struct ConsulLimits: Sendable {
 
     /// A prepared query as it is stored, and what a template's fields become together.
     public static let preparedQueryBytesMax = 64 << 10
-    /// A name that templates are tried on; the nesting of `${...}`; the groups of a regexp.
+    /// A name that templates are tried on; the nesting of `${...}`.
     public static let queryNameBytesMax = 1_024
     public static let interpolationDepthMax = 32
-    public static let capturedGroupsMax = 64
     /// Nesting of the JSON of a stored prepared query.
     static let storedDepthMax = 16
 

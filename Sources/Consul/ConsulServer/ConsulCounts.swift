@@ -1,7 +1,7 @@
 import AgentAPI
 import Logging
+package import MetricTypes
 import Replica
-package import ServerMetrics
 
 /// Counters of one event loop's HTTP connections, since the start.
 package struct ConsulCounts: Sendable {

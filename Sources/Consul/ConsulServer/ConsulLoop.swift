@@ -1,10 +1,11 @@
 import Bytes
-import Commands
 import ConsulProtocol
+import HTTP
+import LogCommands
 package import Logging
+import MetricTypes
 package import NIOCore
 package import Replica
-import ServerMetrics
 import StateMachine
 
 /// State shared by the connections of one event loop. Use it on that loop only.

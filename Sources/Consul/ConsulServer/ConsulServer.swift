@@ -1,12 +1,13 @@
 package import AgentAPI
 package import Audit
 import Bytes
-package import Commands
 package import ConsulProtocol
 package import Discovery
+package import GoFormats
+package import LogCommands
 package import LoginRules
+package import MetricTypes
 package import Replica
-package import ServerMetrics
 
 /// Consul's HTTP API.
 ///
@@ -20,7 +21,7 @@ package import ServerMetrics
 ///
 /// Map: `Connections` (channel handlers, limits and timeouts), `Routing` (one row per endpoint),
 /// `Tokens` (access control and /v1/acl), `Login` (auth methods), `Handlers` (one file per family
-/// of endpoints), `Queries` (reads, and the clients that wait for them), `ConsulAgent` (this node's
+/// of endpoints), `Queries` (reads, and the clients that wait for them), `SelfRegistration` (this node's
 /// own registration), `Rates` (rate limits), `Browsing` (pages, and znodes),
 /// `Overview` (reads of the whole catalog, off the loop), `Changes` (change streams and history),
 /// `Events` (events, and the streams of log and metrics),

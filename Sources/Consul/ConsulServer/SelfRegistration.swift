@@ -1,6 +1,6 @@
 import Bytes
-import Commands
 import ConsulProtocol
+import LogCommands
 import Logging
 import NIOCore
 package import Replica
@@ -11,7 +11,7 @@ package import Watches
 /// server does, and creates the tokens of the configuration. Later it restores what was
 /// deregistered, and has new checks of the node run that another server registered, each
 /// `registrationMilliseconds`. Runs on one event loop.
-package final class ConsulAgent: LoopClient {
+package final class SelfRegistration: LoopClient {
     private let loop: ConsulLoop
     private var slot: ClientSlot?
     private var retry: Scheduled<Void>?
@@ -188,7 +188,7 @@ package final class ConsulAgent: LoopClient {
     package func flush() { attempt() }
 
     /// This node's entry in the catalog, with the ID of its data directory, which no other node
-    /// has. Only `ConsulAgent` registers a configured one.
+    /// has. Only `SelfRegistration` registers a configured one.
     static func node(_ settings: ConsulSettings) -> NodeDefinition {
         let address = ByteString(settings.address)
         let family = settings.address.contains(":") ? "ipv6" : "ipv4"

@@ -1,6 +1,6 @@
 package import Bytes
-package import Commands
 package import DNSProtocol
+package import LogCommands
 
 /// Where the resolver reads.
 enum Catalog {

@@ -2,9 +2,9 @@ import Bytes
 import DNSProtocol
 import DequeModule
 package import Logging
+package import MetricTypes
 package import NIOCore
 package import Replica
-package import ServerMetrics
 
 /// Consul's DNS interface, of servers and agents. A server answers at once from its state, also
 /// without a leader, unless Consul's `allow_stale` is off: then a query waits in

@@ -1,6 +1,6 @@
 import Bytes
-import Commands
 import DNSProtocol
+import LogCommands
 
 /// The usable instances of a service: those without critical checks, of their own or of their node.
 /// With `isPassingOnly` also without warning ones.

@@ -1,8 +1,7 @@
 package import Bytes
-import Console
-import Disk
 package import Logging
 package import NIOCore
+import Platform
 
 /// Turns recursors as operators give them into addresses.
 package enum RecursorLookup {

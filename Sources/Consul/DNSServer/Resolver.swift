@@ -1,6 +1,6 @@
 import Bytes
-import Commands
 import DNSProtocol
+import LogCommands
 import NIOCore
 
 /// Resolves a query from the catalog as Consul does; Tests/Live/golden_dns.py has recorded

@@ -1,7 +1,8 @@
 package import Bytes
-package import Commands
 package import ConsulACL
 package import ConsulProtocol
+package import GoFormats
+package import LogCommands
 package import StateMachine
 
 /// What a name or ID leads to among the prepared queries.

@@ -1,6 +1,5 @@
 package import Bytes
 import ConsulACL
-import ConsulProtocol
 package import DNSProtocol
 package import StateMachine
 

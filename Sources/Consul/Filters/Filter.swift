@@ -1,4 +1,6 @@
 import Bytes
+public import GoFormats
+public import JSON
 
 /// A filter, validated for one kind of record. Records are matched as the JSON of the response,
 /// which has the names of Consul's structs; null stands for an empty list or map.
@@ -18,12 +20,11 @@ public struct Filter: Sendable {
     /// Parses and validates a filter; the error is the text of Consul's 500.
     public init(
         _ text: String,
-        schema: FilterSchema,
-        limits: ConsulLimits
+        schema: FilterSchema
     ) throws(DecodeError) {
         var literals = Literals()
         do throws(DecodeError) {
-            expression = try FilterParser.parse(text, limits: limits)
+            expression = try FilterParser.parse(text)
             try Self.check(expression, schema, &literals)
         } catch {
             throw DecodeError("Failed to create boolean expression evaluator: \(error.text)")

@@ -1,3 +1,5 @@
+public import GoFormats
+
 /// Parses a filter by the grammar of go-bexpr 0.1 (Consul 1.8), with its error texts. A rule that
 /// does not match consumes nothing, and the next one is tried at the same position.
 ///
@@ -7,20 +9,18 @@ public struct FilterParser {
     private let text: [UInt8]
     private var offset = 0
     private var depth = 0
-    private let limits: ConsulLimits
     private var mistakes: [String] = []
     private var farthest = 0
     /// What was expected at `farthest`, as named in the error.
     private var expected: Set<String> = []
 
     public static func parse(
-        _ text: String,
-        limits: ConsulLimits
+        _ text: String
     ) throws(DecodeError) -> FilterExpression {
-        var parser = FilterParser(text: Array(text.utf8), limits: limits)
-        guard parser.text.count <= limits.filterBytesMax else {
+        var parser = FilterParser(text: Array(text.utf8))
+        guard parser.text.count <= FilterLimits.bytesMax else {
             throw DecodeError(
-                "filter has \(parser.text.count) bytes; the limit is \(limits.filterBytesMax)"
+                "filter has \(parser.text.count) bytes; the limit is \(FilterLimits.bytesMax)"
             )
         }
         let expression = try parser.input()
@@ -28,9 +28,8 @@ public struct FilterParser {
         return expression
     }
 
-    private init(text: [UInt8], limits: ConsulLimits) {
+    private init(text: [UInt8]) {
         self.text = text
-        self.limits = limits
     }
 
     // MARK: Errors
@@ -198,8 +197,8 @@ public struct FilterParser {
     }
 
     private mutating func deeper() throws(DecodeError) {
-        guard depth < limits.filterDepthMax else {
-            throw DecodeError("filter nesting exceeds \(limits.filterDepthMax)")
+        guard depth < FilterLimits.depthMax else {
+            throw DecodeError("filter nesting exceeds \(FilterLimits.depthMax)")
         }
         depth += 1
     }

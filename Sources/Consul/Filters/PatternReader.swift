@@ -1,3 +1,5 @@
+public import GoFormats
+
 /// Parses a regular expression, with the errors of Go's regexp/syntax (Go 1.14, Perl's flags).
 struct PatternReader {
     /// Limit of one repeat, and of nested repeats multiplied.
@@ -125,7 +127,7 @@ struct PatternReader {
         if isAt("?"), try !openGroup() { return }
         let number = captures ? groupCount.map { $0 + 1 } : nil
         if let number {
-            guard number <= ConsulLimits.capturedGroupsMax else {
+            guard number <= FilterLimits.capturedGroupsMax else {
                 throw failure("too many groups", pattern)
             }
             groupCount = number

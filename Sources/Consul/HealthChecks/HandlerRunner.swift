@@ -1,8 +1,8 @@
 import Bytes
-import Commands
-import Console
 package import ConsulProtocol
+import LogCommands
 package import NIOCore
+import Platform
 
 /// Runs a command or sends an HTTP request once, as a check would: for the handlers of watches.
 /// Use it on its event loop only.

@@ -1,6 +1,6 @@
 package import Bytes
-package import Commands
 package import ConsulProtocol
+package import LogCommands
 package import TransportSecurity
 
 /// A check that a `CheckRunner` runs.

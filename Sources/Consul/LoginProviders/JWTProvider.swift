@@ -1,5 +1,5 @@
 import Bytes
-import ConsulProtocol
+import GoFormats
 import LoginRules
 
 /// The keys of one auth method of type jwt.

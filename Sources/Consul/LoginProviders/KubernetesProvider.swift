@@ -1,4 +1,4 @@
-import ConsulProtocol
+import GoFormats
 import LoginRules
 
 /// Asks Kubernetes' API server whose a service account's token is.

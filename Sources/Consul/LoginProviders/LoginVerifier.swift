@@ -1,6 +1,6 @@
 import Bytes
-import Commands
-import ConsulProtocol
+import GoFormats
+import LogCommands
 package import LoginRules
 
 /// Verifies the credentials of logins, with signatures by JWTKit and requests to identity

@@ -1,6 +1,6 @@
 import AsyncHTTPClient
 import Bytes
-import ConsulProtocol
+import GoFormats
 import LoginRules
 import NIOCore
 import NIOHTTP1

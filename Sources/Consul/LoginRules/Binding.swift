@@ -1,7 +1,8 @@
 package import Bytes
-package import Commands
 import ConsulACL
 package import ConsulProtocol
+package import GoFormats
+package import LogCommands
 
 /// What one binding rule grants to one login.
 package enum Binding: Hashable, Sendable {

@@ -1,5 +1,6 @@
 import Bytes
-package import ConsulProtocol
+package import GoFormats
+package import JSON
 
 /// The claims of a JWT whose signature is valid.
 package struct JWTClaims {

@@ -1,5 +1,8 @@
 import Bytes
 import ConsulProtocol
+import Filters
+import GoFormats
+import JSON
 
 /// Who has logged in, as binding rules see it.
 package struct LoginIdentity: Sendable {
@@ -35,7 +38,7 @@ package struct LoginIdentity: Sendable {
         let limits = ConsulLimits()
         let filter: Filter
         do throws(DecodeError) {
-            filter = try Filter(selector.text, schema: schema, limits: limits)
+            filter = try Filter(selector.text, schema: schema)
         } catch {
             throw DecodeError(String(error.text.drop { $0 != ":" }.dropFirst(2)))
         }
@@ -44,7 +47,7 @@ package struct LoginIdentity: Sendable {
         // That alone would grant where the match is negated. A later member of a name counts.
         guard filter.matches(Self.object(of: fields)) else { return false }
         var fields = fields
-        for path in Self.matched(in: try FilterParser.parse(selector.text, limits: limits))
+        for path in Self.matched(in: try FilterParser.parse(selector.text))
         where path.count == 2 {
             fields[path[0]]?.insert(JSONMember(name: path[1], value: .string("")), at: 0)
         }

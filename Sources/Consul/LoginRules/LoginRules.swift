@@ -1,6 +1,7 @@
 package import Bytes
-package import Commands
-package import ConsulProtocol
+package import GoFormats
+package import JSON
+package import LogCommands
 
 /// What decides a login: the settings of auth methods, the claims of JWTs, the responses of
 /// identity providers, and binding rules. Errors are `DecodeError`s, in Consul's words.

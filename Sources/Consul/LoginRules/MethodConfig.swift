@@ -1,6 +1,7 @@
 package import Bytes
-package import Commands
-package import ConsulProtocol
+package import GoFormats
+package import JSON
+package import LogCommands
 
 /// The `Config` of an auth method.
 package enum MethodConfig: Sendable {

@@ -1,4 +1,4 @@
-import Commands
+import LogCommands
 
 /// The names under which browsers may reach this process. A stranger can point a name of the
 /// public DNS at any address, and a page of that name then counts as this server's own (DNS

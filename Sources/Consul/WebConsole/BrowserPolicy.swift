@@ -1,4 +1,4 @@
-package import ConsulProtocol
+package import HTTP
 
 /// Keeps the pages of other sites from using a browser's way to this process. Programs are not
 /// concerned, whatever their Host header is.

@@ -1,4 +1,4 @@
-package import ConsulProtocol
+package import HTTP
 
 /// What the HTTP ports of servers and agents are to a browser: the console's pages, and the
 /// refusal of other sites' pages.

@@ -1,5 +1,6 @@
 import Bytes
-import ConsulProtocol
+import GoFormats
+import JSON
 import Raft
 package import RaftStore
 package import StateMachine

@@ -1,6 +1,6 @@
 import Bytes
 import Crypto
-package import Disk
+package import Platform
 import RaftStore
 
 /// Writes a backup in pieces from a file that holds a copy of the state. The size is known from the

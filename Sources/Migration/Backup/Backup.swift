@@ -1,4 +1,4 @@
-package import Disk
+package import Platform
 package import RaftStore
 package import StateMachine
 

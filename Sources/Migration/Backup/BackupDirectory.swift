@@ -1,4 +1,4 @@
-package import Disk
+package import Platform
 
 /// The directory of scheduled backups: names their files, and deletes old ones. Files with other
 /// names are left alone.

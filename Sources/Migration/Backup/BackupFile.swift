@@ -1,5 +1,5 @@
 import Bytes
-import Disk
+import Platform
 
 /// A backup on disk.
 package struct BackupFile: Sendable {

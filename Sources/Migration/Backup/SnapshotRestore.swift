@@ -1,5 +1,5 @@
-import Disk
 package import LMDB
+import Platform
 package import Raft
 package import RaftStore
 package import StateMachine

@@ -1,6 +1,8 @@
 internal import Bytes
-internal import Commands
 internal import ConsulProtocol
+internal import GoFormats
+internal import JSON
+internal import LogCommands
 
 /// Tokens and the other objects of ACLs (agent/structs/acl.go).
 enum ACLDecoding {

@@ -1,6 +1,7 @@
 internal import Bytes
-internal import Commands
 internal import ConsulProtocol
+internal import GoFormats
+internal import LogCommands
 
 /// Keys, sessions and the catalog (agent/structs/structs.go).
 enum CatalogDecoding {

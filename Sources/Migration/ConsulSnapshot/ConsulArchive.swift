@@ -1,8 +1,9 @@
 internal import Backup
 package import ByteStreams
 internal import Bytes
-internal import ConsulProtocol
 internal import Crypto
+internal import GoFormats
+internal import JSON
 
 /// The archive around Consul's state (snapshot/archive.go). As a source it yields state.bin, which
 /// counts only once `finish` has compared the checksums.

@@ -1,5 +1,5 @@
 package import Bytes
-package import Commands
+package import LogCommands
 
 /// A record of Consul's state, in Roost's types. IDs are in lower case.
 package enum ConsulRecord: Equatable, Sendable {

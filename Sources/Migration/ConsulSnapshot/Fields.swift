@@ -1,5 +1,6 @@
 internal import Bytes
-internal import ConsulProtocol
+internal import GoFormats
+internal import JSON
 
 /// A struct of Go's. A field that is absent or nil has its zero value, since versions differ in
 /// their fields; one of another type is an error.

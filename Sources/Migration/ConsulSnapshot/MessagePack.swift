@@ -1,6 +1,6 @@
 internal import ByteStreams
 internal import Bytes
-internal import ConsulProtocol
+internal import JSON
 
 /// Reads one value of MessagePack, as JSON has it.
 ///

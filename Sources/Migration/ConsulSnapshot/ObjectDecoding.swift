@@ -1,7 +1,9 @@
 internal import ByteStreams
 internal import Bytes
-package import Commands
 internal import ConsulProtocol
+internal import GoFormats
+internal import JSON
+package import LogCommands
 
 /// What becomes a stored object.
 enum ObjectDecoding {

@@ -1,7 +1,8 @@
 package import ByteStreams
 internal import Bytes
-internal import Commands
-internal import ConsulProtocol
+internal import GoFormats
+internal import JSON
+internal import LogCommands
 
 /// Reads the records of state.bin (agent/consul/fsm/snapshot.go).
 package struct RecordReader {

@@ -1,4 +1,4 @@
-internal import Disk
+internal import Platform
 internal import RaftStore
 
 package struct ImportOptions: Sendable {

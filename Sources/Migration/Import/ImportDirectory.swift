@@ -1,5 +1,5 @@
 internal import Backup
-internal import Disk
+internal import Platform
 internal import Raft
 internal import RaftStore
 

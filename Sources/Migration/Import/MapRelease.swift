@@ -1,5 +1,5 @@
-internal import Disk
 internal import LMDB
+internal import Platform
 
 /// Keeps few of a state's mapped pages in the process. It has a thread, because LMDB's copy of a
 /// state touches all of them in one call.

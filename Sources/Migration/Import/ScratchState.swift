@@ -1,6 +1,6 @@
 internal import ByteStreams
-internal import Disk
 package import LMDB
+internal import Platform
 internal import RaftStore
 package import StateMachine
 

@@ -1,5 +1,5 @@
 import Bytes
-package import Commands
+package import LogCommands
 import ZooKeeperProtocol
 
 /// What a transaction of ZooKeeper's log changes.

@@ -1,6 +1,6 @@
 package import ByteStreams
 package import Bytes
-package import Commands
+package import LogCommands
 import ZooKeeperProtocol
 
 /// Reads a snapshot, plain or packed with gzip or Snappy, record by record. What it returns is

@@ -1,5 +1,5 @@
 import Bytes
-package import Commands
+package import LogCommands
 
 /// Writes the layout of `SnapshotReader`: all sessions, then all access lists, then the znodes.
 ///

@@ -1,5 +1,5 @@
 package import Bytes
-package import Commands
+package import LogCommands
 
 /// A znode in a snapshot. Path and data are ranges of its record.
 ///

@@ -45,9 +45,13 @@ package struct BodyReader: Sendable {
     private let lineBytesMax: Int
     private let trailerBytesMax: Int
 
-    package init(_ framing: Framing, limits: ConsulLimits = ConsulLimits()) {
-        lineBytesMax = limits.chunkLineBytesMax
-        trailerBytesMax = limits.headBytesMax
+    package init(
+        _ framing: Framing,
+        lineBytesMax: Int = HTTPLimits.chunkLineBytesMax,
+        trailerBytesMax: Int = HTTPLimits.headBytesMax
+    ) {
+        self.lineBytesMax = lineBytesMax
+        self.trailerBytesMax = trailerBytesMax
         begin(framing)
     }
 

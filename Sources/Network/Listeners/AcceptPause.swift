@@ -1,17 +1,14 @@
-import Disk
 import Glibc
 package import Logging
 import NIOCore
 package import NIOPosix
+import Platform
 import Synchronization
 
 /// Stops a listening socket from accepting while the process is out of descriptors. The socket
 /// stays readable then, and its event loop would spin.
 ///
-/// The module must never close a connection: those that wait stay in the kernel's backlog.
-///
-/// Map: `AcceptPause` is the handler of a listening channel, for servers and agents;
-/// `AcceptLimits` has its numbers. `DescriptorReserve` tells others whether descriptors are short.
+/// It never closes a connection: those that wait stay in the kernel's backlog.
 final class AcceptPause: ChannelDuplexHandler {
     typealias InboundIn = any Channel
     typealias OutboundIn = any Channel
@@ -47,7 +44,7 @@ final class AcceptPause: ChannelDuplexHandler {
     private func pause(_ context: ChannelHandlerContext, _ reason: String) {
         report(context, reason)
         setAccepting(false, context)
-        let time = TimeAmount.milliseconds(AcceptLimits.pauseMilliseconds)
+        let time = TimeAmount.milliseconds(ListenerLimits.pauseMilliseconds)
         retry = context.eventLoop.assumeIsolated().scheduleTask(in: time) {
             self.retry = nil
             guard self.hasRoom() else { return self.pause(context, Self.reserved) }
@@ -69,7 +66,7 @@ final class AcceptPause: ChannelDuplexHandler {
     private func report(_ context: ChannelHandlerContext, _ reason: String) {
         let now = context.eventLoop.now
         defer { pausedAt = now }
-        if let pausedAt, now - pausedAt < .seconds(AcceptLimits.quietSeconds) { return }
+        if let pausedAt, now - pausedAt < .seconds(ListenerLimits.quietSeconds) { return }
         logger.warning(
             "too many open files; new connections wait. Raise ulimit -n or LimitNOFILE",
             metadata: [
@@ -84,26 +81,14 @@ final class AcceptPause: ChannelDuplexHandler {
     static func isAboveReserve() -> Bool {
         guard let next = SystemIdentity.nextDescriptor() else { return false }
         guard let limit = SystemIdentity.openFilesMax() else { return true }
-        let reserve = min(AcceptLimits.reservedFilesMax, limit / AcceptLimits.reservedOneIn)
+        let reserve = min(ListenerLimits.reservedFilesMax, limit / ListenerLimits.reservedOneIn)
         // The limit may have been lowered since the start.
         let extra = min(
             DescriptorReserve.extra.load(ordering: .relaxed),
-            limit / AcceptLimits.extraOneIn
+            limit / ListenerLimits.extraOneIn
         )
         return next < limit - reserve - extra
     }
-}
-
-enum AcceptLimits {
-    static let pauseMilliseconds: Int64 = 100
-    /// A shortage is over after this time without a pause; the next one is logged again.
-    static let quietSeconds: Int64 = 60
-    /// Descriptors that clients leave to the log, snapshots, checks and peers: at most, and as a
-    /// share of the limit.
-    static let reservedFilesMax = 128
-    static let reservedOneIn = 4
-    /// The largest share of `DescriptorReserve.enlarge`.
-    static let extraOneIn = 16
 }
 
 extension ServerBootstrap {

@@ -1,8 +1,8 @@
 import Bytes
-import Console
 import Glibc
 package import NIOCore
 package import NIOPosix
+import Platform
 
 /// A port for clients, bound on each of its addresses with one number, by TCP and perhaps by UDP.
 ///
@@ -10,7 +10,8 @@ package import NIOPosix
 ///
 /// Map: `BoundPort` binds each `ListenAddress`, or fails with a `ListenError`. `DatagramSocket`
 /// keeps a UDP socket open, and `ReplySource` has it reply from the address that was asked.
-/// `PortLimits` has the numbers.
+/// `UnixSocket` listens for clients of this machine. `AcceptPause` pauses a listener, and
+/// `DescriptorReserve` tells others, while descriptors are short. `ListenerLimits` has the numbers.
 package struct BoundPort: Sendable {
     package private(set) var number: Int
     package private(set) var listeners: [any Channel] = []
@@ -37,7 +38,7 @@ package struct BoundPort: Sendable {
         datagrams: DatagramSocket.Settings? = nil
     ) async throws(ListenError) -> BoundPort {
         let addresses = try ListenAddress.resolve(hosts, port: port)
-        var attemptsLeft = port == 0 ? PortLimits.freePortAttemptsMax : 1
+        var attemptsLeft = port == 0 ? ListenerLimits.freePortAttemptsMax : 1
         while true {
             var bound = BoundPort(number: port)
             do throws(ListenError) {
@@ -107,15 +108,4 @@ package struct ListenError: Error, Sendable {
     /// Whether it was the UDP socket.
     package var isDatagram = false
     var isTaken = false
-}
-
-enum PortLimits {
-    /// A port that is free for one socket may be taken for the next.
-    static let freePortAttemptsMax = 16
-    /// Delay before another attempt to bind a UDP socket.
-    static let rebindMilliseconds: Int64 = 100
-    /// Pause between log lines about a UDP socket.
-    static let logSeconds: Int64 = 10
-    /// Send buffer of a UDP socket on all addresses, as far as the kernel allows.
-    static let sendBufferBytes = 1 << 20
 }

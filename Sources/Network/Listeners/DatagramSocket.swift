@@ -87,7 +87,7 @@ package final class DatagramSocket: Sendable {
             case .success(let channel): adopt(channel)
             case .failure(let error):
                 log("failed to bind the DNS UDP socket, retrying", error: error)
-                let pause = TimeAmount.milliseconds(PortLimits.rebindMilliseconds)
+                let pause = TimeAmount.milliseconds(ListenerLimits.rebindMilliseconds)
                 settings.loop.scheduleTask(in: pause) { self.rebind() }
             }
         }
@@ -101,7 +101,7 @@ package final class DatagramSocket: Sendable {
         }
         let isWildcard = address.isWildcard
         if isWildcard {
-            let bytes = SocketOptionValue(PortLimits.sendBufferBytes)
+            let bytes = SocketOptionValue(ListenerLimits.sendBufferBytes)
             bootstrap = bootstrap.channelOption(.receivePacketInfo, value: true)
                 .channelOption(.socketOption(.so_sndbuf), value: bytes)
         }
@@ -116,7 +116,7 @@ package final class DatagramSocket: Sendable {
     private func log(_ message: Logger.Message, error: (any Error)?) {
         let now = settings.loop.now
         let isDue = state.withLock { state in
-            if let last = state.loggedAt, now - last < .seconds(PortLimits.logSeconds) {
+            if let last = state.loggedAt, now - last < .seconds(ListenerLimits.logSeconds) {
                 return false
             }
             state.loggedAt = now

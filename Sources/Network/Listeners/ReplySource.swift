@@ -1,6 +1,6 @@
-import Console
 import Glibc
 import NIOCore
+import Platform
 
 /// Sends each reply from the address that its query was sent to. On a socket that is bound to all
 /// addresses the kernel would choose one by its routes, and clients drop replies from another.

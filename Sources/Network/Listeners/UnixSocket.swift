@@ -5,8 +5,6 @@ package import NIOPosix
 
 /// A Unix socket for clients of this machine, and who may connect to it (`unix_sockets`). It
 /// never takes the place of a socket on which another process listens.
-///
-/// Map: `UnixSocket` is all of the module, for servers and agents.
 package struct UnixSocket: Equatable, Sendable {
     let path: String
     /// Names or numbers; empty: those of the process.

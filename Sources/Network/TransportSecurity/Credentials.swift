@@ -1,7 +1,7 @@
 import Crypto
-import Disk
 import NIOCore
 package import NIOSSL
+import Platform
 import SwiftASN1
 import X509
 

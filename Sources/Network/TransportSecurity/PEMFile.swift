@@ -1,5 +1,5 @@
-import Disk
 import NIOSSL
+import Platform
 import SwiftASN1
 import X509
 

@@ -1,7 +1,7 @@
-import Disk
 package import NIOCore
 package import NIOSSL
 import NIOTLS
+import Platform
 
 /// Why TLS with a server failed, in plain words.
 package struct TLSFailure: Error, CustomStringConvertible, Sendable {

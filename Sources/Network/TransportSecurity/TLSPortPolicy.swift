@@ -1,6 +1,6 @@
 package import Logging
+import MetricTypes
 package import NIOCore
-import ServerMetrics
 import Synchronization
 
 /// The TLS rules of a port, and its pending handshakes.

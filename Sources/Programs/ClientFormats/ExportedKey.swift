@@ -1,5 +1,6 @@
 package import Bytes
-import ConsulProtocol
+import GoFormats
+import JSON
 
 /// An entry of `consul kv export`: {"key": "app/mode", "flags": 0, "value": "ZmFzdA=="}.
 package struct ExportedKey: Equatable, Sendable {

@@ -1,4 +1,4 @@
-import ConsulProtocol
+import GoFormats
 
 package enum KeyExportError: Error, Equatable, CustomStringConvertible {
     /// The text does not begin as a JSON array.

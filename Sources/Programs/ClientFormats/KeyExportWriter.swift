@@ -1,5 +1,6 @@
 import Bytes
-import ConsulProtocol
+import GoFormats
+import JSON
 
 /// Writes the bytes that `consul kv export` writes.
 package struct KeyExportWriter: Sendable {

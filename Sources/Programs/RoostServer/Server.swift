@@ -1,12 +1,12 @@
-import ClusterMembers
 import ConsulConfiguration
 import DNSServer
 import Daemon
 import LMDB
 package import Logging
-package import NodeMetrics
+import MembershipDriver
 import Raft
 import RequestTracing
+package import ServerMetrics
 import ServiceLifecycle
 package import Tracing
 import WebConsole
@@ -17,8 +17,8 @@ import WebConsole
 /// It must never hold state that another module owns, or respond to a client.
 ///
 /// Map: `Configuration/` has the checked settings. `Storage/` opens the data directory. `Threads/`
-/// are the threads and event loops, and `Engine/` joins them with the modules `ClusterMembers`,
-/// `NodeMetrics` and `RequestTracing`. `Ports/` and `DNS/` listen for clients, under the limits of
+/// are the threads and event loops, and `Engine/` joins them with the modules `MembershipDriver`,
+/// `ServerMetrics` and `RequestTracing`. `Ports/` and `DNS/` listen for clients, under the limits of
 /// `Access/` and the TLS of `Security/`. `Checks/` runs the health checks of this server's catalog
 /// node, `Backups/` its snapshots for users. `Probes/` and `Logs/` report on the node. `Process/`
 /// has signals, the PID file, clocks and memory.

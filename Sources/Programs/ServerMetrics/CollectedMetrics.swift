@@ -1,11 +1,11 @@
 package import ConsulServer
 package import DNSServer
-package import Disk
 package import HistoryStore
+import MetricTypes
+package import Platform
 package import Raft
 package import RaftStore
 package import Replica
-import ServerMetrics
 package import StateMachine
 import Synchronization
 package import ZooKeeperServer

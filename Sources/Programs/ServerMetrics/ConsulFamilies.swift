@@ -1,8 +1,8 @@
 import ConsulServer
 import DNSServer
+import MetricTypes
 import Raft
 import Replica
-import ServerMetrics
 import StateMachine
 
 /// Metrics under Consul's names, for its dashboards; times in milliseconds. A name that a later

@@ -1,6 +1,6 @@
-import Disk
 import HistoryStore
-import ServerMetrics
+import MetricTypes
+import Platform
 
 /// Metrics of the history's files.
 enum HistoryFamilies {

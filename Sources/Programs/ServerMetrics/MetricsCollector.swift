@@ -1,9 +1,9 @@
 package import AgentAPI
 package import ConsulServer
-import Disk
 package import Logging
+package import MetricTypes
+import Platform
 package import Replica
-package import ServerMetrics
 import ServiceLifecycle
 
 /// Collects all parts' metrics and formats them as Prometheus text or Consul's JSON.

@@ -1,5 +1,5 @@
 package import CoreMetrics
-package import ServerMetrics
+package import MetricTypes
 import Synchronization
 
 /// The backend of swift-metrics: stores values until they are collected.

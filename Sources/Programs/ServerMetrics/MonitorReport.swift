@@ -1,6 +1,6 @@
-import Disk
+import MetricTypes
+import Platform
 import Raft
-import ServerMetrics
 import Synchronization
 package import ZooKeeperProtocol
 

@@ -1,8 +1,8 @@
-import Disk
+import MetricTypes
+import Platform
 package import Raft
 package import RaftStore
 package import RequestTracing
-import ServerMetrics
 package import Synchronization
 
 /// Counters of the node's threads. Each thread writes its own; any thread may read.

@@ -1,7 +1,7 @@
 package import ClusterOverview
 import ConsulServer
-import Disk
-import ServerMetrics
+import MetricTypes
+import Platform
 import StateMachine
 import ZooKeeperProtocol
 import ZooKeeperServer

@@ -1,5 +1,5 @@
-import Disk
 import Glibc
+import Platform
 
 /// Resources this process has used; zeros where unknown.
 struct ProcessResources: Sendable {

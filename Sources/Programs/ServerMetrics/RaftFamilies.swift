@@ -1,8 +1,8 @@
-import Commands
+import LogCommands
+import MetricTypes
 import Raft
 import RaftStore
 import Replica
-import ServerMetrics
 
 /// Metrics of Raft and the log.
 enum RaftFamilies {

@@ -1,8 +1,8 @@
-import Disk
+import MetricTypes
+import Platform
 package import Raft
 package import Replica
 import RequestTracing
-import ServerMetrics
 import Synchronization
 
 /// Measures the Raft thread, at a few additions and two clock readings per commit. Used on that

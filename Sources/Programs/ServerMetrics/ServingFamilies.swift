@@ -1,8 +1,8 @@
 import ConsulServer
 import DNSServer
-import Disk
+import MetricTypes
+import Platform
 import Replica
-import ServerMetrics
 import StateMachine
 import ZooKeeperProtocol
 import ZooKeeperServer

@@ -1,5 +1,5 @@
 public import Bytes
-public import Commands
+public import LogCommands
 
 public enum ChangeKind: String, CaseIterable, Sendable {
     case key, znode, service

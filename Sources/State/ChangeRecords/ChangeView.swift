@@ -1,5 +1,5 @@
 internal import Bytes
-public import Commands
+public import LogCommands
 
 /// One change within its record. Only its name is decoded so far.
 public struct ChangeView: ~Escapable {

@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Commands
+internal import LogCommands
 
 /// The format of records. They follow each other by rising index, and each stands alone.
 ///

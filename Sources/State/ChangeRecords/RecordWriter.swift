@@ -1,5 +1,5 @@
 public import Bytes
-public import Commands
+public import LogCommands
 
 /// Appends the records of a batch to one buffer, with no allocation for each change.
 ///

@@ -1,5 +1,5 @@
 import Bytes
-package import Disk
+package import Platform
 
 /// A node's records of changes, in files: what history and streams of changes are read from.
 ///

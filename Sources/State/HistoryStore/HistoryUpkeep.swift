@@ -1,6 +1,6 @@
 import Bytes
 import ChangeRecords
-import Disk
+import Platform
 import Synchronization
 
 /// All work on the files that may wait for the disk: creates, seals, syncs and deletes them. Any

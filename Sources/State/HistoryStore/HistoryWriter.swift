@@ -1,6 +1,6 @@
 import Bytes
 import ChangeRecords
-import Disk
+import Platform
 
 /// Appends the records of applied batches, each by one write to the page cache. A history has one.
 ///

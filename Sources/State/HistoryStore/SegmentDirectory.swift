@@ -1,7 +1,7 @@
 import Bytes
 import ChangeRecords
-import Disk
 import Glibc
+import Platform
 import Synchronization
 
 /// The directory of segments, and the table of them that all threads share.

@@ -1,6 +1,6 @@
 import Bytes
 import ChangeRecords
-import Disk
+import Platform
 
 /// Finds the segments at a start. Of a sealed one it reads only the seal; damage within it is found
 /// by its first reader.

@@ -1,4 +1,4 @@
-import Disk
+import Platform
 
 /// The segments, and what follows from them: holes, and the answer to a reader that meets one. It
 /// does no I/O.

@@ -1,5 +1,5 @@
-public import Commands
 public import LMDB
+public import LogCommands
 
 /// The replicated state: the result of applying the log up to an index.
 ///

@@ -1,5 +1,5 @@
 public import Bytes
-public import Commands
+public import LogCommands
 
 /// The number of a blocking query on its event loop.
 public struct BlockingQueryID: RawRepresentable, Hashable, Comparable, Sendable {

@@ -1,5 +1,5 @@
 public import Bytes
-public import Commands
+public import LogCommands
 
 /// A connection's number on its event loop, reused after it closes.
 public struct ClientSlot: RawRepresentable, Hashable, Sendable {

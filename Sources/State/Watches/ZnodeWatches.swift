@@ -1,5 +1,5 @@
 public import Bytes
-public import Commands
+public import LogCommands
 
 /// ZooKeeper's watches and Consul's blocking queries of one event loop.
 ///

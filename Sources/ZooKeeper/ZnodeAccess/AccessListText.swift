@@ -1,5 +1,5 @@
 package import Bytes
-package import Commands
+package import LogCommands
 
 extension Permissions {
     private static let lettered: [(permission: Permissions, letter: Character)] = [

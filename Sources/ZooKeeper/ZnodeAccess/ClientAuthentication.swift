@@ -1,5 +1,5 @@
 package import Bytes
-package import Commands
+package import LogCommands
 import ZooKeeperAuth
 package import ZooKeeperProtocol
 

@@ -1,4 +1,4 @@
-package import Commands
+package import LogCommands
 
 /// A server's settings for writes of znodes. They travel in the command, so that all nodes apply it
 /// alike, and have no effect below level 4.

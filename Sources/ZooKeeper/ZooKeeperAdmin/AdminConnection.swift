@@ -1,4 +1,4 @@
-import Commands
+import LogCommands
 package import NIOCore
 import NIOHTTP1
 import Synchronization

@@ -1,6 +1,6 @@
 import Bytes
-import Commands
-import ServerMetrics
+import LogCommands
+import MetricTypes
 import ZooKeeperProtocol
 
 /// The members of each command's response, with ZooKeeper's names and types.

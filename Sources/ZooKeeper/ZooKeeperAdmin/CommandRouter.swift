@@ -1,4 +1,4 @@
-import Commands
+import LogCommands
 import ZooKeeperProtocol
 
 /// Responds to the requests of the AdminServer.

@@ -1,5 +1,5 @@
-package import Commands
-package import ServerMetrics
+package import LogCommands
+package import MetricTypes
 package import ZnodeAccess
 package import ZooKeeperProtocol
 

@@ -1,4 +1,4 @@
-package import Commands
+package import LogCommands
 
 extension SessionID {
     /// The password that ZooKeeper gives this session, and stores nowhere

@@ -1,4 +1,4 @@
-package import Commands
+package import LogCommands
 
 /// The `err` of a reply (KeeperException.Code of 3.9).
 package enum ErrorCode: Int32, CaseIterable, Sendable {

@@ -1,5 +1,5 @@
 package import Bytes
-package import Commands
+package import LogCommands
 
 /// Reads jute's types from the start of a frame. Slices are borrowed from the frame.
 package struct JuteReader: ~Escapable {

@@ -1,5 +1,5 @@
 import Bytes
-package import Commands
+package import LogCommands
 
 /// The start of every reply and every watch event.
 package struct ReplyHeader: Equatable, Sendable {

@@ -1,4 +1,4 @@
-import Commands
+import LogCommands
 import Synchronization
 
 /// Makes session ids, passwords and connection tokens, for all loops of a node.

@@ -1,7 +1,7 @@
 import Audit
 import Bytes
-import Commands
 import LMDB
+import LogCommands
 import Logging
 import NIOCore
 import Replica

@@ -1,4 +1,4 @@
-import Commands
+import LogCommands
 package import Logging
 package import NIOCore
 package import Replica

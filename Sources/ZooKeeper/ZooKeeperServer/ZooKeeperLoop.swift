@@ -1,9 +1,9 @@
 import Audit
-import Commands
+import LogCommands
 import Logging
+import MetricTypes
 import NIOCore
 import Replica
-import ServerMetrics
 import StateMachine
 import Watches
 import ZooKeeperProtocol

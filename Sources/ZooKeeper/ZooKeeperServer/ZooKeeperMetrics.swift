@@ -1,5 +1,5 @@
+package import MetricTypes
 import NIOCore
-package import ServerMetrics
 package import ZooKeeperProtocol
 
 /// What the ZooKeeper front end has counted since the node's start.

@@ -1,5 +1,5 @@
 package import Audit
-package import ServerMetrics
+package import MetricTypes
 package import ZnodeAccess
 package import ZooKeeperProtocol
 

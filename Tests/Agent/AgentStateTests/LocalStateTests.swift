@@ -1,6 +1,5 @@
 import Bytes
-import Commands
-import ConsulProtocol
+import LogCommands
 import Testing
 
 @testable import AgentState

@@ -1,7 +1,7 @@
 import Bytes
-import Commands
 import ConsulACL
-import ConsulProtocol
+import JSON
+import LogCommands
 import Testing
 
 @testable import AgentAPI

@@ -1,8 +1,8 @@
 import AgentState
 import Bytes
-import Commands
-import ConsulProtocol
 import Foundation
+import JSON
+import LogCommands
 import NIOCore
 
 @testable import LocalAgent

@@ -1,6 +1,5 @@
 import AgentState
 import Bytes
-import ConsulProtocol
 import NIOCore
 import Testing
 

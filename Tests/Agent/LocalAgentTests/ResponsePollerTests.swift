@@ -1,6 +1,6 @@
-import Disk
 import NIOCore
 import NIOEmbedded
+import Platform
 import Testing
 
 @testable import LocalAgent

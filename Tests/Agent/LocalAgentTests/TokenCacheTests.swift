@@ -3,6 +3,7 @@ import AgentState
 import Bytes
 import ConsulACL
 import ConsulProtocol
+import HTTP
 import Testing
 
 @testable import LocalAgent

@@ -1,12 +1,11 @@
 import AgentAPI
 import Bytes
-import Commands
-import ConsulProtocol
 import HCL
+import LogCommands
 import Testing
 
+@testable import ConfiguredWatches
 @testable import ConsulConfiguration
-@testable import WatchHandlers
 
 @Suite struct WatchProgressTests {
     private func progress(_ keys: String) throws -> WatchProgress {

@@ -1,7 +1,7 @@
 import Audit
 import Bytes
 import ConsulAudit
-import ConsulProtocol
+import HTTP
 import Synchronization
 import Testing
 

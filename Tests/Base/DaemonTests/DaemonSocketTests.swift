@@ -1,8 +1,7 @@
-import Console
 import Daemon
-import Disk
 import Glibc
 import Logging
+import Platform
 import Testing
 
 /// Stands in for syslog or systemd.

@@ -1,7 +1,6 @@
-import Console
-import Disk
 import Glibc
 import Logging
+import Platform
 import Synchronization
 import Testing
 

@@ -1,6 +1,5 @@
-import Console
 import Daemon
-import Disk
+import Platform
 import Testing
 
 @Suite struct LossCountingFileTests {

@@ -1,7 +1,6 @@
-import Console
 import Daemon
-import Disk
 import Glibc
+import Platform
 import Testing
 
 @Suite final class RotatingFileTests {

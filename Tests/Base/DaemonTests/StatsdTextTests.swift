@@ -1,4 +1,4 @@
-import ServerMetrics
+import MetricTypes
 import Testing
 
 @testable import Daemon

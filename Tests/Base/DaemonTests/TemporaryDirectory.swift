@@ -1,4 +1,4 @@
-import Disk
+import Platform
 
 /// A directory that is removed with this value.
 final class TemporaryDirectory: Sendable {

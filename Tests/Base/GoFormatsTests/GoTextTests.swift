@@ -1,5 +1,6 @@
 import Bytes
-import ConsulProtocol
+import GoFormats
+import HTTP
 import Testing
 
 @Suite("Texts are those of Go's standard library")

@@ -1,5 +1,6 @@
 import Bytes
-import ConsulProtocol
+import GoFormats
+import JSON
 import Testing
 
 @Suite("JSON reads and writes as Go's encoding/json")

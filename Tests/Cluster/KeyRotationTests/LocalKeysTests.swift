@@ -1,5 +1,5 @@
-import Disk
 import Logging
+import Platform
 import Testing
 import TransportSecurity
 

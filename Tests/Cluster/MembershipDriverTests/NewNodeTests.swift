@@ -2,7 +2,7 @@ import Foundation
 import RaftStore
 import Testing
 
-@testable import ClusterMembers
+@testable import MembershipDriver
 
 @Suite struct NewNodeTests {
     /// After a crash the log's disk was not mounted: the node formed an empty cluster and deleted

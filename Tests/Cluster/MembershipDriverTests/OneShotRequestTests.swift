@@ -4,7 +4,7 @@ import Replica
 import Testing
 import VirtualReplica
 
-@testable import ClusterMembers
+@testable import MembershipDriver
 
 /// A barrier has no timeout in the replica: when the leader was lost, a backup waited forever.
 @Suite struct OneShotRequestTests {

@@ -4,7 +4,7 @@ import Raft
 import Replica
 import Testing
 
-@testable import ClusterMembers
+@testable import MembershipDriver
 
 /// A disk that stalled for longer than the timeout ended the tasks that poll the replica: the
 /// health reporter, and the promotion of a joined node.

@@ -4,7 +4,7 @@ import Replica
 import Synchronization
 import Testing
 
-@testable import ClusterMembers
+@testable import MembershipDriver
 @testable import Raft
 
 /// A joined node requested its promotion until it saw itself as a voter. If it was demoted in

@@ -1,6 +1,6 @@
 import Bytes
-import Commands
 import HistoryStore
+import LogCommands
 import Raft
 import Replica
 import StateMachine

@@ -1,7 +1,7 @@
-import Disk
 import Glibc
 import NIOCore
 import NIOPosix
+import Platform
 import Testing
 
 @testable import PeerTransport

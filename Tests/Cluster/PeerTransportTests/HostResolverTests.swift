@@ -1,7 +1,6 @@
-import Console
-import Disk
 import NIOCore
 import NIOPosix
+import Platform
 import Synchronization
 import Testing
 

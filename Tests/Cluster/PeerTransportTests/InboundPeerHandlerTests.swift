@@ -1,4 +1,4 @@
-import Commands
+import LogCommands
 import Logging
 import Membership
 import NIOCore

@@ -1,5 +1,5 @@
+import MetricTypes
 import Replica
-import ServerMetrics
 import Testing
 
 @Suite struct LoopCountsTests {

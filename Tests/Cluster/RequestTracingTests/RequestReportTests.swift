@@ -1,7 +1,7 @@
 import InMemoryLogging
 import InMemoryTracing
 import Logging
-import ServerMetrics
+import MetricTypes
 import Synchronization
 import Testing
 import Tracing

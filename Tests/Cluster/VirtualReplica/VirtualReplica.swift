@@ -1,6 +1,6 @@
-import Commands
 import HistoryStore
 package import LMDB
+import LogCommands
 import NIOCore
 package import NIOEmbedded
 import Raft

@@ -1,7 +1,7 @@
 import Bytes
-import Disk
 import Glibc
 import LMDB
+import Platform
 import Synchronization
 import Testing
 

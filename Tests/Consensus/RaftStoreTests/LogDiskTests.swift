@@ -1,5 +1,5 @@
 import Bytes
-import Disk
+import Platform
 import Synchronization
 import Testing
 

@@ -1,5 +1,5 @@
-import Disk
 import Glibc
+import Platform
 import SeededRandom
 import Testing
 

@@ -1,5 +1,5 @@
-import Disk
 import Foundation
+import Platform
 import SeededRandom
 
 @testable import Raft

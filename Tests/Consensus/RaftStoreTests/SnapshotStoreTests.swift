@@ -1,7 +1,7 @@
 import Bytes
 import Crypto
-import Disk
 import Glibc
+import Platform
 import Raft
 import Testing
 

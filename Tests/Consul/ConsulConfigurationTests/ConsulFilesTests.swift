@@ -1,5 +1,4 @@
 import Bytes
-import ConsulProtocol
 import Foundation
 import Settings
 import Testing

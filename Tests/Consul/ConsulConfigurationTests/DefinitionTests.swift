@@ -1,7 +1,6 @@
 import Bytes
-import Commands
-import ConsulProtocol
 import HCL
+import LogCommands
 import Testing
 
 @testable import ConsulConfiguration

@@ -1,5 +1,4 @@
 import Bytes
-import ConsulProtocol
 import HCL
 import Testing
 

@@ -1,4 +1,3 @@
-import ConsulProtocol
 import HCL
 import SeededRandom
 import Testing

@@ -1,6 +1,8 @@
 import Bytes
-import Commands
 import ConsulProtocol
+import GoFormats
+import JSON
+import LogCommands
 import Testing
 
 @Suite("Bodies are read as the real server reads them")

@@ -1,5 +1,5 @@
 import ConsulProtocol
-import ServerMetrics
+import MetricTypes
 import Testing
 
 @Suite("What /v1/agent/metrics says as JSON")

@@ -1,8 +1,10 @@
 import Bytes
-import Commands
+import LogCommands
 import Testing
 
 @testable import ConsulProtocol
+@testable import GoFormats
+@testable import JSON
 
 /// What Consul 1.8.7 cannot be asked; the rest is in Live/Golden/queries.json.
 @Suite struct StoredFormTests {

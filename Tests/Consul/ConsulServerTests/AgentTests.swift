@@ -1,6 +1,6 @@
 import Bytes
-import Commands
 import Foundation
+import LogCommands
 import NIOEmbedded
 import Testing
 import VirtualReplica

@@ -1,6 +1,6 @@
-import Commands
 import ConsulServer
 import Foundation
+import LogCommands
 import Raft
 import Replica
 import Testing

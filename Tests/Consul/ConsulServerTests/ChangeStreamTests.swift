@@ -1,4 +1,3 @@
-import ConsulProtocol
 import Foundation
 import NIOCore
 import NIOEmbedded

@@ -1,5 +1,5 @@
 import Bytes
-import ConsulProtocol
+import HTTP
 import NIOCore
 import NIOEmbedded
 import Synchronization

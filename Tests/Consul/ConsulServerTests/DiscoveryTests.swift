@@ -1,9 +1,10 @@
 import Bytes
-import Commands
 import ConsulProtocol
 import ConsulServer
 import Discovery
 import Foundation
+import JSON
+import LogCommands
 import Testing
 import VirtualReplica
 

@@ -1,6 +1,6 @@
 import Bytes
-import Commands
 import ConsulServer
+import LogCommands
 import Raft
 import Replica
 import Testing

@@ -1,6 +1,7 @@
-import Commands
 import ConsulProtocol
 import Foundation
+import HTTP
+import LogCommands
 import Logging
 import NIOCore
 import NIOEmbedded

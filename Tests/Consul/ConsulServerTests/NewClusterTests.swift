@@ -1,8 +1,8 @@
 import Bytes
-import Commands
 import ConsulProtocol
 import ConsulServer
 import Foundation
+import LogCommands
 import Raft
 import Replica
 import Testing

@@ -1,9 +1,9 @@
 import Bytes
-import Commands
 import ConsulACL
 import ConsulProtocol
 import ConsulServer
 import Foundation
+import LogCommands
 import Raft
 import Replica
 import Testing

@@ -1,7 +1,7 @@
 import ConsulServer
+import MetricTypes
 import Raft
 import Replica
-import ServerMetrics
 import Synchronization
 import Testing
 import VirtualReplica

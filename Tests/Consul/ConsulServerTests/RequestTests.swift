@@ -1,6 +1,7 @@
 import ConsulProtocol
 import ConsulServer
 import Foundation
+import HTTP
 import NIOCore
 import NIOEmbedded
 import Testing
@@ -181,7 +182,7 @@ struct RequestTests {
 
     @Test("a head without an end is bounded")
     func longHeads() throws {
-        let bound = ConsulLimits().headBytesMax
+        let bound = HTTPLimits.headBytesMax
         try client.send("GET / HTTP/1.1\r\nA: " + String(repeating: "a", count: bound))
         #expect(try statuses() == [431])
     }

@@ -1,7 +1,6 @@
 import Bytes
-import ConsulProtocol
+import MetricTypes
 import Replica
-import ServerMetrics
 import Synchronization
 import Testing
 import VirtualReplica

@@ -1,7 +1,7 @@
 import Bytes
-import Commands
 import ConsulServer
 import Foundation
+import LogCommands
 import Testing
 import VirtualReplica
 

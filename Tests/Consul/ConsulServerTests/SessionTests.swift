@@ -1,6 +1,6 @@
 import Bytes
-import Commands
 import Foundation
+import LogCommands
 import Replica
 import Testing
 import VirtualReplica

@@ -1,4 +1,3 @@
-import ConsulProtocol
 import ConsulServer
 import Foundation
 import Testing

@@ -1,6 +1,6 @@
-import Commands
 import ConsulServer
 import Foundation
+import LogCommands
 import Logging
 import NIOCore
 import NIOEmbedded
@@ -11,7 +11,7 @@ import VirtualReplica
 final class TestNode {
     let replica: VirtualReplica
     private(set) var loop: ConsulLoop
-    private var agent: ConsulAgent
+    private var agent: SelfRegistration
     private let scratch: Scratch
 
     /// - Parameter isPaused: true: nothing is committed at first.
@@ -35,7 +35,7 @@ final class TestNode {
     private static func start(
         on replica: VirtualReplica,
         configure: (inout ConsulSettings) -> Void
-    ) throws -> (ConsulLoop, ConsulAgent) {
+    ) throws -> (ConsulLoop, SelfRegistration) {
         var settings = ConsulSettings(
             nodeName: "n1",
             nodeID: "17c0d398-f9be-3eb2-0ba7-b29640325fe8",
@@ -56,7 +56,7 @@ final class TestNode {
             }
         )
         loop.start()
-        let agent = ConsulAgent(loop: loop)
+        let agent = SelfRegistration(loop: loop)
         agent.announce()
         try replica.settle()
         return (loop, agent)

@@ -1,10 +1,11 @@
 import Audit
 import Bytes
-import Commands
 import ConsulACL
 import ConsulProtocol
 import ConsulServer
 import Foundation
+import GoFormats
+import LogCommands
 import Raft
 import Replica
 import Synchronization

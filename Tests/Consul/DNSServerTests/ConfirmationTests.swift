@@ -1,6 +1,6 @@
 import Bytes
-import Commands
 import DNSServer
+import LogCommands
 import NIOCore
 import NIOEmbedded
 import Testing

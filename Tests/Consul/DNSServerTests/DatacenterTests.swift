@@ -1,5 +1,5 @@
 import Bytes
-import Commands
+import LogCommands
 import NIOCore
 import NIOEmbedded
 import Testing

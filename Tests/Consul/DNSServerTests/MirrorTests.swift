@@ -1,7 +1,7 @@
 import Bytes
-import Commands
 import DNSProtocol
 import DNSServer
+import LogCommands
 import Logging
 import NIOCore
 import NIOEmbedded

@@ -1,7 +1,7 @@
 import Bytes
-import Commands
 import DNSServer
 import Foundation
+import LogCommands
 import NIOCore
 import NIOEmbedded
 import Testing

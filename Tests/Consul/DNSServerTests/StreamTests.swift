@@ -1,8 +1,8 @@
 import Bytes
-import Commands
 import DNSProtocol
 import DNSServer
 import Foundation
+import LogCommands
 import Logging
 import NIOCore
 import NIOEmbedded

@@ -1,5 +1,7 @@
 import Bytes
-import ConsulProtocol
+import Filters
+import GoFormats
+import JSON
 import Testing
 
 @Suite("Filters are go-bexpr's")
@@ -22,7 +24,7 @@ struct FilterTests {
             "Checks":[{"Status":"passing"},{"Status":"critical"}]}
             """
         let record = try JSONParser.parse(Array(json.utf8).rawSpan, depthMax: 64)
-        return try Filter(filter, schema: schema, limits: ConsulLimits()).matches(record)
+        return try Filter(filter, schema: schema).matches(record)
     }
 
     @Test(
@@ -224,7 +226,7 @@ struct FilterTests {
 
     private func match(_ pattern: String, _ text: String) throws -> Bool {
         let schema = FilterSchema.record(["A": .text])
-        let filter = try Filter("A matches `\(pattern)`", schema: schema, limits: ConsulLimits())
+        let filter = try Filter("A matches `\(pattern)`", schema: schema)
         let member = JSONMember(name: "A", value: .string(ByteString(text)))
         return filter.matches(.object([member]))
     }
@@ -244,8 +246,7 @@ struct FilterTests {
         let schema = FilterSchema.record(["A": .text])
         let filter = try Filter(
             "A matches `(a+)+$`",
-            schema: schema,
-            limits: ConsulLimits()
+            schema: schema
         )
         let value = String(repeating: "a", count: 5_000) + "!"
         let record = JSONValue.object([JSONMember(name: "A", value: .string(ByteString(value)))])

@@ -1,7 +1,8 @@
 import Bytes
-import Commands
 import ConsulProtocol
+import GoFormats
 import HealthChecks
+import LogCommands
 import Synchronization
 import Testing
 

@@ -1,7 +1,7 @@
 import Bytes
-import Commands
-import ConsulProtocol
+import GoFormats
 import HealthChecks
+import LogCommands
 import Testing
 
 /// HTTP checks of servers on this machine, with the results that Consul's agent has.

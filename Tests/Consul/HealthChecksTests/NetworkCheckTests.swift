@@ -1,7 +1,7 @@
 import Bytes
-import Commands
-import ConsulProtocol
+import GoFormats
 import HealthChecks
+import LogCommands
 import NIOCore
 import NIOPosix
 import NIOSSL

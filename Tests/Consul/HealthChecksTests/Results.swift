@@ -1,7 +1,8 @@
 import Bytes
-import Commands
 import ConsulProtocol
+import GoFormats
 import HealthChecks
+import LogCommands
 import Logging
 
 /// A runner whose reports a test awaits. Its checks start at once.

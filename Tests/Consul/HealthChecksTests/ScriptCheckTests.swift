@@ -1,8 +1,8 @@
 import Bytes
-import Commands
-import ConsulProtocol
 import Foundation
+import GoFormats
 import HealthChecks
+import LogCommands
 import Testing
 
 /// Script checks, with the results that Consul's agent has.

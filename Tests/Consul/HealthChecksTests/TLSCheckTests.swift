@@ -1,8 +1,7 @@
 import Bytes
-import Commands
-import ConsulProtocol
 import Crypto
 import HealthChecks
+import LogCommands
 import NIOSSL
 import Testing
 import TransportSecurity

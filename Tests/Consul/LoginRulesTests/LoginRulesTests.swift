@@ -1,7 +1,7 @@
 import Bytes
-import Commands
 import ConsulACL
-import ConsulProtocol
+import GoFormats
+import LogCommands
 import LoginRules
 import Testing
 

@@ -1,6 +1,6 @@
 import Bytes
-import ConsulProtocol
 import Foundation
+import HTTP
 import Testing
 
 @testable import WebConsole

@@ -1,6 +1,6 @@
 import Bytes
 import Crypto
-import Disk
+import Platform
 import Raft
 import RaftStore
 import StateMachine

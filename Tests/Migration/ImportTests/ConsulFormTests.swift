@@ -1,8 +1,8 @@
 import ByteStreams
 import Bytes
-import Commands
 import ConsulACL
 import Import
+import LogCommands
 import StateMachine
 import Testing
 

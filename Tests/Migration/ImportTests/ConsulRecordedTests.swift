@@ -1,9 +1,9 @@
 import ByteStreams
 import Bytes
-import Commands
 import ConsulACL
 import ConsulSnapshot
 import Import
+import LogCommands
 import SeededRandom
 import StateMachine
 import Testing

@@ -1,11 +1,11 @@
 import Backup
 import ByteStreams
 import Bytes
-import Commands
 import Crypto
 import Foundation
 import Import
 import LMDB
+import LogCommands
 import StateMachine
 
 /// A value of MessagePack, as a test writes Consul's records.

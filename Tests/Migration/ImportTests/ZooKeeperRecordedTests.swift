@@ -1,8 +1,8 @@
 import ByteStreams
 import Bytes
-import Commands
 import Foundation
 import Import
+import LogCommands
 import StateMachine
 import Testing
 import ZooKeeperFiles

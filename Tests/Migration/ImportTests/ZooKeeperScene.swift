@@ -1,8 +1,8 @@
 import Bytes
-import Commands
 import Foundation
 import Import
 import LMDB
+import LogCommands
 import StateMachine
 import ZooKeeperFiles
 

@@ -1,5 +1,5 @@
 import Bytes
-import ConsulProtocol
+import HTTP
 import Testing
 
 @Suite struct AcceptedFormatsTests {

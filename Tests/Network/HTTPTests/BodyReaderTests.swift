@@ -1,5 +1,5 @@
 import Bytes
-import ConsulProtocol
+import HTTP
 import SeededRandom
 import Testing
 
@@ -74,12 +74,11 @@ import Testing
             let padding = String(repeating: "x", count: byteCount - start.utf8.count - 2)
             return Array("\(start)\(padding)\r\n".utf8)
         }
-        let limits = ConsulLimits()
-        #expect(read(line("1;", byteCount: limits.chunkLineBytesMax)).error == nil)
-        #expect(read(line("1;", byteCount: limits.chunkLineBytesMax + 1)).error == .malformed)
+        #expect(read(line("1;", byteCount: HTTPLimits.chunkLineBytesMax)).error == nil)
+        #expect(read(line("1;", byteCount: HTTPLimits.chunkLineBytesMax + 1)).error == .malformed)
         for (extra, error) in [(0, nil), (1, ChunkError.malformed)] {
             var body = Array("0\r\n".utf8) + line("A: ", byteCount: 100)
-            body += line("B: ", byteCount: limits.headBytesMax - 102 + extra) + [13, 10]
+            body += line("B: ", byteCount: HTTPLimits.headBytesMax - 102 + extra) + [13, 10]
             #expect(read(body).error == error)
         }
     }

@@ -1,4 +1,4 @@
-import ConsulProtocol
+import HTTP
 import Testing
 
 @Suite("Compressed answers can be read by others")

@@ -1,5 +1,7 @@
 import Bytes
 import ConsulProtocol
+import GoFormats
+import HTTP
 import Testing
 
 @Suite("Targets, parameters and heads are those of Go's server")

@@ -5,11 +5,11 @@ import NIOEmbedded
 import Synchronization
 import Testing
 
-@testable import AcceptControl
+@testable import Listeners
 
 /// A server out of descriptors spent a whole processor on accept(2), and logged nothing.
 @Suite struct AcceptPauseTests {
-    private static let pause = TimeAmount.milliseconds(AcceptLimits.pauseMilliseconds)
+    private static let pause = TimeAmount.milliseconds(ListenerLimits.pauseMilliseconds)
 
     @Test(arguments: [EMFILE, ENFILE, ENOBUFS, ENOMEM])
     func `a failed accept is repeated after a pause`(_ code: Int32) throws {
@@ -47,7 +47,7 @@ import Testing
             port.loop.advanceTime(by: Self.pause)
         }
         #expect(port.lines.count == 1)
-        port.loop.advanceTime(by: .seconds(AcceptLimits.quietSeconds))
+        port.loop.advanceTime(by: .seconds(ListenerLimits.quietSeconds))
         port.fail(EMFILE)
         #expect(port.lines.count == 2)
     }

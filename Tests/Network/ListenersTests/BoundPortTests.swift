@@ -3,7 +3,7 @@ import NIOCore
 import NIOPosix
 import Testing
 
-@testable import ClientPorts
+@testable import Listeners
 
 @Suite struct BoundPortTests {
     private func bind(_ hosts: String, port: Int = 0) async throws(ListenError) -> BoundPort {

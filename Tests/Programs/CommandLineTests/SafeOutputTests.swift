@@ -1,6 +1,6 @@
 import ArgumentParser
+import Bytes
 import Foundation
-import SafeText
 import Testing
 
 @testable import roost

@@ -1,9 +1,10 @@
 import Bytes
-import Commands
 import ConsulProtocol
 import ConsulServer
 import Foundation
+import GoFormats
 import HealthChecks
+import LogCommands
 import Logging
 import Replica
 import StateMachine

@@ -1,5 +1,4 @@
 import Bytes
-import ConsulProtocol
 import Foundation
 import Logging
 import Settings

@@ -1,5 +1,5 @@
-import Disk
 import Foundation
+import Platform
 import Testing
 
 @Suite struct EventWakeUpTests {

@@ -1,6 +1,6 @@
 import Foundation
+import Listeners
 import Testing
-import UnixSockets
 
 @testable import RoostServer
 

@@ -1,5 +1,5 @@
 import CoreMetrics
-import NodeMetrics
+import MetricTypes
 import ServerMetrics
 import Testing
 

@@ -1,7 +1,7 @@
-import Disk
+import Platform
 import Testing
 
-@testable import NodeMetrics
+@testable import ServerMetrics
 
 @Suite struct ProcessResourcesTests {
     @Test func `the figures of this process are read`() throws {

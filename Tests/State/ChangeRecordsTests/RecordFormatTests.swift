@@ -1,6 +1,6 @@
 import Bytes
 import ChangeRecords
-import Commands
+import LogCommands
 import Testing
 
 @Suite struct RecordFormatTests {

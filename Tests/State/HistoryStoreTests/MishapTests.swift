@@ -1,4 +1,4 @@
-import Disk
+import Platform
 import Testing
 
 @testable import HistoryStore

@@ -1,7 +1,7 @@
 import Bytes
 import ChangeRecords
-import Commands
-import Disk
+import LogCommands
+import Platform
 import Testing
 
 @testable import HistoryStore

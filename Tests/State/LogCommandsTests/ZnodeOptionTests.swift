@@ -1,5 +1,5 @@
 import Bytes
-import Commands
+import LogCommands
 import Testing
 
 /// The forms of znodes' commands that level 4 adds.

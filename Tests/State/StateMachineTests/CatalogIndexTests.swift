@@ -1,8 +1,8 @@
 import Bytes
-import Commands
 import ConsulACL
 import DNSProtocol
 import LMDB
+import LogCommands
 import SeededRandom
 import Testing
 

@@ -1,6 +1,6 @@
 import Bytes
-import Commands
 import Glibc
+import LogCommands
 import SeededRandom
 import StateMachine
 import Testing

@@ -1,5 +1,5 @@
 import Bytes
-import Commands
+import LogCommands
 import SeededRandom
 
 /// Commands of all kinds that change keys, znodes and the catalog. They use few names, so that they

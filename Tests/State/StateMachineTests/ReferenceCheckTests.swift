@@ -1,6 +1,6 @@
 import Bytes
-import Commands
 import LMDB
+import LogCommands
 import Testing
 
 @testable import StateMachine

@@ -1,7 +1,7 @@
 import Bytes
-import Commands
 import Glibc
 import LMDB
+import LogCommands
 import StateMachine
 
 /// A state in a temporary directory, to which a test applies one entry at a time.

@@ -1,6 +1,6 @@
 import Bytes
-import Commands
 import LMDB
+import LogCommands
 import StateMachine
 import Testing
 

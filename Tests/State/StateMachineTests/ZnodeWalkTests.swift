@@ -1,5 +1,5 @@
 import Bytes
-import Commands
+import LogCommands
 import SeededRandom
 import StateMachine
 import Testing

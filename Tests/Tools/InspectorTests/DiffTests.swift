@@ -1,8 +1,8 @@
 import ArgumentParser
 import Bytes
-import Commands
-import Disk
 import LMDB
+import LogCommands
+import Platform
 import SeededRandom
 import StateMachine
 import Testing

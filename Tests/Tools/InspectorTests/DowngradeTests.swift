@@ -1,6 +1,6 @@
 import ArgumentParser
-import Commands
-import Disk
+import LogCommands
+import Platform
 import Testing
 
 @testable import Raft

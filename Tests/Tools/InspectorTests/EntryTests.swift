@@ -1,7 +1,7 @@
 import ArgumentParser
 import Bytes
-import Commands
-import ConsulProtocol
+import JSON
+import LogCommands
 import SeededRandom
 import Testing
 

@@ -1,6 +1,6 @@
 import ArgumentParser
 import Bytes
-import Disk
+import Platform
 import Testing
 
 @testable import Raft

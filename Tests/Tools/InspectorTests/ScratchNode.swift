@@ -1,8 +1,8 @@
 import Bytes
-import Commands
-import Disk
 import Glibc
 import LMDB
+import LogCommands
+import Platform
 import StateMachine
 
 @testable import Raft

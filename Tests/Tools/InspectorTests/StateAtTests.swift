@@ -1,9 +1,9 @@
 import ArgumentParser
 import Backup
 import Bytes
-import Commands
-import Disk
 import LMDB
+import LogCommands
+import Platform
 import SeededRandom
 import StateMachine
 import Testing

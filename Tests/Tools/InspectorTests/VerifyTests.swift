@@ -1,7 +1,7 @@
 import ArgumentParser
 import Bytes
-import Disk
 import Glibc
+import Platform
 import Testing
 
 @testable import Raft

@@ -86,7 +86,7 @@ import Testing
     }
 
     @Test func `unsafe code stays in the modules that wrap C`() throws {
-        let wrappers = try tree.files(ofModules: ["Bytes", "LMDB", "Disk", "Console", "GSSAPI"])
+        let wrappers = try tree.files(ofModules: ["Bytes", "LMDB", "Platform", "GSSAPI"])
         let allowed = Set(try (wrappers + [tree.file(named: "GzipSource")]).map(\.path))
         let others = try tree.files(in: "Sources", "Tools").filter { !allowed.contains($0.path) }
         let found = others.lines { code in
@@ -96,11 +96,12 @@ import Testing
     }
 
     @Test(arguments: [
-        "Bytes", "Commands", "Raft", "StateMachine", "Watches", "Replica", "ZooKeeperProtocol",
-        "ConsulACL", "HCL", "PolicyLanguage", "AgentAPI", "AgentState", "ZooKeeperAuth",
-        "ConsulProtocol", "LMDB", "Disk", "RaftStore", "ServerMetrics", "Backup", "Membership",
-        "ConsulConfiguration", "DNSProtocol", "SafeText", "Settings", "LoginRules", "Audit",
-        "ConsulAudit", "ZnodeAccess", "ClientFormats", "ChangeRecords", "ZooKeeperFiles",
+        "AgentAPI", "AgentState", "Audit", "Backup", "Bytes", "ChangeRecords", "ClientFormats",
+        "ConsulACL", "ConsulAudit", "ConsulConfiguration", "ConsulProtocol", "DNSProtocol",
+        "Filters", "GoFormats", "HCL", "HTTP", "JSON", "LMDB", "LogCommands", "LoginRules",
+        "Membership", "MetricTypes", "Platform", "PolicyLanguage", "Raft", "RaftStore", "Replica",
+        "Settings", "StateMachine", "Watches", "ZnodeAccess", "ZooKeeperAuth", "ZooKeeperFiles",
+        "ZooKeeperProtocol",
     ])
     func `a pure module imports no NIO, Foundation or Dispatch`(_ module: String) throws {
         let imported = try tree.files(ofModules: [module]).flatMap(\.importedModules)

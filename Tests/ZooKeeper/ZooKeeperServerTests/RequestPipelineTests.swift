@@ -1,5 +1,5 @@
 import Bytes
-import Commands
+import LogCommands
 import Replica
 import Testing
 import Watches

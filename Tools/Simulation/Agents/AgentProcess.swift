@@ -1,7 +1,6 @@
 import AgentState
 import Bytes
-import Commands
-import ConsulProtocol
+import LogCommands
 
 /// An agent on a simulated machine, with a program that uses it: performs the effects of the real
 /// `AgentMachine`.

@@ -1,5 +1,5 @@
 import Bytes
-import Commands
+import LogCommands
 import StateMachine
 
 /// A run of one seed in which machines with agents crash, are replaced, get twins and are cut off,

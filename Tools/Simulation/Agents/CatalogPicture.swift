@@ -1,6 +1,6 @@
 import AgentState
 import Bytes
-import Commands
+import LogCommands
 import StateMachine
 
 /// The agents' nodes, as the server that has applied the most has them.

@@ -1,7 +1,8 @@
 import AgentState
 import Bytes
-import Commands
 import ConsulProtocol
+import GoFormats
+import LogCommands
 
 /// What a program of a simulated machine asks of its agent.
 enum ProgramStep {

@@ -1,5 +1,5 @@
 import Bytes
-import Commands
+import LogCommands
 import Raft
 
 /// Checks that no write is applied after its token's revocation.

@@ -1,7 +1,7 @@
 import Bytes
 import ChangeRecords
-import Commands
 import HistoryStore
+import LogCommands
 import Raft
 import StateMachine
 

@@ -1,5 +1,5 @@
 import Bytes
-import Commands
+import LogCommands
 import ZooKeeperProtocol
 
 /// The ephemeral znodes of a run, and when their owners' sessions were known to be over.

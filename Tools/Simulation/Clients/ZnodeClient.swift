@@ -1,5 +1,5 @@
 import Bytes
-import Commands
+import LogCommands
 import ZooKeeperProtocol
 
 /// A ZooKeeper client whose session moves between nodes when connections break.

@@ -1,5 +1,5 @@
 import Bytes
-import Commands
+import LogCommands
 import ZooKeeperProtocol
 
 /// A ZooKeeper client's session: its state over several connections, the frames of a connection,

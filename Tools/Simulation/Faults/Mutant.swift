@@ -1,7 +1,7 @@
 import Bytes
-import Commands
 import HistoryStore
 import LMDB
+import LogCommands
 import Raft
 import Replica
 import StateMachine

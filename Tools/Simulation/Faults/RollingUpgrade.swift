@@ -1,4 +1,4 @@
-import Commands
+import LogCommands
 import Raft
 
 /// Operators who replace an older version on one machine after the other, while the clients work.

@@ -1,4 +1,4 @@
-import Commands
+import LogCommands
 import Membership
 import PeerProtocol
 import Raft

@@ -16,7 +16,7 @@ final class FrontEnds {
     private let eventLoop = EmbeddedEventLoop()
     private let port: ReplicaHandle
     private let consul: ConsulLoop
-    private let agent: ConsulAgent
+    private let agent: SelfRegistration
     private let zooKeeper: ZooKeeperFrontEnd
     private var links: [ClientLink] = []
     private var time: Int64
@@ -69,7 +69,7 @@ final class FrontEnds {
             random: { words.next() }
         )
         consul.start()
-        agent = ConsulAgent(loop: consul)
+        agent = SelfRegistration(loop: consul)
         var settings = ZooKeeperSettings()
         settings.serverID = UInt8(truncatingIfNeeded: host.id.rawValue)
         zooKeeper = ZooKeeperFrontEnd(

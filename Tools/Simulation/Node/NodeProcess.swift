@@ -1,6 +1,6 @@
-import Commands
 import HistoryStore
 import LMDB
+import LogCommands
 import Raft
 import RaftStore
 import Replica

@@ -1,9 +1,9 @@
 import Bytes
-import Commands
-import Disk
 import Foundation
 import HistoryStore
 import LMDB
+import LogCommands
+import Platform
 import Raft
 import RaftStore
 import Replica

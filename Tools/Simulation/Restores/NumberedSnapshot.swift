@@ -1,5 +1,5 @@
 import Bytes
-import Commands
+import LogCommands
 import StateMachine
 
 /// A state of another cluster, whose keys and znodes all have the same number as their value.

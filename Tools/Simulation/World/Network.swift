@@ -1,6 +1,6 @@
 import Bytes
-import Commands
 import HistoryStore
+import LogCommands
 import PeerProtocol
 import Raft
 import Replica

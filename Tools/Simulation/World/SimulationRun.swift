@@ -1,5 +1,5 @@
-import Commands
 import Foundation
+import LogCommands
 import Raft
 import RaftStore
 import Replica

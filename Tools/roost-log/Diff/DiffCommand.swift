@@ -1,10 +1,9 @@
 import ArgumentParser
 import Bytes
-import ConsulProtocol
-import Disk
+import JSON
+import Platform
 import Raft
 import RaftStore
-import SafeText
 import StateMachine
 
 struct DiffCommand: ParsableCommand {

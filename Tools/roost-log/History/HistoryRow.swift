@@ -1,8 +1,7 @@
 import Bytes
-import Commands
-import ConsulProtocol
+import JSON
+import LogCommands
 import Raft
-import SafeText
 import StateMachine
 
 /// An entry in a subject's history: the request, its client and the result.

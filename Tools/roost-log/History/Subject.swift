@@ -1,6 +1,6 @@
 import ArgumentParser
 import Bytes
-import Commands
+import LogCommands
 import StateMachine
 
 /// A key, znode or other item whose history is requested.

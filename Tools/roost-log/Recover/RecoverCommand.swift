@@ -1,5 +1,4 @@
 import ArgumentParser
-import ConsulProtocol
 import Raft
 import RaftStore
 

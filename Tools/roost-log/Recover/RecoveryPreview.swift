@@ -1,5 +1,5 @@
-import Commands
-import ConsulProtocol
+import JSON
+import LogCommands
 import Raft
 import RaftStore
 

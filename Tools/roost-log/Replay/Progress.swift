@@ -1,6 +1,6 @@
-import Disk
 import Foundation
 import Glibc
+import Platform
 
 /// Shows the progress of long work on standard error, if that is a terminal.
 final class Progress {

@@ -1,6 +1,6 @@
-import Disk
 import Foundation
 import LMDB
+import Platform
 import RaftStore
 import StateMachine
 

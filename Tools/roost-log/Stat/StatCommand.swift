@@ -1,10 +1,8 @@
 import ArgumentParser
 import Bytes
-import ConsulProtocol
 import LMDB
 import Raft
 import RaftStore
-import SafeText
 import StateMachine
 
 struct StatCommand: ParsableCommand {

@@ -1,5 +1,5 @@
 import Bytes
-import Commands
+import LogCommands
 import StateMachine
 
 /// Selects records of a state. All criteria must match; of several values of one criterion, any.

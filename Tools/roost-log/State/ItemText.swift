@@ -1,7 +1,6 @@
 import Bytes
-import Commands
-import ConsulProtocol
-import SafeText
+import JSON
+import LogCommands
 import StateMachine
 
 /// Records of a state as table rows.

@@ -1,6 +1,5 @@
 import ArgumentParser
 import Bytes
-import ConsulProtocol
 import Raft
 import RaftStore
 import StateMachine

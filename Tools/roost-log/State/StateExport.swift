@@ -1,6 +1,6 @@
 import Backup
-import Disk
 import Foundation
+import Platform
 import Raft
 import RaftStore
 import StateMachine

@@ -1,5 +1,5 @@
 import ArgumentParser
-import ConsulProtocol
+import JSON
 import Raft
 import RaftStore
 

@@ -1,6 +1,6 @@
 package import Bytes
-package import Commands
-package import ConsulProtocol
+package import JSON
+package import LogCommands
 
 /// Reads records that a server, or an agent of another version, wrote. Unknown fields are ignored,
 /// and a field of another type counts as absent.

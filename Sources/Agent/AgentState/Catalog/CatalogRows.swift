@@ -1,6 +1,6 @@
 package import Bytes
-import Commands
-package import ConsulProtocol
+package import JSON
+import LogCommands
 
 /// What the catalog has of this node.
 struct CatalogRows: Equatable {

@@ -1,6 +1,7 @@
 import Bytes
-import Commands
-import ConsulProtocol
+import GoFormats
+import JSON
+import LogCommands
 
 /// Brings the catalog in line with the local state: each change at once, and everything at
 /// intervals (`SyncSchedule`), since others may write to the catalog too. One request is on its way

@@ -1,6 +1,8 @@
 import Bytes
-import Commands
 import ConsulProtocol
+import GoFormats
+import JSON
+import LogCommands
 
 /// A request that brings the catalog closer to the local state.
 struct CatalogWrite {

@@ -1,5 +1,5 @@
 import Bytes
-import ConsulProtocol
+import GoFormats
 
 /// Tells the servers that this machine is alive, three times in the TTL of its `serfHealth` check.
 struct Heartbeat {

@@ -1,5 +1,6 @@
 import Bytes
-import ConsulProtocol
+import GoFormats
+import JSON
 
 /// Removes the node from the catalog, with all that it has there.
 extension AgentMachine {

@@ -1,6 +1,6 @@
 import Bytes
-import Commands
-import ConsulProtocol
+import GoFormats
+import LogCommands
 
 /// Alias checks that stand for something on another node: blocking queries for that node's checks,
 /// and for its services, since one without checks comes and goes unseen otherwise.

@@ -1,6 +1,6 @@
 package import Bytes
-package import Commands
-import ConsulProtocol
+import GoFormats
+package import LogCommands
 
 /// The health of a service with its node, as an alias check reports it (checks/alias.go).
 package struct AliasedHealth: Equatable {

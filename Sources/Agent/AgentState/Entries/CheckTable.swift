@@ -1,6 +1,5 @@
 package import Bytes
-import Commands
-import ConsulProtocol
+import LogCommands
 
 /// The checks of this machine by their IDs, with indexes by which the work for one check does not
 /// grow with the number of the others.

@@ -1,6 +1,5 @@
 import Bytes
-import Commands
-import ConsulProtocol
+import LogCommands
 
 /// Results of checks, and what follows from the time alone.
 extension LocalState {

@@ -1,6 +1,7 @@
 import Bytes
-import Commands
 import ConsulProtocol
+import GoFormats
+import LogCommands
 
 extension LocalService {
     init(_ body: ServiceBody, token: ByteString) {

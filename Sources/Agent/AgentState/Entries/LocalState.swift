@@ -1,6 +1,6 @@
 package import Bytes
-package import Commands
 package import ConsulProtocol
+package import LogCommands
 
 /// A service of this machine.
 package struct LocalService: LocalEntry, Equatable, Sendable {

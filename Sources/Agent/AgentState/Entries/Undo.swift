@@ -1,5 +1,5 @@
 import Bytes
-import Commands
+import LogCommands
 
 /// What a registration has replaced, for the case that the catalog refuses it.
 struct Undo {

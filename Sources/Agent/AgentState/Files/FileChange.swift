@@ -1,6 +1,7 @@
 import Bytes
-import Commands
-import ConsulProtocol
+import GoFormats
+import JSON
+import LogCommands
 
 /// A file to write or to remove in the data directory.
 ///

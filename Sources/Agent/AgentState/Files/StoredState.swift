@@ -1,6 +1,8 @@
 import Bytes
-import Commands
 import ConsulProtocol
+import GoFormats
+import JSON
+import LogCommands
 
 /// What an earlier process, of Roost or of Consul, stored in the data directory; see `FileChange`
 /// for the format.

@@ -1,8 +1,8 @@
 import AgentState
 import DNSServer
-import Disk
 import Logging
 import NIOCore
+import Platform
 
 /// The agent's DNS port: the front end that servers have, over reads from the servers.
 final class AgentDNS {

@@ -1,9 +1,11 @@
 import AgentState
 import Bytes
-import Commands
-import ConsulProtocol
 import DNSProtocol
 import DNSServer
+import GoFormats
+import HTTP
+import JSON
+import LogCommands
 import NIOCore
 
 /// The request that answers a question of the resolver, and how its response is read.

@@ -1,8 +1,8 @@
 import AgentAPI
 import AgentState
 import Bytes
-import Commands
-import ConsulProtocol
+import GoFormats
+import LogCommands
 import Logging
 import NIOCore
 

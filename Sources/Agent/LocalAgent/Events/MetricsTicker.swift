@@ -1,7 +1,7 @@
 import AgentAPI
 import AgentState
+import MetricTypes
 import NIOCore
-import ServerMetrics
 
 /// Publishes the agent's metrics at the end of each interval.
 final class MetricsTicker {

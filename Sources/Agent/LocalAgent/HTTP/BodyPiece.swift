@@ -1,4 +1,4 @@
-import ConsulProtocol
+import HTTP
 import NIOCore
 
 /// Bytes of a body as they came, so that they can be passed on.

@@ -3,9 +3,11 @@ import AgentState
 import Audit
 import Bytes
 import ClusterOverview
-import Commands
 import ConsulAudit
 import ConsulProtocol
+import HTTP
+import JSON
+import LogCommands
 import Multiplexing
 import NIOCore
 import WebConsole

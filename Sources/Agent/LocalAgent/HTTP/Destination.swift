@@ -1,6 +1,7 @@
 import AgentAPI
 import Bytes
 import ConsulProtocol
+import HTTP
 
 /// Who answers a client's request.
 enum Destination {

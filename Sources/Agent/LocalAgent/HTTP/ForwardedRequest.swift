@@ -1,5 +1,8 @@
 import Bytes
 import ConsulProtocol
+import GoFormats
+import HTTP
+import JSON
 import NIOCore
 
 /// A client's request as a server gets it: the same bytes, except where a Consul agent would speak

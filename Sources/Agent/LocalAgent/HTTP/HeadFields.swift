@@ -1,5 +1,5 @@
 import Bytes
-import ConsulProtocol
+import HTTP
 import NIOCore
 
 /// The lines of a message's head, as ranges of its bytes: what is passed on stays as it is.

@@ -1,5 +1,5 @@
 import Bytes
-import ConsulProtocol
+import HTTP
 import NIOCore
 
 /// A client's request, both parsed and as it came.
@@ -43,7 +43,7 @@ struct RequestReader {
 
     init(_ limits: AgentLimits) {
         self.limits = limits
-        body = BodyReader(.length(0), limits: limits.http)
+        body = BodyReader(.length(0))
     }
 
     /// Whether a request has begun and is not complete.
@@ -97,7 +97,7 @@ struct RequestReader {
     {
         Self.skipEmptyLines(&buffer)
         guard let length = search.length(in: buffer) else {
-            if buffer.readableBytes > limits.http.headBytesMax { throw Self.tooLong }
+            if buffer.readableBytes > HTTPLimits.headBytesMax { throw Self.tooLong }
             // A client that speaks TLS sends no more before it gets a response.
             if let end = buffer.readableBytesSpan.firstOffset(of: UInt8(ascii: "\n")) {
                 try RequestHead.check(
@@ -106,7 +106,7 @@ struct RequestReader {
             }
             return nil
         }
-        if length > limits.http.headBytesMax { throw Self.tooLong }
+        if length > HTTPLimits.headBytesMax { throw Self.tooLong }
         let head = try RequestHead(buffer.readableBytesSpan.extracting(0..<length))
         guard let bytes = buffer.readSlice(length: length) else { return nil }
         body.begin(head.bodyFraming)

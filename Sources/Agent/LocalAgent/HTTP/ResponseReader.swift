@@ -1,5 +1,5 @@
 import Bytes
-import ConsulProtocol
+import HTTP
 import NIOCore
 
 /// What a response's head says about the rest of it.

@@ -1,4 +1,4 @@
-import ConsulProtocol
+import HTTP
 
 /// Fits a response to its client's connection. One that came over HTTP/2, or that several clients
 /// get, is written for a connection of HTTP/1.1 that stays open.

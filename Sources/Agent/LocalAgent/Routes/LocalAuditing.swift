@@ -1,9 +1,9 @@
 import AgentAPI
 import Audit
 import Bytes
-import Commands
 import ConsulAudit
-import ConsulProtocol
+import HTTP
+import LogCommands
 import NIOCore
 
 extension RequestAudit {

@@ -1,11 +1,14 @@
 import AgentAPI
 import AgentState
 import Bytes
-import Commands
 import ConsulAudit
 import ConsulProtocol
+import Filters
+import GoFormats
+import HTTP
+import LogCommands
+import MetricTypes
 import NIOCore
-import ServerMetrics
 
 /// A request that the agent answers itself. In Consul's order it is decoded, its token is resolved,
 /// its right is checked, and it is performed.

@@ -1,8 +1,8 @@
 import AgentAPI
 import AgentState
 import Bytes
-import Commands
 import ConsulProtocol
+import LogCommands
 
 /// An agent's store of /v1/agent/: its state, and its configuration.
 struct LocalStore: AgentStore {

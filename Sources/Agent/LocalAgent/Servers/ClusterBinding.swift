@@ -1,5 +1,6 @@
 import Bytes
 import ConsulProtocol
+import GoFormats
 
 /// Which cluster the agent belongs to, and which servers are not of it.
 ///

@@ -1,8 +1,9 @@
 import Bytes
 import ConsulProtocol
-import Disk
+import JSON
 import Logging
 import NIOCore
+import Platform
 
 /// Times requests to the servers, places the agent by them, and reports its coordinate.
 ///

@@ -1,5 +1,6 @@
 import Bytes
 import ConsulProtocol
+import JSON
 import NIOCore
 
 /// A request of the agent itself. All of them may be executed twice.

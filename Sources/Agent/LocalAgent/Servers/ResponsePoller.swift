@@ -1,7 +1,7 @@
-import Disk
 import Glibc
 import NIOCore
 import NIOPosix
+import Platform
 
 /// Keeps the event loop awake while a server is about to respond, as `PollingPolicy` says.
 ///

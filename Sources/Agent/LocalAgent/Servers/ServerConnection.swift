@@ -1,5 +1,5 @@
 import Bytes
-import ConsulProtocol
+import HTTP
 import HealthChecks
 import Logging
 import NIOCore
@@ -14,7 +14,6 @@ final class ServerConnection: ChannelInboundHandler {
     /// When it last became unused; monotonic milliseconds.
     var idleSince: Int64 = 0
     private let channel: any Channel
-    private let headBytesMax: Int
     private let link: ServerLink
     private var context: ChannelHandlerContext?
     /// Told once, when requests can be sent or the connection has failed.
@@ -33,8 +32,7 @@ final class ServerConnection: ChannelInboundHandler {
         self.channel = channel
         self.link = link
         self.opened = opened
-        headBytesMax = link.pool.limits.http.headBytesMax
-        reader = ResponseReader(isOfHead: false, headBytesMax: headBytesMax)
+        reader = ResponseReader(isOfHead: false, headBytesMax: HTTPLimits.headBytesMax)
     }
 
     private var server: HostPort { link.server }
@@ -62,7 +60,7 @@ final class ServerConnection: ChannelInboundHandler {
 
     func begin(_ request: ByteBuffer, isOfHead: Bool, for exchange: ServerExchange) {
         self.exchange = exchange
-        reader = ResponseReader(isOfHead: isOfHead, headBytesMax: headBytesMax)
+        reader = ResponseReader(isOfHead: isOfHead, headBytesMax: HTTPLimits.headBytesMax)
         send(request)
     }
 

@@ -1,6 +1,6 @@
 import Bytes
-import ClientPorts
 import HealthChecks
+import Listeners
 import Multiplexing
 import NIOCore
 import NIOHTTP2

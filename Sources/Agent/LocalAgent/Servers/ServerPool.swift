@@ -1,6 +1,7 @@
 import AgentState
 import Bytes
 import ConsulProtocol
+import GoFormats
 import Logging
 import NIOCore
 import TransportSecurity

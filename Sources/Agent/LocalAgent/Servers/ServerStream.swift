@@ -1,4 +1,3 @@
-import ConsulProtocol
 import Multiplexing
 import NIOCore
 import NIOHPACK

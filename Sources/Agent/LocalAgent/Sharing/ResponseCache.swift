@@ -1,4 +1,3 @@
-import ConsulProtocol
 import NIOCore
 
 /// Serves reads with `?cached`. `CacheEntry` decides; this sends the requests and keeps the bounds.

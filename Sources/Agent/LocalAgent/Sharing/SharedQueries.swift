@@ -1,4 +1,3 @@
-import ConsulProtocol
 import NIOCore
 
 /// The clients of equal blocking queries, and which of them a response is for.

@@ -1,5 +1,6 @@
 import Bytes
 import ConsulProtocol
+import HTTP
 import NIOCore
 
 /// A read whose response other clients of the machine can use too.

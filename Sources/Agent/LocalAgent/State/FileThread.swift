@@ -1,6 +1,6 @@
 import AgentState
 import Bytes
-import Disk
+import Platform
 import Synchronization
 
 /// Writes the state's files in order, on a thread of its own: a flush takes milliseconds, and the

@@ -1,8 +1,7 @@
 import AgentState
 import Bytes
-import Commands
-import ConsulProtocol
 import HealthChecks
+import LogCommands
 import Logging
 import NIOCore
 

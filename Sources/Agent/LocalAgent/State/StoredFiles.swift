@@ -1,5 +1,5 @@
 import AgentState
-import Disk
+import Platform
 
 extension StoredState {
     /// - Throws: if a folder cannot be read. A missing one is empty.

@@ -3,6 +3,7 @@ import AgentState
 import Bytes
 import ConsulACL
 import ConsulProtocol
+import HTTP
 
 /// `acl.down_policy`: what tokens allow at an agent while no server answers.
 package enum DownPolicy: String, Sendable {

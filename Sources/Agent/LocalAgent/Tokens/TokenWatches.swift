@@ -1,9 +1,10 @@
 import AgentAPI
 import AgentState
 import Bytes
-import Commands
 import ConsulACL
 import ConsulProtocol
+import GoFormats
+import LogCommands
 
 /// Finds out what clients' tokens allow: asks the servers as `TokenCache` says, with at most one
 /// query for each token.

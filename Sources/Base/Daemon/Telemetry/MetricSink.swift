@@ -1,7 +1,6 @@
-import Console
-package import Disk
 package import Logging
-package import ServerMetrics
+package import MetricTypes
+package import Platform
 
 /// Sends metrics to statsd, statsite or DogStatsD, on a thread of its own. What cannot be sent is
 /// lost.

@@ -1,4 +1,4 @@
-import ServerMetrics
+import MetricTypes
 
 /// Which metrics are sent, and under which names.
 package struct MetricNaming: Equatable, Sendable {

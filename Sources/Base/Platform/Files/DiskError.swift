@@ -1,13 +1,5 @@
-/// Safe, typed wrappers of the POSIX calls that storage needs: positioned reads and writes, syncs,
-/// allocation, locks, renames; and threads for blocking work.
-///
-/// Errors name the operation and the path. Only interrupted calls (EINTR) are retried, and short
-/// writes are continued. A failed sync is never retried: the disk's content is unknown then.
-///
-/// Map: `File` is an open file, `DirectFile` writes past the page cache, `FileSystem` works on
-/// paths, `StandardStream` writes to stdout and stderr, `SystemIdentity` has boot and limits,
-/// `BlockingThread` runs blocking work, `AutoResetEvent` wakes a thread, `PollingPolicy` says when
-/// one polls instead, `SocketSender` sends from any thread, `DiskError` is the error.
+/// A failed file call, with its operation and path. Only interrupted calls (EINTR) are retried, and
+/// short writes are continued. A failed sync is never retried: the disk's content is unknown then.
 public struct DiskError: Error, Hashable, Sendable {
     public enum Operation: String, Hashable, Sendable {
         case open, read, write, sync, size, truncate, allocate, lock, status, list, rename, remove

@@ -1,4 +1,3 @@
-package import Disk
 internal import Glibc
 internal import Synchronization
 

@@ -1,5 +1,4 @@
 internal import CSpawn
-internal import Disk
 internal import Glibc
 internal import Synchronization
 

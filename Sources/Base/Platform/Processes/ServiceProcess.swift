@@ -1,5 +1,4 @@
 internal import CSpawn
-package import Disk
 internal import Glibc
 
 /// What servers and agents ask of their process.

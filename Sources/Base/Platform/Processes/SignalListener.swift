@@ -1,5 +1,4 @@
 import CSpawn
-package import Disk
 internal import Glibc
 internal import Synchronization
 

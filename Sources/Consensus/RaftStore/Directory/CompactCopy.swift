@@ -1,5 +1,5 @@
-internal import Disk
 internal import LMDB
+internal import Platform
 
 extension Environment {
     /// Writes the pages that the newest commit uses to a new data file, without a sync.

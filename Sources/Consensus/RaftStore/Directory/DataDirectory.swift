@@ -1,4 +1,4 @@
-internal import Disk
+internal import Platform
 
 /// A node's data directory, locked by one process at a time.
 ///

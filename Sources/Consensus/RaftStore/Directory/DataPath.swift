@@ -1,4 +1,4 @@
-internal import Disk
+internal import Platform
 
 /// A path into a data directory as typed by a user: the directory, one of its folders, or a file in
 /// one of these, with or without a trailing slash.

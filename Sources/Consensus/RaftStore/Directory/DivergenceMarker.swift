@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Disk
+internal import Platform
 package import Raft
 
 /// Marks a state as corrupt, so that the node does not serve it after a restart.

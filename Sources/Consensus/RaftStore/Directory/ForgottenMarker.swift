@@ -1,4 +1,4 @@
-internal import Disk
+internal import Platform
 package import Raft
 
 /// Records that the log lacks entries that this node once acknowledged, so that it knows that after

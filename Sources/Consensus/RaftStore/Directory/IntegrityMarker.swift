@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Disk
+internal import Platform
 
 /// Tells whether an environment's data file can be trusted without verification.
 ///

@@ -1,5 +1,5 @@
-internal import Disk
 internal import LMDB
+internal import Platform
 
 /// An environment's table of readers. The holder of the data directory may replace it; readers of
 /// the old one hold no pages from then on, which they can tell by its `identity`.

@@ -1,4 +1,4 @@
-internal import Disk
+internal import Platform
 
 /// Sizes of LMDB's map, which limits the file. The disk is to be the only limit, also after it was
 /// enlarged under a running server.

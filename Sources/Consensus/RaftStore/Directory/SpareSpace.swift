@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Disk
+internal import Platform
 
 /// A file that holds disk space for deletes, where the log and the state cannot: a file system that
 /// copies on write needs free blocks for each write. It is deleted when others fill the disk.

@@ -1,6 +1,6 @@
-internal import Disk
 internal import Glibc
 package import LMDB
+internal import Platform
 
 /// The state's environment, its data file and its integrity marker.
 ///

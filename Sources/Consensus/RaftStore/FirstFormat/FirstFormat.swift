@@ -1,6 +1,6 @@
 internal import Bytes
-internal import Disk
 internal import LMDB
+internal import Platform
 internal import Raft
 
 /// Logs of format 1, in which each record was one of LMDB's, and their way to the present format.

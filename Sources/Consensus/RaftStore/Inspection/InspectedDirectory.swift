@@ -1,5 +1,5 @@
-internal import Disk
 package import LMDB
+internal import Platform
 package import Raft
 
 /// Reads the data directory of a stopped, crashed or running server.

@@ -1,5 +1,5 @@
-internal import Disk
 internal import LMDB
+internal import Platform
 
 /// Reads the data file of a state or a snapshot.
 ///

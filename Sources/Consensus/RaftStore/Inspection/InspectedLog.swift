@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Disk
+internal import Platform
 package import Raft
 
 /// Reads the write-ahead log of a stopped, crashed or running server. It changes nothing, takes no

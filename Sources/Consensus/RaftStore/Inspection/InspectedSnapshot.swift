@@ -1,6 +1,6 @@
 internal import Bytes
-internal import Disk
 package import LMDB
+internal import Platform
 internal import Raft
 
 /// A snapshot in its directory, intact or not.

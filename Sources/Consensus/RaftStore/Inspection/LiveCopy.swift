@@ -1,5 +1,5 @@
-internal import Disk
 internal import LMDB
+internal import Platform
 
 extension InspectedDirectory {
     /// Copies the directory of a running server, as it would be after a crash at this moment. Files

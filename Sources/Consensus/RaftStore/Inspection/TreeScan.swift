@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Disk
+internal import Platform
 
 /// Reads the trees of one commit in key order, page by page without LMDB. An unreadable page is
 /// reported with the key range below it, and skipped.

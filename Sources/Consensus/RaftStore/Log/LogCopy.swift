@@ -1,4 +1,4 @@
-internal import Disk
+internal import Platform
 internal import Raft
 
 /// Writes a new log with the contents of another.

@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Disk
+internal import Platform
 internal import Synchronization
 
 /// The log's data file, open for reading.

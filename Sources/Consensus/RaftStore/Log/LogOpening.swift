@@ -1,6 +1,6 @@
 internal import Bytes
-internal import Disk
 internal import LMDB
+internal import Platform
 package import Raft
 
 /// What a new log begins with.

@@ -1,6 +1,6 @@
 internal import Bytes
-internal import Disk
 internal import LMDB
+internal import Platform
 internal import Synchronization
 
 /// The log's table in LMDB: the records that change rarely, and the slots of the segments. Each

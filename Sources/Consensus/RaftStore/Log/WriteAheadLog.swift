@@ -1,7 +1,7 @@
 internal import Bytes
-internal import Disk
+package import MetricTypes
+internal import Platform
 package import Raft
-package import ServerMetrics
 
 /// The write-ahead log: entries, hard state and memberships in segments, and the records that
 /// change rarely in LMDB's tree.

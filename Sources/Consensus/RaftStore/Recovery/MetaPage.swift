@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Disk
+internal import Platform
 
 /// One of the two meta pages of an LMDB file (data version 1, 64-bit, little-endian).
 ///

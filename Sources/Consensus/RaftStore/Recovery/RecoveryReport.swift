@@ -1,4 +1,4 @@
-internal import Disk
+internal import Platform
 
 /// The result of recovery when a log was opened, for the log message.
 package struct RecoveryReport: Hashable, Sendable {

@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Disk
+internal import Platform
 internal import Synchronization
 
 /// A snapshot that is being received from a peer. Its bytes arrive in order and survive a lost

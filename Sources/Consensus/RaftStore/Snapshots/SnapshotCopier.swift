@@ -1,7 +1,7 @@
 internal import Bytes
 internal import Crypto
-internal import Disk
 internal import LMDB
+internal import Platform
 internal import Synchronization
 
 /// Copies the state to a file while it is in use, and verifies what the disk has of the copy: log

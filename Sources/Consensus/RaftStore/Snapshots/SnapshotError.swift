@@ -1,5 +1,5 @@
-package import Disk
 package import LMDB
+package import Platform
 
 /// An error of snapshots. The log and the state are unaffected.
 package enum SnapshotError: Error, Hashable, Sendable {

@@ -1,6 +1,6 @@
 internal import Bytes
-internal import Disk
 package import LMDB
+internal import Platform
 internal import Raft
 
 /// A node's snapshots: compact copies of the state, each with a manifest.

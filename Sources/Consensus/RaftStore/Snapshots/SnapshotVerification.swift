@@ -1,6 +1,6 @@
 internal import Bytes
 internal import Crypto
-internal import Disk
+internal import Platform
 
 extension SnapshotStore {
     /// Compares a file at any path with a manifest; creates no directory.

@@ -1,7 +1,7 @@
 package import Bytes
-package import Commands
 package import ConsulACL
-import ConsulProtocol
+import HTTP
+package import LogCommands
 
 /// The newest events that a server or an agent has received since its start.
 ///

@@ -1,6 +1,8 @@
 package import Bytes
-package import Commands
-package import ConsulProtocol
+package import Filters
+package import GoFormats
+package import JSON
+package import LogCommands
 
 /// An event of /v1/event/: a name and a small payload, for the nodes that its filters select.
 package struct UserEvent: Equatable, Sendable {

@@ -1,6 +1,7 @@
 import Bytes
-package import Commands
 package import ConsulProtocol
+package import JSON
+package import LogCommands
 
 /// What /v1/agent/self says of a server or an agent.
 package struct AgentIdentity {

@@ -1,7 +1,9 @@
 import Bytes
-import Commands
 import ConsulACL
 import ConsulProtocol
+import Filters
+import JSON
+import LogCommands
 
 /// Selects the rows of a list. Rights come before `?filter=`, as since Consul 1.20: otherwise the
 /// header about hidden rows would tell what they contain.

@@ -1,6 +1,6 @@
 package import Bytes
-package import Commands
-import ConsulProtocol
+import JSON
+package import LogCommands
 
 /// /v1/agent/service/: a service, with the hash by which a client waits for its next change.
 package enum ServiceDescription {

@@ -1,6 +1,7 @@
 import Bytes
-import ConsulProtocol
-import SafeText
+import GoFormats
+import HTTP
+import JSON
 
 /// Consul's log levels.
 package enum MonitorLevel: Int, Comparable, Sendable {

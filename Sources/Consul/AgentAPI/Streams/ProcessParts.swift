@@ -1,5 +1,5 @@
 import ConsulProtocol
-package import ServerMetrics
+package import MetricTypes
 
 /// What the API shows of the process itself, in a server and in an agent.
 package struct ProcessParts: Sendable {

@@ -1,4 +1,5 @@
-package import ConsulProtocol
+package import HTTP
+package import JSON
 import Synchronization
 
 /// A response that lasts until its client leaves.

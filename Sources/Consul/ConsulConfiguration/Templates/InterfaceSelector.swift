@@ -1,4 +1,5 @@
-import ConsulProtocol
+import Filters
+import GoFormats
 
 /// What `include` and `exclude` choose by.
 enum InterfaceSelector: String, CaseIterable {

@@ -1,4 +1,4 @@
-import ConsulProtocol
+import GoFormats
 import HCL
 
 /// Go's `printf` for text, integers and booleans: `%[flags][width][.precision][[argument]]verb`.

@@ -1,4 +1,4 @@
-import ConsulProtocol
+import GoFormats
 import HCL
 
 struct TemplateToken {

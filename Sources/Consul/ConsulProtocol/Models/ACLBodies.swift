@@ -1,6 +1,8 @@
 public import Bytes
-public import Commands
 public import ConsulACL
+public import GoFormats
+public import JSON
+public import LogCommands
 
 /// The body of a PUT below /v1/acl/policy.
 public struct PolicyBody: Equatable, Sendable {

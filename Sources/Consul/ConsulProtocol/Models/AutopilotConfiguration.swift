@@ -1,4 +1,6 @@
 public import Bytes
+public import GoFormats
+public import JSON
 
 /// /v1/operator/autopilot/configuration. The state stores it as this JSON, without the indexes.
 public struct AutopilotConfiguration: Equatable, Sendable {

@@ -1,5 +1,7 @@
 public import Bytes
-public import Commands
+public import GoFormats
+public import JSON
+public import LogCommands
 
 /// A health check in the body of a registration.
 public struct CheckBody: Equatable, Sendable {

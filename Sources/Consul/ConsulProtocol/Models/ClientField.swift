@@ -1,4 +1,4 @@
-package import Commands
+package import LogCommands
 
 /// How an agent tells a server whose request it passes on: a second field after the `ClusterTag`.
 ///

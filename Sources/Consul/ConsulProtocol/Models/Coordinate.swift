@@ -1,4 +1,6 @@
 package import Bytes
+public import GoFormats
+public import JSON
 
 /// A node's place in Serf's model of a network: a point, and a height above it. Distances are
 /// round trips in seconds.

@@ -1,6 +1,7 @@
 public import Bytes
-public import Commands
 public import ConsulACL
+public import GoFormats
+public import LogCommands
 
 /// Errors of the state in Consul's words.
 public enum ErrorTexts {

@@ -1,5 +1,7 @@
 import Bytes
-import Commands
+public import GoFormats
+public import JSON
+import LogCommands
 
 /// Decodes fields of Go structs from parsed JSON, with the errors of Go's decoder.
 ///

@@ -1,4 +1,6 @@
 public import Bytes
+public import GoFormats
+public import JSON
 
 /// The body of a change at /v1/operator/keyring.
 public struct KeyringBody: Sendable {

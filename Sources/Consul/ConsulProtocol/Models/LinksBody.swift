@@ -1,6 +1,8 @@
 import Bytes
-public import Commands
 import ConsulACL
+public import GoFormats
+public import JSON
+public import LogCommands
 
 /// The policies and identities in the body of a token or role.
 public struct LinksBody: Equatable, Sendable {

@@ -1,6 +1,8 @@
 public import Bytes
-public import Commands
 import ConsulACL
+public import GoFormats
+public import JSON
+public import LogCommands
 
 /// The body of a PUT below /v1/acl/auth-method.
 public struct AuthMethodBody: Equatable, Sendable {

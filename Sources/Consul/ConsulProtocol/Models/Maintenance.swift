@@ -1,5 +1,5 @@
 package import Bytes
-package import Commands
+package import LogCommands
 
 /// Maintenance mode, which is a critical check with a reserved ID.
 package enum Maintenance {

@@ -1,4 +1,6 @@
-package import ServerMetrics
+public import HTTP
+public import JSON
+package import MetricTypes
 
 /// /v1/agent/metrics as go-metrics writes it: current gauges, and the counters and samples of one
 /// interval, sorted by name. What did not change is left out.

@@ -1,5 +1,7 @@
 import Bytes
-package import Commands
+public import Filters
+public import JSON
+package import LogCommands
 
 extension JSONWriter {
     /// `structs.NodeInfo`: /v1/internal/ui/node/.

@@ -1,5 +1,8 @@
 public import Bytes
-public import Commands
+public import GoFormats
+public import HTTP
+public import JSON
+public import LogCommands
 
 /// Records as JSON, with the names and the order of Go's structs (agent/structs, api).
 extension JSONWriter {

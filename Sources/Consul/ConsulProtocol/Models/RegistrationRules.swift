@@ -1,5 +1,5 @@
 public import Bytes
-public import Commands
+public import LogCommands
 
 /// What an agent demands of the definitions that it is sent, and what it adds to them. Servers and
 /// agents of machines share it.

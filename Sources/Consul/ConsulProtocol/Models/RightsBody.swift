@@ -1,6 +1,8 @@
 import Bytes
-public import Commands
 import ConsulACL
+public import GoFormats
+public import JSON
+public import LogCommands
 
 /// The response of /v1/internal/acl/rights, from which an agent decides its own routes.
 ///

@@ -1,5 +1,7 @@
 public import Bytes
-public import Commands
+public import GoFormats
+public import JSON
+public import LogCommands
 
 /// The request that describes a service or check. The forms differ in their field names.
 public enum BodyForm: Sendable {

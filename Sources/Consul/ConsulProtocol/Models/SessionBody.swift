@@ -1,5 +1,7 @@
 public import Bytes
-public import Commands
+public import GoFormats
+public import JSON
+public import LogCommands
 
 /// The body of /v1/session/create. Unknown fields are ignored.
 public struct SessionBody: Equatable, Sendable {

@@ -1,5 +1,7 @@
 public import Bytes
-public import Commands
+public import GoFormats
+public import JSON
+public import LogCommands
 
 /// The body of the requests below /v1/acl/token.
 public struct TokenBody: Equatable, Sendable {

@@ -1,5 +1,7 @@
 import Bytes
-public import Commands
+public import GoFormats
+public import JSON
+public import LogCommands
 
 /// The body of /v1/txn.
 public struct TransactionBody: Equatable, Sendable {

@@ -1,5 +1,7 @@
 package import Bytes
-package import Commands
+public import GoFormats
+public import JSON
+package import LogCommands
 
 /// A config entry. Nothing here acts on one: it is stored for the tools that write and read it.
 ///

@@ -1,4 +1,6 @@
 import Bytes
+public import GoFormats
+public import JSON
 
 /// Gives the fields of a config entry the names and types that Consul responds with.
 ///

@@ -1,5 +1,7 @@
 package import Bytes
-package import Commands
+public import GoFormats
+public import JSON
+package import LogCommands
 
 /// A stored query for the healthy instances of a service (`structs.PreparedQuery`).
 package struct PreparedQuery: Equatable, Sendable {

@@ -1,5 +1,7 @@
 import Bytes
-import Commands
+public import GoFormats
+public import JSON
+import LogCommands
 
 /// Decodes prepared queries, with the errors of Go's decoder.
 struct PreparedQueryDecoder {

@@ -1,5 +1,7 @@
 package import Bytes
-import Commands
+public import Filters
+public import GoFormats
+import LogCommands
 
 extension PreparedQuery {
     /// The query that a template makes for a name; any other query as it is.

@@ -1,4 +1,4 @@
-package import Commands
+package import LogCommands
 
 /// A network in CIDR notation, such as 10.0.0.0/8.
 package struct AddressRange: Equatable, Sendable {

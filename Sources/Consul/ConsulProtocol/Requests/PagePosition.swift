@@ -1,4 +1,5 @@
 import Bytes
+public import GoFormats
 
 /// A page's `Next` and `?after=`: base64 for URLs (RFC 4648, 5), without padding.
 package enum PagePosition {

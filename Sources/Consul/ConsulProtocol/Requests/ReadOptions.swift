@@ -1,4 +1,6 @@
 import Bytes
+public import GoFormats
+public import HTTP
 
 /// How fresh the result of a read must be.
 public enum Consistency: UInt8, Hashable, Sendable {

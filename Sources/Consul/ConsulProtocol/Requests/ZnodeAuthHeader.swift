@@ -1,3 +1,5 @@
+public import GoFormats
+
 /// `X-Roost-Znode-Auth`: `digest BASE64(USER:PASSWORD)`, repeated or with commas.
 package enum ZnodeAuthHeader {
     /// Each USER:PASSWORD; nil if one is malformed, or if there are more than `countMax`.

@@ -1,7 +1,8 @@
 import Bytes
-import Commands
 import ConsulACL
 import ConsulProtocol
+import JSON
+import LogCommands
 import StateMachine
 
 /// Finds locks among the keys that sessions hold.

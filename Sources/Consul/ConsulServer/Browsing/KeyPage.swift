@@ -1,6 +1,6 @@
 import Bytes
 import ConsulACL
-import ConsulProtocol
+import JSON
 import StateMachine
 
 /// /v1/roost/keys: the keys that begin with a prefix, cut behind the next slash.

@@ -1,5 +1,7 @@
 import Bytes
 import ConsulProtocol
+import HTTP
+import JSON
 import Replica
 import StateMachine
 

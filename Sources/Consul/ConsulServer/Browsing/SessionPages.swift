@@ -1,7 +1,7 @@
 import Bytes
-import Commands
 import ConsulACL
 import ConsulProtocol
+import LogCommands
 import StateMachine
 
 /// A request for sessions, for what one holds, or for locks, of either protocol.

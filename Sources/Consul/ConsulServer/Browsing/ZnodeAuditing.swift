@@ -1,7 +1,6 @@
 import Bytes
-import Commands
 import ConsulAudit
-import ConsulProtocol
+import LogCommands
 import ZnodeAccess
 
 extension RequestAudit {

@@ -1,7 +1,7 @@
 import Bytes
-import Commands
 import ConsulACL
 import ConsulProtocol
+import LogCommands
 package import NIOCore
 import StateMachine
 package import ZnodeAccess

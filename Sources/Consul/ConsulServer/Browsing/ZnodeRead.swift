@@ -1,6 +1,7 @@
 import Bytes
-import Commands
 import ConsulProtocol
+import JSON
+import LogCommands
 import StateMachine
 import ZnodeAccess
 

@@ -1,6 +1,8 @@
 import Bytes
-import Commands
-import ConsulProtocol
+import GoFormats
+import HTTP
+import JSON
+import LogCommands
 import StateMachine
 import ZnodeAccess
 

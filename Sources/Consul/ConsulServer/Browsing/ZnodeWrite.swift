@@ -1,7 +1,10 @@
 import Bytes
-import Commands
 import ConsulACL
 import ConsulProtocol
+import GoFormats
+import HTTP
+import JSON
+import LogCommands
 import Replica
 import StateMachine
 import ZnodeAccess

@@ -1,6 +1,6 @@
 import Bytes
-import Commands
 import ConsulProtocol
+import LogCommands
 import StateMachine
 
 /// Finds locks among ephemeral znodes, by the names that kazoo, Curator and their ports give them.

@@ -1,8 +1,8 @@
 import Bytes
 import ChangeRecords
-import Commands
 import ConsulACL
 import ConsulProtocol
+import LogCommands
 import Replica
 import StateMachine
 

@@ -3,6 +3,7 @@ import ChangeRecords
 import ConsulProtocol
 import DequeModule
 import HistoryStore
+import JSON
 import NIOCore
 
 /// The slices of history that an event loop has read last. A reader needs several steps for one,

@@ -1,7 +1,8 @@
 import Bytes
 import ChangeRecords
-import Commands
-import ConsulProtocol
+import HTTP
+import JSON
+import LogCommands
 import StateMachine
 
 /// A change as streams and history show it.

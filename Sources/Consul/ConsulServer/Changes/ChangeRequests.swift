@@ -1,6 +1,8 @@
 import Bytes
 import ChangeRecords
 import ConsulProtocol
+import GoFormats
+import HTTP
 
 /// The parameters that streams and history have in common.
 struct ChangeSelection {

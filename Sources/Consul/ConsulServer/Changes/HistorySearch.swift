@@ -1,8 +1,9 @@
 import Bytes
 import ChangeRecords
-import Commands
 import ConsulProtocol
 import HistoryStore
+import JSON
+import LogCommands
 import Replica
 import StateMachine
 

@@ -1,4 +1,4 @@
-import ConsulProtocol
+import HTTP
 import NIOCore
 
 /// How the events of a stream travel: the head of their response, and the frame of each piece.

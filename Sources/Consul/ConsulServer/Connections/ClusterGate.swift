@@ -1,4 +1,5 @@
 import ConsulProtocol
+import HTTP
 import Synchronization
 
 /// Refuses the requests of agents that mean another cluster, or know none yet; see `ClusterTag`.

@@ -1,5 +1,6 @@
-import Commands
 import ConsulProtocol
+import HTTP
+import LogCommands
 import NIOCore
 import Replica
 

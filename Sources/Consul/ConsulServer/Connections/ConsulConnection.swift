@@ -1,13 +1,14 @@
 import AgentAPI
 import Audit
 import ChangeRecords
-import Commands
 import ConsulAudit
 import ConsulProtocol
+import HTTP
+import LogCommands
 import LoginRules
+import MetricTypes
 import NIOCore
 import Replica
-import ServerMetrics
 import Watches
 
 /// A client that has one request in work at a time: a connection of HTTP/1, or a stream of HTTP/2.

@@ -1,5 +1,4 @@
-import Commands
-import ConsulProtocol
+import LogCommands
 import NIOCore
 import Replica
 

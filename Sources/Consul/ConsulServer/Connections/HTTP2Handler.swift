@@ -1,5 +1,5 @@
-import ConsulProtocol
 import DequeModule
+import HTTP
 import Multiplexing
 import NIOCore
 import NIOHPACK
@@ -138,7 +138,7 @@ final class HTTP2Handler: ChannelInboundHandler, LoopClient {
         stream.isRequestComplete = head.endStream
         stream.isOfHead = head.headers.first(name: ":method") == "HEAD"
         streams[id] = stream
-        let (part, bytes) = HTTP2Heads.request(head.headers, bytesMax: loop.limits.headBytesMax)
+        let (part, bytes) = HTTP2Heads.request(head.headers, bytesMax: HTTPLimits.headBytesMax)
         guard state == .serving, hasStream(for: part), budget.add(request: bytes, to: &stream.held)
         else { return stream.reset(.refusedStream) }
         request.open(over: .stream(stream))

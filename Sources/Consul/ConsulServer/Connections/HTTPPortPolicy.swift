@@ -1,8 +1,9 @@
-import Commands
 package import ConsulProtocol
+package import HTTP
+import LogCommands
 import Logging
+import MetricTypes
 package import NIOCore
-import ServerMetrics
 import Synchronization
 package import WebConsole
 

@@ -1,6 +1,8 @@
 import Bytes
-import Commands
 import ConsulProtocol
+import HTTP
+import JSON
+import LogCommands
 import NIOCore
 
 /// How the response to a request is formatted. Trivial to copy; a blocking query keeps nothing else

@@ -1,6 +1,7 @@
 import Bytes
-import Commands
 import ConsulProtocol
+import JSON
+import LogCommands
 import Replica
 
 /// Turns results of the replica into responses. Chooses the HTTP status of every state error.

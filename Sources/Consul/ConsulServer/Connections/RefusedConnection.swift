@@ -1,4 +1,4 @@
-import ConsulProtocol
+import HTTP
 import NIOCore
 
 struct TooManyRefusals: Error {}

@@ -1,5 +1,6 @@
 import Bytes
 import ConsulProtocol
+import HTTP
 import NIOCore
 
 /// A part of a request.
@@ -32,7 +33,6 @@ final class RequestDecoder: ByteToMessageDecoder {
         case failed
     }
 
-    private let headBytesMax: Int
     private var state = State.head
     /// Bytes of the buffer that contain no end of a head.
     private var scanned = 0
@@ -41,8 +41,7 @@ final class RequestDecoder: ByteToMessageDecoder {
     private var bodyReader: BodyReader
 
     init(_ limits: ConsulLimits) {
-        headBytesMax = limits.headBytesMax
-        bodyReader = BodyReader(.length(0), limits: limits)
+        bodyReader = BodyReader(.length(0))
     }
 
     func decode(
@@ -114,7 +113,7 @@ final class RequestDecoder: ByteToMessageDecoder {
         if scanned == 0 { Self.skipEmptyLines(&buffer) }
         let hadRequestLine = requestLineBytes > 0
         guard let length = headLength(buffer.readableBytesSpan) else {
-            if buffer.readableBytes > headBytesMax { throw Self.tooLong }
+            if buffer.readableBytes > HTTPLimits.headBytesMax { throw Self.tooLong }
             // A client that speaks TLS here sends no more before it gets a response.
             if !hadRequestLine, requestLineBytes > 0 {
                 let line = buffer.readableBytesSpan.extracting(0..<requestLineBytes)
@@ -124,7 +123,7 @@ final class RequestDecoder: ByteToMessageDecoder {
         }
         scanned = 0
         requestLineBytes = 0
-        if length > headBytesMax { throw Self.tooLong }
+        if length > HTTPLimits.headBytesMax { throw Self.tooLong }
         let head = try RequestHead(buffer.readableBytesSpan.extracting(0..<length))
         buffer.moveReaderIndex(forwardBy: length)
         // `emit` may respond and close the connection, so the state changes first.

@@ -1,9 +1,9 @@
 import Bytes
-import Commands
 import ConsulAudit
-import ConsulProtocol
+import HTTP
+import LogCommands
+import MetricTypes
 import Replica
-import ServerMetrics
 import StateMachine
 
 /// What a report of a single request needs, kept by the connection.

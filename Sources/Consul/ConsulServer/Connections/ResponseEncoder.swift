@@ -1,5 +1,6 @@
 import Bytes
 import ConsulProtocol
+import HTTP
 import NIOCore
 
 /// Writes head and body into one buffer, without the parts that NIO's response encoder needs.

@@ -1,4 +1,4 @@
-import ConsulProtocol
+import HTTP
 import NIOCore
 
 /// Bytes for the client, gathered until the end of the event loop's turn.

@@ -1,5 +1,5 @@
-import Commands
 import ConsulProtocol
+import LogCommands
 import NIOCore
 import Replica
 

@@ -1,4 +1,3 @@
-import ConsulProtocol
 import Logging
 import NIOCore
 

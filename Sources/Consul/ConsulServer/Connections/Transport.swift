@@ -1,4 +1,4 @@
-import ConsulProtocol
+import HTTP
 import Multiplexing
 import NIOCore
 

@@ -1,7 +1,7 @@
 import Bytes
 import ClusterOverview
-import Commands
-import ConsulProtocol
+import HTTP
+import LogCommands
 package import NIOCore
 package import Replica
 

@@ -1,8 +1,9 @@
 import Bytes
-import Commands
 import ConsulACL
 import ConsulProtocol
 import Discovery
+import JSON
+import LogCommands
 import Replica
 import StateMachine
 

@@ -1,8 +1,7 @@
 import AgentAPI
 import Bytes
-import Commands
 import ConsulACL
-import ConsulProtocol
+import LogCommands
 import StateMachine
 import Synchronization
 

@@ -1,7 +1,8 @@
 import AgentAPI
 import Bytes
-import Commands
 import ConsulProtocol
+import JSON
+import LogCommands
 import StateMachine
 
 /// An event as a stored object, whose name is its ID. The value:

@@ -1,4 +1,3 @@
-import ConsulProtocol
 import DNSProtocol
 
 /// /v1/internal/address/, where agents look up reverse names.

@@ -1,8 +1,8 @@
 import AgentAPI
 import Bytes
-import Commands
 import ConsulProtocol
 import Discovery
+import LogCommands
 import Replica
 import StateMachine
 
@@ -27,7 +27,7 @@ struct AgentCatalog: AgentStore {
 
     func identity() throws(StateError) -> AgentIdentity {
         let (settings, status) = (loop.settings, loop.status)
-        var entry = ConsulAgent.node(settings)
+        var entry = SelfRegistration.node(settings)
         entry.id = settings.catalogNodeID
         var identity = AgentIdentity(node: entry)
         identity.peerPort = settings.peerPort

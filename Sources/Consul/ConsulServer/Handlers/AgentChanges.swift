@@ -1,7 +1,7 @@
 import AgentAPI
 import Bytes
-import Commands
 import ConsulProtocol
+import LogCommands
 import Logging
 import Replica
 import StateMachine
@@ -98,7 +98,7 @@ struct AgentChanges {
 
     /// The entry of a server's node, which identifies the node and is not updated.
     private func entry(of node: ByteString) throws(StateError) -> NodeDefinition {
-        if node == loop.place.node { return ConsulAgent.node(loop.settings) }
+        if node == loop.place.node { return SelfRegistration.node(loop.settings) }
         let record = try loop.replica.read { view throws(StateError) in try view.node(node) }
         return record?.definition ?? NodeDefinition(name: node)
     }
@@ -179,7 +179,7 @@ struct AgentChanges {
 
     private func registration(of check: CheckDefinition) -> [UInt8] {
         if check.probe != nil, check.node == loop.place.node { loop.settings.runChecks() }
-        var command = Register(node: ConsulAgent.node(loop.settings), skipNodeUpdate: true)
+        var command = Register(node: SelfRegistration.node(loop.settings), skipNodeUpdate: true)
         command.checks = [check]
         var owners = [WriteRight.check(node: check.node, id: check.id)]
         if !check.serviceID.bytes.isEmpty {

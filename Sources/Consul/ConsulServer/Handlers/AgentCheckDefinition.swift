@@ -1,6 +1,6 @@
 import Bytes
-import Commands
 import ConsulProtocol
+import LogCommands
 import Replica
 
 /// Checks in registrations: which of them a server takes, and what the catalog keeps.

@@ -1,5 +1,5 @@
 import Bytes
-import Commands
+import LogCommands
 
 /// An agent that left. The catalog drops its node, as in Consul, but `consul members` shows it for
 /// some time. Until then the service "consul" of the server that was told remembers it.

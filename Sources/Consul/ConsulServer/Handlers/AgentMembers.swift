@@ -1,7 +1,7 @@
 import AgentAPI
 import Bytes
-import Commands
-import ConsulProtocol
+import Filters
+import LogCommands
 import Replica
 import StateMachine
 

@@ -1,8 +1,8 @@
 import AgentAPI
 import Bytes
-import Commands
 import ConsulACL
-import ConsulProtocol
+import GoFormats
+import LogCommands
 import Replica
 import StateMachine
 

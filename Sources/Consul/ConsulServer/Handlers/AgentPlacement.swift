@@ -1,6 +1,6 @@
 package import Bytes
-import Commands
 import ConsulProtocol
+import LogCommands
 package import Replica
 import StateMachine
 

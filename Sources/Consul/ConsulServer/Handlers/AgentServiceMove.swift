@@ -1,5 +1,5 @@
 import Bytes
-package import Commands
+package import LogCommands
 package import StateMachine
 
 /// Moves services between the catalog nodes of servers; see `AgentPlacement`.

@@ -1,5 +1,5 @@
 package import Bytes
-package import Commands
+package import LogCommands
 
 extension CheckDefinition {
     /// Field 23: the accessor of the token with which an alias of a named node reads the catalog.

@@ -1,6 +1,6 @@
 package import Bytes
-package import Commands
 package import ConsulProtocol
+package import LogCommands
 import Replica
 package import StateMachine
 
@@ -53,7 +53,7 @@ package struct FileDefinitions: Sendable {
         var difference = Difference()
         var wanted: [Register] = []
         for body in services {
-            var command = Register(node: ConsulAgent.node(loop.settings), skipNodeUpdate: true)
+            var command = Register(node: SelfRegistration.node(loop.settings), skipNodeUpdate: true)
             let service = body.definition().withTaggedAddresses
             command.service = service
             command.checks = body.namedChecks(of: service.id).map { check in
@@ -62,7 +62,7 @@ package struct FileDefinitions: Sendable {
             wanted.append(command)
         }
         if !checks.isEmpty {
-            var command = Register(node: ConsulAgent.node(loop.settings), skipNodeUpdate: true)
+            var command = Register(node: SelfRegistration.node(loop.settings), skipNodeUpdate: true)
             command.checks = checks.map { definition(of: $0, on: loop, stored: oldChecks) }
             wanted.append(command)
         }

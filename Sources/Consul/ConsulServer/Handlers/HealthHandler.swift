@@ -1,4 +1,5 @@
 import ConsulProtocol
+import GoFormats
 
 /// /v1/health/
 enum HealthHandler {

@@ -1,7 +1,9 @@
 import Bytes
-import Commands
 import ConsulACL
 import ConsulProtocol
+import GoFormats
+import HTTP
+import LogCommands
 import NIOCore
 
 /// /v1/kv/

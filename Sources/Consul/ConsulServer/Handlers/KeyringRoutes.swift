@@ -1,6 +1,8 @@
 import Bytes
 import ConsulACL
 import ConsulProtocol
+import GoFormats
+import HTTP
 import NIOCore
 import StateMachine
 

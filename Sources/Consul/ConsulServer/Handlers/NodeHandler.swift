@@ -1,4 +1,5 @@
-import ConsulProtocol
+import GoFormats
+import HTTP
 import Replica
 
 /// A query about this node itself.

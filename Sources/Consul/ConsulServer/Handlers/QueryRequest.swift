@@ -1,6 +1,8 @@
 import Bytes
 import ConsulProtocol
 import Discovery
+import Filters
+import GoFormats
 
 /// A decoded read: what it asks of the state, and how fresh the result must be.
 struct QueryRequest {
@@ -31,7 +33,7 @@ struct QueryRequest {
         query.near = near(request, on: loop)
         if let schema, !options.filter.isEmpty {
             do throws(DecodeError) {
-                _ = try Filter(options.filter, schema: schema, limits: loop.limits)
+                _ = try Filter(options.filter, schema: schema)
             } catch {
                 throw Response.textWithIndex(500, error.text)
             }

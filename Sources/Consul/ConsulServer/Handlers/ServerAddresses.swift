@@ -1,5 +1,5 @@
 import Bytes
-import ConsulProtocol
+import JSON
 import Replica
 
 /// /v1/roost/agents/servers: where an agent reaches this server, and the others. It needs no

@@ -1,5 +1,6 @@
-package import Commands
 import ConsulProtocol
+import HTTP
+package import LogCommands
 package import Replica
 
 /// /v1/snapshot: the whole state as a file, in the format of Consul's snapshots.

@@ -1,10 +1,11 @@
 import Bytes
-import Commands
 import ConsulProtocol
+import GoFormats
+import LogCommands
 import Logging
 import LoginRules
+import MetricTypes
 import Replica
-import ServerMetrics
 import StateMachine
 
 /// /v1/acl/login and /v1/acl/logout.

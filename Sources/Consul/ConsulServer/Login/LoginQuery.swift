@@ -1,6 +1,7 @@
 import Bytes
-import Commands
-import ConsulProtocol
+import GoFormats
+import JSON
+import LogCommands
 import StateMachine
 
 /// A read of auth methods or binding rules, by a client that may read ACLs.

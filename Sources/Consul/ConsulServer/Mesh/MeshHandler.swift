@@ -1,5 +1,5 @@
 import Bytes
-import ConsulProtocol
+import GoFormats
 
 /// The routes of the service mesh, as a Consul server with `connect.enabled = false` has them.
 /// Lists are empty, and block as others do.

@@ -1,5 +1,7 @@
 import Bytes
 import ConsulProtocol
+import HTTP
+import JSON
 
 /// The request for a page of the catalog.
 struct CatalogPage: Hashable, Sendable {

@@ -1,6 +1,7 @@
 import Bytes
-import Commands
 import ConsulProtocol
+import JSON
+import LogCommands
 import StateMachine
 
 /// The health of a row in a page, in the order of the rows.

@@ -1,6 +1,6 @@
 import Bytes
-import Commands
-import ConsulProtocol
+import JSON
+import LogCommands
 import StateMachine
 
 /// /v1/internal/ui/catalog-overview (`getCatalogOverview` in agent/consul/server_overview.go). An

@@ -1,6 +1,7 @@
 import Bytes
-import Commands
 import ConsulProtocol
+import JSON
+import LogCommands
 import StateMachine
 
 /// /v1/internal/ui/nodes and /v1/internal/ui/node/: nodes with their services and checks.

@@ -1,6 +1,7 @@
 import Bytes
 import ConsulACL
 import ConsulProtocol
+import Filters
 import Replica
 import StateMachine
 

@@ -1,6 +1,7 @@
 import Bytes
-import Commands
 import ConsulProtocol
+import JSON
+import LogCommands
 import StateMachine
 
 /// Reads a page of services, nodes, instances or checks. One pass counts and selects the rows by

@@ -1,6 +1,7 @@
 import Bytes
-import Commands
 import ConsulProtocol
+import JSON
+import LogCommands
 import StateMachine
 
 /// /v1/internal/ui/services, as since Consul 1.9 (`summarizeServices` in agent/ui_endpoint.go): a

@@ -1,8 +1,9 @@
 import Bytes
-import Commands
 import ConsulACL
 import ConsulProtocol
 import Discovery
+import JSON
+import LogCommands
 import StateMachine
 
 /// Reads of prepared queries. Only `acl:write` shows their tokens, and lists those without a name.

@@ -1,9 +1,11 @@
 import Bytes
-import Commands
 import ConsulACL
 import ConsulProtocol
 import DNSProtocol
 import Discovery
+import GoFormats
+import JSON
+import LogCommands
 import Replica
 import StateMachine
 

@@ -1,5 +1,4 @@
 import Bytes
-import ConsulProtocol
 import NIOCore
 import Replica
 import StateMachine

@@ -1,9 +1,10 @@
 import AgentAPI
 import Bytes
-import Commands
 import ConsulACL
 import ConsulProtocol
 import DNSProtocol
+import JSON
+import LogCommands
 import StateMachine
 
 /// Reads of /v1/catalog.

@@ -1,5 +1,7 @@
 import Bytes
 import ConsulProtocol
+import Filters
+import JSON
 import NIOCore
 import Replica
 import StateMachine
@@ -107,7 +109,7 @@ struct FilteredList {
     private let bytesMax: Int
 
     init(_ query: StateQuery, _ schema: FilterSchema) {
-        filter = try? Filter(query.filter, schema: schema, limits: ConsulLimits())
+        filter = try? Filter(query.filter, schema: schema)
         bytesMax = query.bytesMax
         json.beginArray()
     }

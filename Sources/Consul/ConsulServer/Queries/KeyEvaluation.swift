@@ -1,7 +1,8 @@
 import Bytes
-import Commands
 import ConsulACL
-import ConsulProtocol
+import HTTP
+import JSON
+import LogCommands
 import StateMachine
 
 /// KV reads. The index of a key is its ModifyIndex; of a prefix the highest below it, including

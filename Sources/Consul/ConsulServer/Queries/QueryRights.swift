@@ -1,7 +1,7 @@
 import Bytes
-import Commands
 import ConsulACL
 import ConsulProtocol
+import LogCommands
 import StateMachine
 
 /// Who asks a query. Its token is looked up for each result, since a query may have waited.

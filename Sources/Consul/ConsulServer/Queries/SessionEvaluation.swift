@@ -1,6 +1,6 @@
 import Bytes
-import Commands
-import ConsulProtocol
+import JSON
+import LogCommands
 import StateMachine
 
 /// Reads of sessions, in the order of their identifiers.

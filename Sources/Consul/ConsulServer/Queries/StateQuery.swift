@@ -1,9 +1,9 @@
 import Bytes
-import Commands
 import ConsulACL
 import ConsulProtocol
 import DNSProtocol
 import Discovery
+import LogCommands
 import StateMachine
 import Watches
 

@@ -1,7 +1,8 @@
 import Bytes
-import Commands
 import ConsulACL
 import ConsulProtocol
+import JSON
+import LogCommands
 import Replica
 import StateMachine
 

@@ -1,4 +1,3 @@
-import ConsulProtocol
 import Replica
 import StateMachine
 

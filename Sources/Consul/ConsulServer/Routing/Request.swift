@@ -1,6 +1,9 @@
 import Bytes
-import Commands
 import ConsulProtocol
+import GoFormats
+import HTTP
+import JSON
+import LogCommands
 import LoginRules
 import NIOCore
 import Replica

@@ -1,4 +1,3 @@
-import ConsulProtocol
 import StateMachine
 
 /// All that is known of an endpoint: one row of `Routes`.

@@ -1,5 +1,4 @@
 import ConsulACL
-import ConsulProtocol
 import Replica
 
 // swift-format-ignore

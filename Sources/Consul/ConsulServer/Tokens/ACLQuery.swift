@@ -1,6 +1,6 @@
 import Bytes
-import Commands
 import ConsulACL
+import LogCommands
 import Watches
 
 /// A read of tokens, policies or roles.

@@ -1,8 +1,9 @@
 import Bytes
-import Commands
 import ConsulACL
-import ConsulProtocol
 import Crypto
+import HTTP
+import JSON
+import LogCommands
 
 /// JSON of tokens, policies and roles. Links to what no longer exists are left out.
 enum ACLResponses {

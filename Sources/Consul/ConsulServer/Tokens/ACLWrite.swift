@@ -1,6 +1,7 @@
 import Bytes
-import Commands
 import ConsulProtocol
+import GoFormats
+import LogCommands
 import Replica
 
 /// What the handlers of tokens, policies and roles share.

@@ -1,7 +1,6 @@
 import Bytes
-import Commands
 import ConsulACL
-import ConsulProtocol
+import LogCommands
 import Replica
 import StateMachine
 

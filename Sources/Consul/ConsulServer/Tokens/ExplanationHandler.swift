@@ -1,7 +1,9 @@
 import Bytes
-import Commands
 import ConsulACL
 import ConsulProtocol
+import GoFormats
+import JSON
+import LogCommands
 import Replica
 import StateMachine
 

@@ -1,6 +1,6 @@
 import Bytes
-import Commands
 import ConsulProtocol
+import LogCommands
 import Replica
 import StateMachine
 

@@ -1,7 +1,6 @@
 import Bytes
-import Commands
 import ConsulACL
-import ConsulProtocol
+import LogCommands
 import StateMachine
 
 /// The right that an endpoint's row asks for. `Input` is the decoded request.

@@ -1,7 +1,8 @@
 import Bytes
-import Commands
 import ConsulACL
 import ConsulProtocol
+import GoFormats
+import LogCommands
 import PolicyLanguage
 import Replica
 import StateMachine

@@ -1,7 +1,7 @@
 import Audit
 import Bytes
-import Commands
 import ConsulAudit
+import LogCommands
 import LoginRules
 import NIOCore
 import Replica

@@ -1,5 +1,5 @@
-import Commands
 import ConsulProtocol
+import LogCommands
 
 /// Who is behind a request that an agent passes on.
 extension Request {

@@ -1,7 +1,9 @@
 import Bytes
-import Commands
 import ConsulACL
 import ConsulProtocol
+import GoFormats
+import JSON
+import LogCommands
 import StateMachine
 
 /// /v1/internal/acl/: what the client's own token allows. Any valid token may ask, since it could

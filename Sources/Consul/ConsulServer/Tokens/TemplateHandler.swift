@@ -1,8 +1,9 @@
 import Bytes
-import Commands
 import ConsulACL
 import ConsulProtocol
 import Crypto
+import JSON
+import LogCommands
 import NIOCore
 
 /// /v1/acl/: templated policies, which are built in.

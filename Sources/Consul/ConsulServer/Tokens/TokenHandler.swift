@@ -1,6 +1,7 @@
 import Bytes
-import Commands
 import ConsulProtocol
+import GoFormats
+import LogCommands
 import NIOCore
 import Replica
 import StateMachine

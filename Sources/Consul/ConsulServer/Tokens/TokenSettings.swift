@@ -1,5 +1,5 @@
 package import Bytes
-package import ConsulProtocol
+package import HTTP
 package import Replica
 
 /// Access control of the HTTP API; `acl` in Consul's configuration.

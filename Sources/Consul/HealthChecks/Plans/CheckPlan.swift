@@ -1,5 +1,6 @@
 import Bytes
 import ConsulProtocol
+import GoFormats
 
 /// What a check does in each run, read once from its definition.
 struct CheckPlan {

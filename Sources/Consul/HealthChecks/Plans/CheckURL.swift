@@ -1,5 +1,6 @@
 import Bytes
 import ConsulProtocol
+import GoFormats
 
 /// The URL of an HTTP check, parsed as by Go's net/url, with its errors.
 struct CheckURL: Equatable {

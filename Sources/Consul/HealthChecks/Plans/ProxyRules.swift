@@ -1,6 +1,6 @@
 import Bytes
-import Commands
 import ConsulProtocol
+import LogCommands
 
 /// Which proxy an HTTP check uses: HTTP_PROXY, HTTPS_PROXY and NO_PROXY, as Go reads them
 /// (golang.org/x/net/http/httpproxy).

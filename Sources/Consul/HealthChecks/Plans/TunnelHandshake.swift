@@ -1,5 +1,5 @@
 import Bytes
-import Commands
+import LogCommands
 
 /// Asks a proxy for a connection to a service: by HTTP's CONNECT, or by SOCKS 5 (RFC 1928, with
 /// the passwords of RFC 1929).

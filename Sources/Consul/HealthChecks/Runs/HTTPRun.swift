@@ -1,5 +1,5 @@
 import Bytes
-import Commands
+import LogCommands
 import NIOCore
 
 /// Sends an HTTP request, follows redirects, and judges by the status of the last response.

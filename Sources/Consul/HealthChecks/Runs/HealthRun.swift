@@ -1,5 +1,5 @@
 import Bytes
-import ConsulProtocol
+import GoFormats
 import NIOCore
 import NIOHPACK
 import NIOHTTP2

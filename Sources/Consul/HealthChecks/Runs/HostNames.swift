@@ -1,7 +1,6 @@
-import Console
 import DequeModule
-import Disk
 import NIOCore
+import Platform
 
 /// Finds the addresses of host names. The system's resolver blocks, so that each name has a thread
 /// of its own meanwhile: one that nobody knows delays no other. Used only on its event loop.

@@ -1,5 +1,5 @@
-import Disk
 import NIOCore
+import Platform
 import Synchronization
 
 /// The way from other threads onto the event loop, closed before the loop ends.

@@ -1,6 +1,6 @@
-import Console
 import NIOCore
 import NIOPosix
+import Platform
 import TransportSecurity
 
 /// Errors of connections in the words of Go's net package, without Swift's names of types.

@@ -1,5 +1,5 @@
-import Disk
 import NIOSSL
+import Platform
 
 /// The CA certificates that Go trusts on Linux (crypto/x509): those of one file, and of all files
 /// in some directories. SSL_CERT_FILE replaces the file, and SSL_CERT_DIR the directories.

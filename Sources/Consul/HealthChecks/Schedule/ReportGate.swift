@@ -1,4 +1,4 @@
-import Commands
+import LogCommands
 
 /// Chooses the results that are reported: a new status at once, a new output alone after a pause.
 struct ReportGate {

@@ -1,5 +1,5 @@
-import Commands
 import ConsulProtocol
+import LogCommands
 
 /// Delays a change of status until enough runs in a row agree, as Consul's StatusHandler does.
 struct StatusThresholds {

@@ -1,8 +1,9 @@
 package import Bytes
-internal import Commands
 internal import ConsulACL
 internal import ConsulProtocol
 internal import ConsulSnapshot
+internal import GoFormats
+internal import LogCommands
 internal import LoginRules
 internal import StateMachine
 

@@ -1,6 +1,6 @@
 internal import Bytes
-internal import Commands
 internal import ConsulProtocol
+internal import LogCommands
 internal import StateMachine
 
 extension ImportLimits {

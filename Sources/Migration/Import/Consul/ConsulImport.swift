@@ -1,7 +1,7 @@
 package import ByteStreams
 internal import Bytes
-internal import Commands
 internal import ConsulSnapshot
+internal import LogCommands
 internal import StateMachine
 
 /// Imports a file of `consul snapshot save`.

@@ -1,9 +1,9 @@
 internal import Bytes
-internal import Commands
 internal import ConsulACL
-internal import ConsulProtocol
 internal import Crypto
+internal import GoFormats
 internal import HCL
+internal import LogCommands
 internal import PolicyLanguage
 
 /// The texts of rules in a snapshot.

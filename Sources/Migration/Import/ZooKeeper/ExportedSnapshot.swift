@@ -1,7 +1,7 @@
 import Bytes
-import Commands
-package import Disk
 package import LMDB
+import LogCommands
+package import Platform
 import StateMachine
 import ZooKeeperFiles
 import ZooKeeperProtocol

@@ -1,7 +1,7 @@
 import Backup
 import ByteStreams
-import Disk
 import LMDB
+import Platform
 import Raft
 import RaftStore
 import StateMachine

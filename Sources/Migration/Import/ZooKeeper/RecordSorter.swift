@@ -1,6 +1,6 @@
 import Bytes
-import Disk
 import HeapModule
+import Platform
 
 /// Sorts more records than memory holds: in runs that go to one temporary file, and are merged.
 ///

@@ -1,7 +1,7 @@
 import ByteStreams
 import Bytes
-import Commands
-import Disk
+import LogCommands
+import Platform
 import StateMachine
 import ZooKeeperFiles
 

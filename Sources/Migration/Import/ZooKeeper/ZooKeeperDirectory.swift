@@ -1,6 +1,6 @@
 import ByteStreams
-import Disk
 import Foundation
+import Platform
 import ZooKeeperFiles
 
 /// The files of one ZooKeeper server.

@@ -1,6 +1,6 @@
-import Commands
-import Disk
 import LMDB
+import LogCommands
+import Platform
 import Raft
 import RaftStore
 import ZooKeeperFiles

@@ -1,6 +1,6 @@
 import ByteStreams
 import Bytes
-import Disk
+import Platform
 import RaftStore
 import StateMachine
 import ZooKeeperFiles

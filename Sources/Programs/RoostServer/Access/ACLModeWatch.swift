@@ -1,9 +1,9 @@
 import Bytes
-import ClusterMembers
 import ClusterOverview
-import Commands
 import ConsulServer
+import LogCommands
 import Logging
+import MembershipDriver
 import NIOCore
 import Raft
 import Replica

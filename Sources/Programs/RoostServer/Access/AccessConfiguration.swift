@@ -1,7 +1,7 @@
 import Bytes
 import ConsulServer
-import Disk
 import Logging
+import Platform
 import Settings
 import ZooKeeperServer
 

@@ -1,5 +1,5 @@
-import Disk
 import GSSAPI
+import Platform
 import Settings
 import ZnodeAccess
 import ZooKeeperAuth

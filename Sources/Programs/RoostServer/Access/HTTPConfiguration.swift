@@ -1,6 +1,8 @@
 package import ConsulProtocol
+package import GoFormats
+package import HTTP
+package import Listeners
 import Settings
-package import UnixSockets
 import WebConsole
 
 /// Settings of the connections to Consul's HTTP API.

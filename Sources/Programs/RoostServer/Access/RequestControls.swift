@@ -2,7 +2,7 @@ import Audit
 import ConsulServer
 import CoreMetrics
 import Logging
-import NodeMetrics
+import ServerMetrics
 import Settings
 
 /// A server's audit log and rate limits, with their metrics.

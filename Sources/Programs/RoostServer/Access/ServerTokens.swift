@@ -1,7 +1,7 @@
 import AgentState
 import Bytes
-import ConsulProtocol
-import Disk
+import GoFormats
+import Platform
 import Replica
 import Settings
 import Synchronization

@@ -1,9 +1,9 @@
 import Backup
 import Bytes
-import Disk
 import Foundation
 import Logging
-import NodeMetrics
+import Platform
+import ServerMetrics
 import ServiceLifecycle
 
 /// Writes backups of this node's state into a directory at an interval, and deletes the oldest. The

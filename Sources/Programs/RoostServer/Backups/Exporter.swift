@@ -1,11 +1,11 @@
 import Backup
-import ClusterMembers
 import ConsulServer
-import Disk
 import Import
 import LMDB
 import Logging
+import MembershipDriver
 import NIOPosix
+import Platform
 import Raft
 import RaftStore
 import Replica

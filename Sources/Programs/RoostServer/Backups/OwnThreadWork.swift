@@ -1,4 +1,4 @@
-import Disk
+import Platform
 import Synchronization
 
 /// Runs blocking work on a thread of its own. If the caller is cancelled, the thread continues and

@@ -1,12 +1,12 @@
 import Backup
 import Bytes
-import ClusterMembers
-import Commands
 import ConsulServer
-import Disk
+import LogCommands
 import Logging
+import MembershipDriver
 import NIOCore
 import NIOPosix
+import Platform
 import RaftStore
 import Replica
 import StateMachine
@@ -143,7 +143,7 @@ final class Restorer: Sendable {
         }
     }
 
-    /// After a restore `ConsulAgent` proposes the tokens of the configuration, which the client may
+    /// After a restore `SelfRegistration` proposes the tokens of the configuration, which the client may
     /// use next. This entry follows that one, and does nothing.
     private func awaitOwnTokens(id: UInt64) {
         let command = RestoreCommand(id: id, .abandon(ifPieceCount: nil))

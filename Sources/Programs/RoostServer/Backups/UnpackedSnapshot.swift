@@ -1,9 +1,9 @@
 import Backup
 import ByteStreams
-import Commands
-import Disk
 import Import
 import LMDB
+import LogCommands
+import Platform
 import RaftStore
 import StateMachine
 

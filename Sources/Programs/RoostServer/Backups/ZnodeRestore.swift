@@ -1,5 +1,5 @@
-import Commands
 import ConsulServer
+import LogCommands
 import Replica
 import ZooKeeperAdmin
 

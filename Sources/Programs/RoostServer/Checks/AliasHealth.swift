@@ -1,9 +1,9 @@
 import AgentState
 import Bytes
-import Commands
 import ConsulACL
 import ConsulProtocol
 import HealthChecks
+import LogCommands
 import StateMachine
 
 extension CheckResult {

@@ -1,9 +1,10 @@
 import Bytes
-import Commands
 import ConsulACL
 import ConsulProtocol
 import ConsulServer
+import GoFormats
 import HealthChecks
+import LogCommands
 import Logging
 import NIOCore
 import Replica

@@ -1,7 +1,7 @@
 import Bytes
-import ClusterMembers
-import Commands
+import LogCommands
 import Logging
+import MembershipDriver
 import Replica
 
 /// Stores the config entries of `config_entries.bootstrap` that do not exist.

@@ -1,15 +1,15 @@
-import ClusterMembers
-import Commands
+import ConfiguredWatches
 import ConsulConfiguration
 import ConsulProtocol
 import ConsulServer
 import Foundation
+import LogCommands
 import Logging
+import MembershipDriver
 import NIOCore
 import NIOPosix
 import Replica
 import ServiceLifecycle
-import WatchHandlers
 
 /// Registers the services and checks that Consul's configuration files define, at the start and at
 /// each reload, and deregisters those that they no longer define. Runs their watches too.

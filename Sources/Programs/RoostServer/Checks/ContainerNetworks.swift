@@ -1,6 +1,6 @@
-import Commands
-import Disk
+import LogCommands
 import NIOCore
+import Platform
 
 /// Networks that only this machine has, as those of its containers.
 ///

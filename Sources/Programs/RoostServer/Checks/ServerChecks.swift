@@ -1,9 +1,9 @@
 import Bytes
-import Commands
 import ConsulConfiguration
 import ConsulServer
 import Foundation
 import HealthChecks
+import LogCommands
 import Logging
 import NIOCore
 import Settings

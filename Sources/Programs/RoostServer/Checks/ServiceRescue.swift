@@ -1,7 +1,7 @@
-import ClusterMembers
-import Commands
 import ConsulServer
+import LogCommands
 import Logging
+import MembershipDriver
 import NIOCore
 import Raft
 import Replica

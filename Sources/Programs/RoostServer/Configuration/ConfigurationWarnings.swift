@@ -1,7 +1,7 @@
 import Bytes
 import ConsulConfiguration
-import Disk
 import PeerTransport
+import Platform
 import RaftStore
 package import Settings
 import TransportSecurity

@@ -1,8 +1,9 @@
 import Bytes
-import ClusterMembers
-import Commands
 import ConsulProtocol
+import GoFormats
+import LogCommands
 import Membership
+import MembershipDriver
 import Settings
 import StateMachine
 import ZooKeeperServer

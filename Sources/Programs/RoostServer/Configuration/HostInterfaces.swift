@@ -1,9 +1,8 @@
 import Bytes
-import Console
 import ConsulConfiguration
 import DNSProtocol
-import Disk
 import NIOCore
+import Platform
 import Settings
 
 extension HostInterface {

@@ -1,8 +1,8 @@
 import Bytes
-import ClientPorts
 import ConsulConfiguration
 import DNSProtocol
-import Disk
+import Listeners
+import Platform
 package import Settings
 
 /// What a start finds out by trying, for `roost config check`.

@@ -1,8 +1,8 @@
 import Bytes
-import ClusterMembers
-import Commands
 import Crypto
+import LogCommands
 import Membership
+import MembershipDriver
 import Settings
 
 extension ServerConfiguration {

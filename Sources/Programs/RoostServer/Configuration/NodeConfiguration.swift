@@ -1,6 +1,6 @@
 import Bytes
-package import Commands
 import ConsulProtocol
+package import LogCommands
 import Settings
 
 /// What the catalog says of this node beside its name and address.

@@ -1,6 +1,6 @@
 import ConsulConfiguration
-import Disk
 import HCL
+import Platform
 import Settings
 
 /// The configuration file: one JSON object of settings by name, in UTF-8 or UTF-16, with or without

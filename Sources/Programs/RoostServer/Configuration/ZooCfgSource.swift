@@ -1,9 +1,9 @@
 import ByteStreams
 import ConsulConfiguration
-import Disk
 import Foundation
 import Import
 import Membership
+import Platform
 import RaftStore
 import Settings
 import ZooKeeperConfiguration

@@ -1,7 +1,7 @@
 import Bytes
-import ClusterMembers
 import ConsulProtocol
 import Discovery
+import MembershipDriver
 import Raft
 import Replica
 import ServiceLifecycle

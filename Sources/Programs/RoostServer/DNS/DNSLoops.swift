@@ -1,10 +1,10 @@
-import ClientPorts
 import DNSServer
+import Listeners
 import Logging
 import NIOCore
 import NIOPosix
-import NodeMetrics
 import Replica
+import ServerMetrics
 
 /// The DNS front end of each event loop; created and used on that loop.
 final class DNSLoops: Sendable {

@@ -1,5 +1,5 @@
-import ClusterMembers
 import Logging
+import MembershipDriver
 import RaftStore
 
 /// Founds or joins a cluster for a node without a log, and keeps the clients' ports open meanwhile.

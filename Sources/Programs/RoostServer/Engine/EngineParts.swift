@@ -1,16 +1,16 @@
-import AcceptControl
-import ClusterMembers
-import Disk
 import HistoryStore
 import LMDB
+import Listeners
 import Logging
 import Membership
-import NodeMetrics
+import MembershipDriver
 import PeerProtocol
 import PeerTransport
+import Platform
 import Raft
 import RaftStore
 import Replica
+import ServerMetrics
 import Settings
 import StateMachine
 

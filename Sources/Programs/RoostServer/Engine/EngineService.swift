@@ -1,4 +1,4 @@
-import ClusterMembers
+import MembershipDriver
 import ServiceLifecycle
 
 /// The engine under service lifecycle. It stops last, after all listeners.

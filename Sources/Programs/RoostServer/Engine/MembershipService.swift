@@ -1,6 +1,6 @@
-import ClusterMembers
 import Glibc
 import Logging
+import MembershipDriver
 import ServiceLifecycle
 import Synchronization
 

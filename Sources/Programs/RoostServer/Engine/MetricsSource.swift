@@ -1,10 +1,10 @@
-import ClusterMembers
 import Logging
+import MembershipDriver
 import NIOCore
-import NodeMetrics
 import PeerProtocol
 import Raft
 import Replica
+import ServerMetrics
 import StateMachine
 import Watches
 import ZooKeeperServer

@@ -1,9 +1,9 @@
 import Bytes
-import ClusterMembers
-import Commands
 import HistoryStore
+import LogCommands
 import Logging
-import NodeMetrics
+import MembershipDriver
+import MetricTypes
 import PeerProtocol
 import PeerTransport
 import Raft

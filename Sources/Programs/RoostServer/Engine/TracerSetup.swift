@@ -1,5 +1,5 @@
-package import Disk
 import Logging
+package import Platform
 package import RequestTracing
 import Tracing
 

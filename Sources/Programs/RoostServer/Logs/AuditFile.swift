@@ -1,8 +1,7 @@
 package import Audit
-import Console
 import Daemon
-import Disk
 package import Logging
+import Platform
 package import Settings
 import Synchronization
 

@@ -1,7 +1,6 @@
-import Console
 import Daemon
-import Disk
 import Logging
+import Platform
 import Settings
 import Synchronization
 

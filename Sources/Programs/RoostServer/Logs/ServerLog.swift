@@ -1,7 +1,7 @@
 import AgentAPI
-import Disk
+import Bytes
 package import Logging
-import SafeText
+import Platform
 import Synchronization
 
 /// Logs to standard error and to `LogCopies`, as text or JSON lines, and to the clients of

@@ -1,8 +1,8 @@
-import Disk
 import Foundation
 import Logging
-import NodeMetrics
+import Platform
 import RaftStore
+import ServerMetrics
 import ServiceLifecycle
 import Settings
 import Synchronization

@@ -1,8 +1,6 @@
 import Audit
 import Bytes
-import ClusterMembers
 import ConsulConfiguration
-import ConsulProtocol
 import ConsulServer
 import DNSServer
 import Discovery
@@ -10,8 +8,9 @@ import Dispatch
 import Logging
 import LoginProviders
 import Membership
+import MembershipDriver
+import MetricTypes
 import NIOCore
-import NodeMetrics
 import PeerTransport
 import Raft
 import Replica

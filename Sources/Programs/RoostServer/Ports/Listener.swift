@@ -1,12 +1,10 @@
-import AcceptControl
-import ClientPorts
 import Glibc
+import Listeners
 import Logging
 import NIOCore
 import NIOPosix
 import ServiceLifecycle
 import TransportSecurity
-import UnixSockets
 
 /// Drains the connections of one protocol at shutdown.
 struct ConnectionDrainer: Sendable {

@@ -1,13 +1,13 @@
 import Bytes
-import ClusterMembers
 import ClusterOverview
 import ConsulServer
 import Daemon
-import Disk
 import Logging
 import Membership
+import MembershipDriver
 import NIOCore
 import PeerProtocol
+import Platform
 import Raft
 import Replica
 import Synchronization

@@ -1,10 +1,10 @@
-import ConsulProtocol
 import ConsulServer
+import JSON
 import Logging
 import NIOCore
-import NodeMetrics
 import RaftStore
 import Replica
+import ServerMetrics
 import Synchronization
 
 /// Serves requests about this node itself: health and log level. It never waits for the disk or a

@@ -1,9 +1,9 @@
-import ClusterMembers
 import ClusterOverview
-import Commands
-import NodeMetrics
+import LogCommands
+import MembershipDriver
 import Raft
 import Replica
+import ServerMetrics
 
 /// Makes the cluster's overview from the leader's list of members and each member's own report.
 /// However many clients poll, the members are asked once in `OverviewLimits.ageMillisecondsMax`.

@@ -1,4 +1,4 @@
-import Disk
+import Platform
 import Replica
 
 /// The machine's clocks, in milliseconds.

@@ -1,6 +1,6 @@
 import AgentAPI
-import Disk
 import Foundation
+import Platform
 
 extension HostFacts {
     /// The kernel's, which needs no lookup.

@@ -1,8 +1,7 @@
 package import AgentAPI
-import Console
 import Daemon
-import Disk
 package import Logging
+import Platform
 import Settings
 import Synchronization
 

@@ -1,5 +1,5 @@
-import Disk
 import Foundation
+import Platform
 
 /// Memory available to this process, and how much of it mapped files use.
 enum MachineMemory {

@@ -1,5 +1,5 @@
-import Disk
 import Foundation
+import Platform
 import RaftStore
 import ZooKeeperProtocol
 

@@ -1,7 +1,7 @@
 import AgentAPI
 import Daemon
-import Disk
 import Logging
+import Platform
 import Settings
 import Synchronization
 

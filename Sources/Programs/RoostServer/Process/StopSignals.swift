@@ -1,9 +1,8 @@
 import AgentAPI
-import Console
 import Daemon
-import Disk
 import Glibc
 import Logging
+import Platform
 import RaftStore
 import ServiceLifecycle
 import Synchronization

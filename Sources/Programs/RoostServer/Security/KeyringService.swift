@@ -1,9 +1,9 @@
-import ClusterMembers
-import ConsulProtocol
 import ConsulServer
-import Disk
+import GoFormats
 import KeyRotation
 import Logging
+import MembershipDriver
+import Platform
 import Raft
 import Replica
 import ServiceLifecycle

@@ -1,10 +1,9 @@
-import ConsulProtocol
-import Disk
 import KeyRotation
 import Logging
 import NIOCore
-import NodeMetrics
 import PeerTransport
+import Platform
+import ServerMetrics
 import Settings
 import TransportSecurity
 

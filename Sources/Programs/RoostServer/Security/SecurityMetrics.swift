@@ -1,5 +1,5 @@
 import CoreMetrics
-import NodeMetrics
+import ServerMetrics
 import TransportSecurity
 
 /// Counters of TLS. All of it happens at most once per connection.

@@ -1,5 +1,5 @@
-import Disk
 package import PeerTransport
+import Platform
 import Settings
 package import TransportSecurity
 

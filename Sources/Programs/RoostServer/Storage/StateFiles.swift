@@ -1,7 +1,7 @@
 import Bytes
 import LMDB
 import Logging
-import NodeMetrics
+import MetricTypes
 import Raft
 import RaftStore
 import Replica

@@ -1,10 +1,10 @@
 import Backup
-import ClusterMembers
-import Disk
 import Foundation
 import HistoryStore
 import LMDB
 import Logging
+import MembershipDriver
+import Platform
 package import Raft
 package import RaftStore
 import Replica

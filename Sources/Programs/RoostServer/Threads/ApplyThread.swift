@@ -1,10 +1,10 @@
 import Bytes
-import Commands
-import Disk
+import LogCommands
 import Logging
-import NodeMetrics
+import Platform
 import Raft
 import Replica
+import ServerMetrics
 import Synchronization
 
 /// The thread that applies committed entries to the state while the Raft thread waits for the disk.

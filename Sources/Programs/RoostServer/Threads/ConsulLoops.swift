@@ -1,13 +1,13 @@
 import ConsulServer
 import Logging
 import NIOCore
-import NodeMetrics
 import Replica
+import ServerMetrics
 
 /// The Consul front end of each event loop; created and used on that loop.
 final class ConsulLoops: Sendable {
     private let loops = LoopTable<ConsulLoop>()
-    private let agent = LoopTable<ConsulAgent>()
+    private let agent = LoopTable<SelfRegistration>()
 
     func open(
         _ replica: ReplicaHandle,
@@ -56,7 +56,7 @@ final class ConsulLoops: Sendable {
     func announce(on eventLoop: any EventLoop) async throws {
         try await eventLoop.submit {
             guard let loop = self.loops.value(on: eventLoop) else { return }
-            let agent = ConsulAgent(loop: loop)
+            let agent = SelfRegistration(loop: loop)
             self.agent.set(agent, on: eventLoop)
             agent.announce()
         }.get()

@@ -1,8 +1,8 @@
-import Disk
 import HistoryStore
 import LMDB
 import Logging
 import PeerTransport
+import Platform
 import Raft
 import RaftStore
 import Replica

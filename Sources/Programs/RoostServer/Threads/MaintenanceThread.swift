@@ -1,11 +1,11 @@
-import Disk
 import HistoryStore
 import LMDB
 import Logging
-import NodeMetrics
+import Platform
 import Raft
 import RaftStore
 import Replica
+import ServerMetrics
 import StateMachine
 import Synchronization
 

@@ -1,6 +1,6 @@
-import Disk
 import LMDB
 import Logging
+import Platform
 import RaftStore
 import Synchronization
 

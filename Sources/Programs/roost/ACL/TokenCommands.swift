@@ -1,7 +1,7 @@
 import ArgumentParser
 import Bytes
-import Commands
 import Foundation
+import LogCommands
 
 struct TokenCommands: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,6 +1,6 @@
 import ArgumentParser
+import Bytes
 import Foundation
-import SafeText
 
 struct CatalogOptions: ParsableArguments {
     @Option(help: "Only rows of this health; repeatable.") var health: [Health] = []

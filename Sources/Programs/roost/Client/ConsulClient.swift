@@ -1,10 +1,10 @@
 import AsyncHTTPClient
-import Console
 import Foundation
 import NIOCore
 import NIOHTTP1
 import NIOPosix
 import NIOSSL
+import Platform
 import Synchronization
 import TransportSecurity
 

@@ -1,5 +1,5 @@
 import Bytes
-import ConsulProtocol
+import HTTP
 
 /// Names in a URL's path. Servers redirect a path with `//`, `.` or `..` to that of another name,
 /// and refuse one with unprintable characters.

@@ -1,5 +1,5 @@
+import Bytes
 import Foundation
-import SafeText
 
 /// A server and its cluster, formatted for one screen. The lines are escaped and may have colours.
 struct NodeScreen {

@@ -1,6 +1,6 @@
 import ArgumentParser
+import Bytes
 import Foundation
-import SafeText
 
 struct TopCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,7 +1,6 @@
 import ArgumentParser
 import Bytes
 import Foundation
-import SafeText
 
 struct HistoryCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

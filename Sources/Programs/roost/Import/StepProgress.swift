@@ -1,6 +1,6 @@
-import Disk
+import Bytes
 import Foundation
-import SafeText
+import Platform
 
 /// Shows the steps of a long job on stderr: on a terminal in one line that changes, elsewhere in a
 /// line every few seconds.

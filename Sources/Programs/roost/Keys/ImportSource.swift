@@ -1,7 +1,7 @@
 import Bytes
 import ClientFormats
-import Disk
 import Foundation
+import Platform
 
 /// An export that can be read twice: once to check it, once to write it. What is not a regular
 /// file is first copied to a temporary file that has no name.

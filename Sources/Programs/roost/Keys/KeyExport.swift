@@ -2,7 +2,6 @@ import ArgumentParser
 import Bytes
 import ClientFormats
 import Foundation
-import SafeText
 
 struct KeyExport: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

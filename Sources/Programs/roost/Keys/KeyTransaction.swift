@@ -1,6 +1,6 @@
 import Bytes
-import ConsulProtocol
 import Foundation
+import JSON
 
 /// An operation of /v1/txn. Its key is in the body, and so may have any name.
 struct KeyOperation {

@@ -1,8 +1,7 @@
 import ArgumentParser
-import Console
-import Disk
 import Dispatch
 import Foundation
+import Platform
 
 struct LockCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,5 +1,4 @@
-import Console
-import Disk
+import Platform
 
 /// All events during `roost lock`, in order: those of the lock, the command and this process's
 /// signals.

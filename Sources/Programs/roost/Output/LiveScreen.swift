@@ -1,7 +1,6 @@
-import Console
-import Disk
 import Dispatch
 import Foundation
+import Platform
 
 /// Shows a full-screen view on the terminal, and restores the terminal's contents and modes when it
 /// is left.

@@ -1,5 +1,5 @@
+import Bytes
 import Foundation
-import SafeText
 
 /// Colours text on terminals, unless NO_COLOR is set (no-color.org).
 struct Paint {

@@ -1,8 +1,7 @@
 import ArgumentParser
 import Bytes
-import Disk
 import Foundation
-import SafeText
+import Platform
 
 /// Writes results to stdout and errors to stderr. All text is escaped here, since most of it comes
 /// from clients and servers; only `write` and `paintedLine` pass control characters.

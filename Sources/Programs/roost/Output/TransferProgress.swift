@@ -1,5 +1,5 @@
-import Disk
 import Foundation
+import Platform
 
 /// Shows progress on a terminal, on a single line.
 final class TransferProgress {

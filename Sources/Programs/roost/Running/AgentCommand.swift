@@ -1,9 +1,9 @@
 import ArgumentParser
 import Audit
-import Console
 import Foundation
 import LocalAgent
 import Logging
+import Platform
 import RoostServer
 import Settings
 

@@ -1,10 +1,9 @@
 import AgentState
 import Bytes
-import Commands
 import ConsulConfiguration
-import ConsulProtocol
 import Foundation
 import LocalAgent
+import LogCommands
 import RoostServer
 import Settings
 import TransportSecurity

@@ -1,11 +1,11 @@
 import ArgumentParser
-import Console
 import CoreMetrics
 import Foundation
 import Logging
-import NodeMetrics
+import Platform
 import RequestTracing
 import RoostServer
+import ServerMetrics
 import Settings
 
 struct ServerCommand: AsyncParsableCommand, SettingCommand {

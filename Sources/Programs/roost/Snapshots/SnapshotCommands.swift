@@ -2,9 +2,9 @@ import ArgumentParser
 import AsyncHTTPClient
 import Backup
 import Bytes
-import Disk
 import Foundation
 import NIOCore
+import Platform
 import Raft
 import RaftStore
 

@@ -1,7 +1,7 @@
 import Backup
 import Bytes
-import Disk
 import Foundation
+import Platform
 import Raft
 import RaftStore
 

@@ -1,6 +1,6 @@
 import ArgumentParser
-import Disk
 import Foundation
+import Platform
 import SwiftASN1
 import X509
 

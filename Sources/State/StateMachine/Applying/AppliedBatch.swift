@@ -1,4 +1,4 @@
-public import Commands
+public import LogCommands
 
 /// A log entry stored by a quorum.
 public struct CommittedEntry: Equatable, Sendable {

@@ -1,7 +1,7 @@
 internal import Bytes
 internal import ChangeRecords
-internal import Commands
 internal import LMDB
+internal import LogCommands
 
 /// One LMDB write transaction, and the entry being applied in it.
 struct ApplyTransaction: ~Copyable {

@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Commands
+internal import LogCommands
 
 extension ApplyTransaction {
     /// Decodes the header, and applies the body if its permit holds.

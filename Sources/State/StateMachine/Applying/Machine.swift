@@ -1,7 +1,7 @@
 internal import Bytes
 internal import ChangeRecords
-public import Commands
 public import LMDB
+public import LogCommands
 
 /// Applies committed entries to the state. Used by one thread at a time.
 public final class Machine {

@@ -1,6 +1,6 @@
 internal import Bytes
-internal import Commands
 internal import LMDB
+internal import LogCommands
 
 /// Writes catalog rows and their indexes.
 extension ApplyTransaction {

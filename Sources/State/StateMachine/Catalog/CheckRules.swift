@@ -1,5 +1,5 @@
 internal import Bytes
-public import Commands
+public import LogCommands
 
 /// Rules for health checks (Consul's ensureCheckTxn, deleteCheckTxn).
 extension ApplyTransaction {

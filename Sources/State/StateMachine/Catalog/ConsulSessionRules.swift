@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Commands
+internal import LogCommands
 
 /// Rules for Consul's sessions (agent/consul/state/session.go).
 extension ApplyTransaction {

@@ -1,6 +1,6 @@
 internal import Bytes
-internal import Commands
 internal import LMDB
+internal import LogCommands
 
 /// Keeps the catalog's indexes of level 3. They are replicated state, so digests, snapshots and
 /// backups cover them. Below that level nothing is written, and the digest equals that of versions

@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Commands
+internal import LogCommands
 
 /// Rules for catalog nodes (agent/consul/state/catalog.go: ensureNodeTxn, deleteNodeTxn).
 extension ApplyTransaction {

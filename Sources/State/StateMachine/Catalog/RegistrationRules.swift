@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Commands
+internal import LogCommands
 
 /// catalog/register and catalog/deregister: several rows in one entry, all or nothing.
 extension ApplyTransaction {

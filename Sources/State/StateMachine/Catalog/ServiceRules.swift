@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Commands
+internal import LogCommands
 
 /// Rules for services (Consul's ensureServiceTxn, deleteServiceTxn).
 extension ApplyTransaction {

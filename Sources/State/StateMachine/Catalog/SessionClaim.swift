@@ -1,5 +1,5 @@
 public import Bytes
-public import Commands
+public import LogCommands
 
 extension SessionDefinition {
     /// Field 1, from level 3 on: the ID of the agent that asks for the session. It is created only

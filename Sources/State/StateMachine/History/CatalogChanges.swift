@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Commands
+internal import LogCommands
 
 /// The instances that an entry has touched. They are recorded at its end, each once and as the
 /// entry left it: a registration writes node, service and checks one by one.

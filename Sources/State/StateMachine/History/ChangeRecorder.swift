@@ -1,6 +1,6 @@
 internal import Bytes
 public import ChangeRecords
-internal import Commands
+internal import LogCommands
 
 extension Machine {
     /// How change records are made. They never affect the state or an outcome.

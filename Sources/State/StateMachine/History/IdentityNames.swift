@@ -1,6 +1,6 @@
 internal import Bytes
-internal import Commands
 internal import Crypto
+internal import LogCommands
 
 /// Clients' identities without what is secret in them, remembered for the clients that write.
 struct IdentityNames {

@@ -1,6 +1,6 @@
 internal import Bytes
 public import ChangeRecords
-internal import Commands
+internal import LogCommands
 
 /// Records changes of services' instances.
 extension ApplyTransaction {

@@ -1,6 +1,6 @@
 internal import Bytes
 internal import ChangeRecords
-public import Commands
+public import LogCommands
 
 /// Records changes of znodes.
 extension ApplyTransaction {

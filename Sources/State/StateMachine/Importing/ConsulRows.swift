@@ -1,5 +1,5 @@
 package import Bytes
-package import Commands
+package import LogCommands
 
 /// Writes Consul's records into an import, with the indexes that they have.
 ///

@@ -1,6 +1,6 @@
 internal import Bytes
-internal import Commands
 package import LMDB
+internal import LogCommands
 
 /// Fills a state that no cluster uses yet with another program's records, which bring their own
 /// indexes. It writes by the storage functions of the rules, in transactions of limited size.

@@ -1,6 +1,6 @@
 internal import Bytes
-package import Commands
 internal import LMDB
+package import LogCommands
 
 /// A znode as ZooKeeper's files have it.
 package struct StoredZnode: Equatable, Sendable {

@@ -1,6 +1,6 @@
 package import Bytes
-package import Commands
 internal import LMDB
+package import LogCommands
 
 /// Writes znodes, access lists and ZooKeeper's sessions as they are given. It keeps the state's
 /// counts and the owners' rows right; parents and their counts of children are the caller's job.

@@ -1,6 +1,6 @@
 internal import Bytes
-internal import Commands
 internal import LMDB
+internal import LogCommands
 
 extension StateView {
     /// Compares the indexes with what the rows call for. Below level 3 there must be none.

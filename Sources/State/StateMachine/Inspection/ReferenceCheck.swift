@@ -1,6 +1,6 @@
 internal import Bytes
-internal import Commands
 internal import LMDB
+internal import LogCommands
 
 /// An inconsistency between records of a state.
 public struct StateFlaw: Equatable, Sendable {

@@ -1,6 +1,6 @@
 internal import Bytes
-internal import Commands
 internal import LMDB
+internal import LogCommands
 
 /// A record that differs between two states.
 public struct StateDifference: Equatable, Sendable {

@@ -1,6 +1,6 @@
 public import Bytes
-public import Commands
 public import LMDB
+public import LogCommands
 
 /// A complete object of the state, for inspection tools.
 public enum StateItem: Equatable, Sendable {

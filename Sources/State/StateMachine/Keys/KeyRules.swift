@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Commands
+internal import LogCommands
 
 /// Consul's rules for writes to the KV store (agent/consul/state/kvs.go).
 extension ApplyTransaction {

@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Commands
+internal import LogCommands
 
 /// Tombstones and lock-delays, which outlast a deletion or a session for a while.
 extension ApplyTransaction {

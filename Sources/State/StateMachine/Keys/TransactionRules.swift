@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Commands
+internal import LogCommands
 
 /// The result of one operation of a transaction.
 struct TransactionStep {

@@ -1,5 +1,5 @@
 internal import Bytes
-public import Commands
+public import LogCommands
 
 /// The servers that /zookeeper/config lists, and the members that stand behind them. It says who
 /// is to vote; who does is Raft's membership, which the leader makes follow.

@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Commands
+internal import LogCommands
 
 extension StateView {
     /// Nil until a member has described itself, which a single node without settings never does.

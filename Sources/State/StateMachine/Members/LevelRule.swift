@@ -1,4 +1,4 @@
-internal import Commands
+internal import LogCommands
 
 /// The cluster's level, which `Replica/LevelControl` raises.
 extension ApplyTransaction {

@@ -1,5 +1,5 @@
 public import Bytes
-public import Commands
+public import LogCommands
 
 /// A member of the cluster. Until `RecordCluster`, only those that joined after the bootstrap have
 /// a record. That of a removed member has no name.

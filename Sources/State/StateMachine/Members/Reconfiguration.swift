@@ -1,5 +1,5 @@
 internal import Bytes
-public import Commands
+public import LogCommands
 
 /// A client's reconfig, as the leader gets it, and the list of servers that it asks for. Checks run
 /// in the order of ZooKeeper's PrepRequestProcessor; the entry checks the ACL, last.

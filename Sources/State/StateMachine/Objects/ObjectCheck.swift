@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Commands
+internal import LogCommands
 
 extension StateView {
     /// The inconsistencies between stored objects, their aliases, their sessions and their counts.

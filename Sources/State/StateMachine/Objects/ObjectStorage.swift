@@ -1,5 +1,5 @@
 public import Bytes
-public import Commands
+public import LogCommands
 
 /// Keys of stored objects in the table `meta`. Names, aliases and sessions are in lower case.
 ///

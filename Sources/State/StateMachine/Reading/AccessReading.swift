@@ -1,5 +1,5 @@
 internal import Bytes
-public import Commands
+public import LogCommands
 
 extension StateView {
     /// The entries of an interned ACL.

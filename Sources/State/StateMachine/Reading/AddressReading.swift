@@ -1,8 +1,8 @@
 public import Bytes
-internal import Commands
 public import ConsulACL
 public import DNSProtocol
 internal import LMDB
+internal import LogCommands
 
 /// The node or service that an IP address belongs to.
 public struct AddressOwner: Equatable, Sendable {

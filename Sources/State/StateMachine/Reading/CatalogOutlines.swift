@@ -1,6 +1,6 @@
 public import Bytes
-public import Commands
 internal import LMDB
+public import LogCommands
 
 /// What lists need of a node.
 public struct NodeOutline: Sendable {

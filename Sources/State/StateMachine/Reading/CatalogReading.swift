@@ -1,6 +1,6 @@
 public import Bytes
-public import Commands
 internal import LMDB
+public import LogCommands
 
 /// Reads nodes, services, checks and Consul's sessions. Lists are sorted by name.
 extension StateView {

@@ -1,6 +1,6 @@
 internal import Bytes
-public import Commands
 internal import LMDB
+public import LogCommands
 
 /// A KV entry, decoded in place.
 public struct KeyEntryView: ~Escapable {

@@ -1,6 +1,6 @@
 public import Bytes
-public import Commands
 internal import LMDB
+public import LogCommands
 
 /// An instance of a service with all that decides its health.
 public struct ServiceInstance: Equatable, Sendable {

@@ -1,7 +1,7 @@
 public import Bytes
-public import Commands
 internal import Crypto
 internal import LMDB
+public import LogCommands
 
 /// How the scan for a page continues.
 public enum PageStep: Sendable {

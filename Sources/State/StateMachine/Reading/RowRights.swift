@@ -1,6 +1,6 @@
 public import Bytes
-public import Commands
 public import ConsulACL
+public import LogCommands
 
 /// Which rows of the catalog a client may read, by Consul's rules (agent/structs/aclfilter). No
 /// name is looked up where the rights cover all names or none.

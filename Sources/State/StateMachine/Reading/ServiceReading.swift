@@ -1,6 +1,6 @@
 public import Bytes
-public import Commands
 internal import LMDB
+public import LogCommands
 
 /// A service's name, with the tags of all its instances.
 public struct ServiceName: Equatable, Sendable {

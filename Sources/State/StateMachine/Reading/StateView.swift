@@ -1,6 +1,6 @@
 internal import Bytes
-internal import Commands
 public import LMDB
+internal import LogCommands
 
 /// Reads the state from one LMDB transaction; cheap to create. Returned spans are valid as long as
 /// the transaction only reads.

@@ -1,5 +1,5 @@
 internal import Bytes
-public import Commands
+public import LogCommands
 
 /// The read-only operations of Consul's txn.
 extension StateView {

@@ -1,5 +1,5 @@
 public import Bytes
-public import Commands
+public import LogCommands
 
 /// A znode, decoded in place.
 public struct ZnodeView: ~Escapable {

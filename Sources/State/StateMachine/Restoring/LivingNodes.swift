@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Commands
+internal import LogCommands
 
 /// What the catalog has of a present server or a living agent. That describes a machine as it is
 /// now, so it outlasts a restore.

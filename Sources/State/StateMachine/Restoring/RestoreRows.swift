@@ -1,6 +1,6 @@
 internal import Bytes
-internal import Commands
 internal import LMDB
+internal import LogCommands
 
 /// Limits of a restore into a running cluster.
 public enum RestoreLimits {

@@ -1,6 +1,6 @@
 internal import Bytes
-public import Commands
 public import LMDB
+public import LogCommands
 
 /// Reads a snapshot's state as the pieces of a restore. The state must not change meanwhile.
 public struct RestoreSource: Sendable {

@@ -1,7 +1,7 @@
 internal import Bytes
 internal import ChangeRecords
-internal import Commands
 internal import LMDB
+internal import LogCommands
 
 /// The last step of a restore, which puts the staged rows in the place of the live ones.
 extension ApplyTransaction {

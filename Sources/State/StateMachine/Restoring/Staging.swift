@@ -1,6 +1,6 @@
 internal import Bytes
-internal import Commands
 internal import LMDB
+internal import LogCommands
 
 /// The restore that is under way. Its pieces wait in the table `meta`, where no client sees them.
 ///

@@ -1,6 +1,6 @@
 internal import Bytes
-internal import Commands
 internal import Crypto
+internal import LogCommands
 
 /// Keys of the tables `catalog` and `leases`: a tag, then names, each ended by 00 00.
 ///

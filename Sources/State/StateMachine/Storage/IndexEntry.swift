@@ -1,6 +1,6 @@
 internal import Bytes
-internal import Commands
 internal import DNSProtocol
+internal import LogCommands
 
 /// A record that a catalog row has in one of the indexes of level 3; see `CatalogKey`. The rules
 /// that write indexes and the check that verifies them both take a row's entries from here.

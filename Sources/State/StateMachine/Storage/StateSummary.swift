@@ -1,5 +1,5 @@
 internal import Bytes
-public import Commands
+public import LogCommands
 
 /// Totals of the whole state, written once a batch in the same transaction.
 ///

@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Commands
+internal import LogCommands
 
 /// The part of `ReferenceCheck` about ACL objects. A link to a deleted policy or role is no flaw.
 extension StateView {

@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Commands
+internal import LogCommands
 
 /// Rules for policies, roles, auth methods and binding rules. The front end has checked their form.
 extension ApplyTransaction {

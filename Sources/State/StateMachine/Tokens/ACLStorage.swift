@@ -1,5 +1,5 @@
 public import Bytes
-public import Commands
+public import LogCommands
 
 /// Keys of policies, roles, auth methods and binding rules in the table `meta`:
 ///

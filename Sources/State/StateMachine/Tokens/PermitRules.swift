@@ -1,6 +1,6 @@
 internal import Bytes
-public import Commands
 public import ConsulACL
+public import LogCommands
 
 extension StateView {
     /// The first right that a token lacks for a write to this state; nil: it has all. The front end

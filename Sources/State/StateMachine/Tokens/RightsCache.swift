@@ -1,6 +1,6 @@
 internal import Bytes
-public import Commands
 internal import ConsulACL
+public import LogCommands
 
 /// Resolves tokens as `StateView.resolve` does, without compiling their rules each time. Each
 /// thread has its own.

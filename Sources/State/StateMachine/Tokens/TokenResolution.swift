@@ -1,6 +1,6 @@
 public import Bytes
-public import Commands
 public import ConsulACL
+public import LogCommands
 
 /// Rules of a token, and where they come from.
 public struct RuleSource: Equatable, Sendable {

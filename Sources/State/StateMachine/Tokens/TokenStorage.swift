@@ -1,6 +1,6 @@
 public import Bytes
-public import Commands
 internal import Crypto
+public import LogCommands
 
 /// Keys of ACL tokens in the table `meta`:
 ///

@@ -1,6 +1,6 @@
 internal import Bytes
-internal import Commands
 internal import LMDB
+internal import LogCommands
 
 /// Deletes the access lists that no znode uses, from level 2 on.
 ///

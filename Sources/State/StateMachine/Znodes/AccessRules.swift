@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Commands
+internal import LogCommands
 
 /// ZooKeeper's access rules (ZooKeeperServer.checkACL, PrepRequestProcessor.fixupACL) with the
 /// schemes world, auth, digest, ip and super, and from level 3 on sasl and x509.

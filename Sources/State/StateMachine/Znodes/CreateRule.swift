@@ -1,6 +1,6 @@
 internal import Bytes
 internal import ChangeRecords
-internal import Commands
+internal import LogCommands
 
 /// create, create2, createContainer and createTTL.
 extension ApplyTransaction {

@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Commands
+internal import LogCommands
 
 /// The operations that ClickHouse Keeper adds to ZooKeeper's, by the rules of its KeeperStorage.
 extension ApplyTransaction {

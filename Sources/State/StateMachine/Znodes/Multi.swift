@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Commands
+internal import LogCommands
 
 /// ZooKeeper's multi: all operations in order, or none of them.
 extension ApplyTransaction {

@@ -1,5 +1,5 @@
 internal import Bytes
-public import Commands
+public import LogCommands
 
 /// The row in table `ephemerals` that every znode with an owner has.
 ///

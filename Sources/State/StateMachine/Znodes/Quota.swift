@@ -1,5 +1,5 @@
 public import Bytes
-internal import Commands
+internal import LogCommands
 
 /// A quota, as ZooKeeper keeps it: for the subtree /a, in the znodes
 /// /zookeeper/quota/a/zookeeper_limits and /zookeeper/quota/a/zookeeper_stats.

@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Commands
+internal import LogCommands
 
 /// Quotas, from level 4 on (ZooKeeper's DataTree and ZooKeeperServer.checkQuota).
 ///

@@ -1,6 +1,6 @@
 internal import Bytes
 internal import ChangeRecords
-internal import Commands
+internal import LogCommands
 
 /// Rules for znodes. Checks run in the order of ZooKeeper's PrepRequestProcessor.
 extension ApplyTransaction {

@@ -1,6 +1,6 @@
 internal import Bytes
-internal import Commands
 internal import Crypto
+internal import LogCommands
 
 /// Reads and writes znodes, blobs and ACLs for the rules.
 extension ApplyTransaction {

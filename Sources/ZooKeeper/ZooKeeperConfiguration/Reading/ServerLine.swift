@@ -1,5 +1,5 @@
 import Bytes
-import Commands
+import LogCommands
 import Settings
 
 /// A line `server.ID=...`. Of several addresses (`a|b`) only the first is kept.

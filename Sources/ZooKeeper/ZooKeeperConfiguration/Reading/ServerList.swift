@@ -1,4 +1,4 @@
-import Commands
+import LogCommands
 import Settings
 
 /// The servers of zoo.cfg or of its dynamic file.

@@ -1,5 +1,5 @@
 import Bytes
-import Commands
+import LogCommands
 import Settings
 
 /// The servers, and the ports on which this one listens.

@@ -1,5 +1,5 @@
 package import Bytes
-package import Commands
+package import LogCommands
 
 /// Encodes requests as clients send them, for tools and tests. Includes the frame's length.
 package enum ClientRequest {

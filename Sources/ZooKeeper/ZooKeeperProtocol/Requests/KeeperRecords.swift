@@ -1,5 +1,5 @@
 import Bytes
-package import Commands
+package import LogCommands
 
 /// The two znodes from which ClickHouse learns what a server adds to ZooKeeper's protocol.
 package enum KeeperFeatures {

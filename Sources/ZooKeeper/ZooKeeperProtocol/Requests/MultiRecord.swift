@@ -1,5 +1,5 @@
 import Bytes
-package import Commands
+package import LogCommands
 
 /// A multi or a multiRead: steps, each with a header, and an end marker.
 ///

@@ -1,5 +1,5 @@
 package import Bytes
-package import Commands
+package import LogCommands
 
 /// The start of every request except the first.
 package struct RequestHeader: Equatable, Sendable {

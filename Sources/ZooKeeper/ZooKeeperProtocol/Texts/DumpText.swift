@@ -1,5 +1,5 @@
 package import Bytes
-package import Commands
+package import LogCommands
 
 /// `dump`: sessions, their ephemerals, and connections, each by expiry time.
 ///

@@ -1,4 +1,4 @@
-package import ServerMetrics
+package import MetricTypes
 
 /// Measurements of a node for `mntr`. Times are in microseconds.
 package struct NodeReport: Equatable, Sendable {

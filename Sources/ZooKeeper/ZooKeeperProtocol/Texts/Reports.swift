@@ -1,5 +1,5 @@
-package import Commands
-package import ServerMetrics
+package import LogCommands
+package import MetricTypes
 
 /// Request count and latencies, in milliseconds.
 package struct LatencyCounts: Equatable, Sendable {

@@ -1,4 +1,4 @@
-package import Commands
+package import LogCommands
 
 /// What a four-letter word reports, for those who show it in another form. Only the parts that the
 /// word needs are filled.

@@ -1,5 +1,5 @@
 package import Bytes
-package import Commands
+package import LogCommands
 
 /// Watches for `wchs`, `wchc` and `wchp`: data watches and, as in the real server, persistent ones,
 /// but no child watches.

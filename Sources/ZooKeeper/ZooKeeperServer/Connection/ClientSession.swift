@@ -1,4 +1,4 @@
-import Commands
+import LogCommands
 import ZooKeeperProtocol
 
 /// A client's session.

@@ -1,6 +1,6 @@
-import Commands
+import LogCommands
 import Logging
-import ServerMetrics
+import MetricTypes
 
 /// Why the server closes a client's connection; the raw values are the labels of a metric.
 package enum CloseReason: String, CaseIterable, Sendable {

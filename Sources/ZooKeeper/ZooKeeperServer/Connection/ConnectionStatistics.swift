@@ -1,4 +1,4 @@
-import ServerMetrics
+import MetricTypes
 import ZooKeeperProtocol
 
 /// What `cons` shows of a connection.

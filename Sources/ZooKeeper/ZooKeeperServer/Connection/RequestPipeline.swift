@@ -1,5 +1,5 @@
-import Commands
 import DequeModule
+import LogCommands
 import Replica
 import Watches
 import ZooKeeperProtocol

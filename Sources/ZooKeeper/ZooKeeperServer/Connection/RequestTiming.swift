@@ -1,7 +1,7 @@
 import Bytes
-import Commands
+import LogCommands
+import MetricTypes
 import Replica
-import ServerMetrics
 import StateMachine
 import ZooKeeperProtocol
 

@@ -1,5 +1,5 @@
 import CNIOLinux
-package import Commands
+package import LogCommands
 package import NIOCore
 
 extension ClientAddress {

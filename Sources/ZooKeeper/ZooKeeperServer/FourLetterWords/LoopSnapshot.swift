@@ -1,8 +1,8 @@
 import Bytes
-import Commands
+import LogCommands
+import MetricTypes
 import NIOCore
 import Replica
-import ServerMetrics
 import Watches
 import ZooKeeperProtocol
 

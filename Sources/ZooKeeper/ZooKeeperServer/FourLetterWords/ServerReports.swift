@@ -1,11 +1,11 @@
 import Bytes
-import Commands
 import LMDB
+import LogCommands
 import Logging
+import MetricTypes
 import NIOCore
 import Raft
 import Replica
-import ServerMetrics
 import StateMachine
 package import ZooKeeperProtocol
 

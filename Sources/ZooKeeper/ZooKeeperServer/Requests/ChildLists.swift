@@ -1,5 +1,5 @@
 import Bytes
-import Commands
+import LogCommands
 
 /// Lists of children as they are sent, so that a list that has not changed costs one copy instead
 /// of a step through the state for each child. One for each event loop.

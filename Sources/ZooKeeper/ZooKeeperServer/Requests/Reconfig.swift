@@ -1,6 +1,6 @@
 import Audit
 import Bytes
-import Commands
+import LogCommands
 import NIOCore
 package import Replica
 import StateMachine

@@ -1,8 +1,8 @@
 import Audit
 import Bytes
-import Commands
+import LogCommands
+import MetricTypes
 import Replica
-import ServerMetrics
 import ZnodeAccess
 import ZooKeeperProtocol
 

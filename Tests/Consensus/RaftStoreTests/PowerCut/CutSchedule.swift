@@ -1,4 +1,4 @@
-import Disk
+import Platform
 import SeededRandom
 
 /// Goes through a recording and cuts the power: after every operation in every style, or at a

@@ -1,4 +1,4 @@
-import Disk
+import Platform
 
 /// What lies on a disk: directories and files, parents first.
 struct DiskImage {

@@ -1,4 +1,4 @@
-import Disk
+import Platform
 import SeededRandom
 
 @testable import Raft

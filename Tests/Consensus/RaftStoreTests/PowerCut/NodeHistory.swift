@@ -1,6 +1,6 @@
 import Bytes
-import Disk
 import LMDB
+import Platform
 import SeededRandom
 
 @testable import Raft

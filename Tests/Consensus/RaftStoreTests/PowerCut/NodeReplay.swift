@@ -1,4 +1,4 @@
-import Disk
+import Platform
 
 @testable import Raft
 @testable import RaftStore

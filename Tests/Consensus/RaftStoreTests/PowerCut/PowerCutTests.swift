@@ -1,6 +1,6 @@
-import Disk
 import DiskRecorder
 import Glibc
+import Platform
 import Testing
 
 @testable import Raft

@@ -1,4 +1,4 @@
-import Disk
+import Platform
 
 /// A disk with a cache that loses power: what was synced is there, of the rest anything may be.
 ///

@@ -1,7 +1,7 @@
 import AgentState
 import Bytes
-import Commands
-import ConsulProtocol
+import JSON
+import LogCommands
 
 /// Compares what two clusters answer over Consul's HTTP API.
 struct ConsulComparison {

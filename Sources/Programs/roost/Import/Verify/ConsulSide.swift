@@ -1,10 +1,12 @@
 import AgentState
 import Bytes
 import ClientFormats
-import Commands
 import ConsulProtocol
 import Crypto
 import Foundation
+import GoFormats
+import JSON
+import LogCommands
 
 /// Reads from the old servers or from the new cluster.
 struct ConsulSide {

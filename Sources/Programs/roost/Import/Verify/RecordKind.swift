@@ -1,8 +1,10 @@
 import AgentState
 import Bytes
-import Commands
 import ConsulProtocol
+import GoFormats
 import Import
+import JSON
+import LogCommands
 
 /// What is compared of one kind of Consul's records.
 struct RecordKind: Sendable {

@@ -1,5 +1,5 @@
 import Bytes
-import Commands
+import LogCommands
 import ZooKeeperProtocol
 
 /// Walks two trees side by side, depth first in batches, so that it holds only the names beside

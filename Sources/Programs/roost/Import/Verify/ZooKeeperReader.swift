@@ -1,7 +1,7 @@
 import Bytes
-import Commands
 import Crypto
 import Foundation
+import LogCommands
 import NIOCore
 import NIOPosix
 import NIOSSL

@@ -1,0 +1,20 @@
+enum ListenerLimits {
+    /// A port that is free for one socket may be taken for the next.
+    static let freePortAttemptsMax = 16
+    /// Delay before another attempt to bind a UDP socket.
+    static let rebindMilliseconds: Int64 = 100
+    /// Pause between log lines about a UDP socket.
+    static let logSeconds: Int64 = 10
+    /// Send buffer of a UDP socket on all addresses, as far as the kernel allows.
+    static let sendBufferBytes = 1 << 20
+
+    static let pauseMilliseconds: Int64 = 100
+    /// A shortage is over after this time without a pause; the next one is logged again.
+    static let quietSeconds: Int64 = 60
+    /// Descriptors that clients leave to the log, snapshots, checks and peers: at most, and as a
+    /// share of the limit.
+    static let reservedFilesMax = 128
+    static let reservedOneIn = 4
+    /// The largest share of `DescriptorReserve.enlarge`.
+    static let extraOneIn = 16
+}
