@@ -98,7 +98,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "ZooKeeperConfiguration": "Bytes HCL LogCommands Settings ZooKeeperAuth",
         "ZooKeeperProtocol": "Bytes LogCommands MetricTypes",
         "ZooKeeperServer": """
-        Audit Bytes CNIOLinux DequeModule LMDB LogCommands Logging MetricTypes NIOCore Raft Replica
+        Audit Bytes DequeModule LMDB LogCommands Logging MetricTypes NIOCore Raft Replica
         StateMachine Watches ZnodeAccess ZooKeeperProtocol
         """,
         "ZooKeeperAuthTests": "GSSAPI",

@@ -1,5 +1,7 @@
 import ArgumentParser
 import Bytes
+import ConsulProtocol
+import JSON
 import Platform
 import Raft
 import RaftStore

@@ -1,6 +1,6 @@
 package import Bytes
 package import ConsulProtocol
-package import JSON
+import JSON
 package import LogCommands
 
 /// What happens to an agent.

@@ -2,6 +2,7 @@ import AgentAPI
 import AgentState
 import Bytes
 import ConfiguredWatches
+import ConsulProtocol
 import DNSServer
 import Daemon
 import Glibc

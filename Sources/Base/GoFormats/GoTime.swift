@@ -1,7 +1,7 @@
 /// Times in JSON (RFC 3339), as Go reads them. `HTTPDate.jsonText` writes them.
 package enum GoTime {
     /// Go's zero time, which stands for none.
-    static let zeroMilliseconds: Int64 = -62_135_596_800_000
+    package static let zeroMilliseconds: Int64 = -62_135_596_800_000
 
     /// Milliseconds since 1970; finer digits are dropped.
     package static func milliseconds(parsing text: [UInt8]) -> Int64? {

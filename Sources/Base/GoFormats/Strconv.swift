@@ -139,7 +139,7 @@ public enum Strconv {
     }
 
     /// A byte between single quotes, as encoding/json names an unexpected character.
-    static func quotedCharacter(_ byte: UInt8) -> String {
+    package static func quotedCharacter(_ byte: UInt8) -> String {
         switch byte {
         case UInt8(ascii: "'"): "'\\''"
         case UInt8(ascii: "\""): "'\"'"
@@ -168,7 +168,7 @@ public enum Strconv {
     }
 
     /// Go's `unicode.IsPrint`: letters, marks, numbers, punctuation, symbols and the space.
-    static func isPrintable(_ scalar: Unicode.Scalar) -> Bool {
+    package static func isPrintable(_ scalar: Unicode.Scalar) -> Bool {
         switch scalar.properties.generalCategory {
         case .control, .format, .surrogate, .privateUse, .unassigned, .lineSeparator,
             .paragraphSeparator:
@@ -184,11 +184,11 @@ public enum Strconv {
     }
 
     /// The lower-case digit of a nibble.
-    static func hexadecimal(_ nibble: UInt8) -> UInt8 {
+    package static func hexadecimal(_ nibble: UInt8) -> UInt8 {
         nibble < 10 ? 48 + nibble : 87 + nibble
     }
 
-    static func hexadecimalDigit(_ byte: UInt8) -> UInt8? {
+    package static func hexadecimalDigit(_ byte: UInt8) -> UInt8? {
         switch byte {
         case UInt8(ascii: "0")...UInt8(ascii: "9"): byte - 48
         case UInt8(ascii: "a")...UInt8(ascii: "f"): byte - 87

@@ -40,8 +40,15 @@ public struct JSONMember: Equatable, Sendable {
 }
 
 extension JSONValue {
+    /// The last member of this name; nil also if it is null.
+    package func value(of name: String) -> JSONValue? {
+        guard case .object(let members) = self else { return nil }
+        let value = members.last { $0.name == name }?.value
+        return value == JSONValue.null ? nil : value
+    }
+
     /// Whether it equals an absent value: Go's zero values, and lists and objects of them.
-    var isUnset: Bool {
+    package var isUnset: Bool {
         switch self {
         case .null: true
         case .bool(let flag): !flag

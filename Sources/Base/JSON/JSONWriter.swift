@@ -1,5 +1,5 @@
 public import Bytes
-public import GoFormats
+import GoFormats
 
 /// Writes JSON as Go's encoding/json: no spaces, `<`, `>` and `&` escaped. Members are in the order
 /// of the calls; commas are added automatically.
@@ -153,5 +153,33 @@ public struct JSONWriter: Sendable {
         guard offset + 2 < text.byteCount, text[byte: offset] == 0xe2 else { return false }
         let last = text[byte: offset + 2]
         return text[byte: offset + 1] == 0x80 && (last == 0xa8 || last == 0xa9)
+    }
+}
+
+extension JSONWriter {
+    public mutating func member(_ name: String, _ value: ByteString) {
+        self.name(name)
+        string(value)
+    }
+
+    public mutating func member(_ name: String, _ value: Bool) {
+        self.name(name)
+        bool(value)
+    }
+
+    public mutating func member(_ name: String, _ value: UInt64) {
+        self.name(name)
+        integer(value)
+    }
+
+    public mutating func member(_ name: String, _ value: Int) {
+        self.name(name)
+        integer(value)
+    }
+
+    public mutating func texts(_ values: [ByteString]) {
+        beginArray()
+        for value in values { string(value) }
+        endArray()
     }
 }

@@ -1,5 +1,6 @@
 import Bytes
 import ConsulProtocol
+import GoFormats
 import LogCommands
 import Logging
 import Membership

@@ -1,3 +1,4 @@
+import ConsulProtocol
 import LogCommands
 import Membership
 import PeerProtocol

@@ -1,8 +1,9 @@
 package import Bytes
 package import ConsulProtocol
 package import Filters
-package import GoFormats
-package import JSON
+import GoFormats
+import HTTP
+import JSON
 package import LogCommands
 
 /// A valid request. No store has been asked yet.

@@ -1,6 +1,7 @@
 package import Bytes
 package import ConsulProtocol
-package import GoFormats
+import GoFormats
+import HTTP
 package import LogCommands
 
 /// What an allowed call leads to.

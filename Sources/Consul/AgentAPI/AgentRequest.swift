@@ -1,6 +1,6 @@
 package import Bytes
-package import ConsulProtocol
-package import GoFormats
+import ConsulProtocol
+import GoFormats
 package import HTTP
 import LogCommands
 

@@ -1,6 +1,7 @@
 import Bytes
 import ConsulConfiguration
 import ConsulProtocol
+import GoFormats
 import HealthChecks
 import Logging
 import NIOCore

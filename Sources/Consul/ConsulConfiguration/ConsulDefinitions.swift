@@ -1,8 +1,8 @@
 import Bytes
 package import ConsulProtocol
-package import GoFormats
+import GoFormats
 import HCL
-package import JSON
+import JSON
 package import LogCommands
 
 /// The services, checks and watches that configuration files define.

@@ -1,6 +1,6 @@
 import Bytes
 package import ConsulProtocol
-package import GoFormats
+import GoFormats
 import HCL
 
 /// An element of `watches`: a blocking query, and what is run with each new result.

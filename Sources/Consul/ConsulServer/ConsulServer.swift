@@ -3,7 +3,7 @@ package import Audit
 import Bytes
 package import ConsulProtocol
 package import Discovery
-package import GoFormats
+import GoFormats
 package import LogCommands
 package import LoginRules
 package import MetricTypes

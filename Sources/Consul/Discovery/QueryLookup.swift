@@ -1,7 +1,7 @@
 package import Bytes
 package import ConsulACL
 package import ConsulProtocol
-package import GoFormats
+import GoFormats
 package import LogCommands
 package import StateMachine
 

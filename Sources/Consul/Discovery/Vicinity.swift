@@ -1,5 +1,6 @@
 package import Bytes
 import ConsulACL
+import ConsulProtocol
 package import DNSProtocol
 package import StateMachine
 

@@ -1,4 +1,4 @@
-public import GoFormats
+package import GoFormats
 
 /// A regular expression. All ways through the pattern are followed at once, as in Go's RE2, so a
 /// match takes at most pattern steps times characters.

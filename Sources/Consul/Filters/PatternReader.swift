@@ -1,4 +1,4 @@
-public import GoFormats
+import GoFormats
 
 /// Parses a regular expression, with the errors of Go's regexp/syntax (Go 1.14, Perl's flags).
 struct PatternReader {

@@ -1,5 +1,6 @@
 import Bytes
 package import ConsulProtocol
+import GoFormats
 import LogCommands
 package import NIOCore
 import Platform

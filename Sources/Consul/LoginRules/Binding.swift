@@ -1,6 +1,6 @@
 package import Bytes
 import ConsulACL
-package import ConsulProtocol
+import ConsulProtocol
 package import GoFormats
 package import LogCommands
 

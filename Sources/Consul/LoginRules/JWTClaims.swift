@@ -1,6 +1,6 @@
 import Bytes
 package import GoFormats
-package import JSON
+import JSON
 
 /// The claims of a JWT whose signature is valid.
 package struct JWTClaims {

@@ -35,7 +35,6 @@ package struct LoginIdentity: Sendable {
     /// An empty selector takes everybody.
     func isSelected(by selector: ByteString) throws(DecodeError) -> Bool {
         if selector.bytes.isEmpty { return true }
-        let limits = ConsulLimits()
         let filter: Filter
         do throws(DecodeError) {
             filter = try Filter(selector.text, schema: schema)

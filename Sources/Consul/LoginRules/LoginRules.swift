@@ -1,6 +1,6 @@
 package import Bytes
 package import GoFormats
-package import JSON
+import JSON
 package import LogCommands
 
 /// What decides a login: the settings of auth methods, the claims of JWTs, the responses of

@@ -1,6 +1,6 @@
 package import Bytes
 package import GoFormats
-package import JSON
+import JSON
 package import LogCommands
 
 /// The `Config` of an auth method.

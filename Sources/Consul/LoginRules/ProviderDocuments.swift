@@ -1,6 +1,6 @@
 package import Bytes
 package import GoFormats
-package import JSON
+import JSON
 
 /// A public key of a key set (RFC 7517). Its numbers are base64url.
 package struct WebKey: Sendable {

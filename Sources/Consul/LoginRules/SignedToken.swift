@@ -1,6 +1,6 @@
 package import Bytes
 package import GoFormats
-package import JSON
+import JSON
 
 /// A JWT in the compact form of RFC 7515, whose signature has not been checked.
 ///

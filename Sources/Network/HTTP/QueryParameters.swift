@@ -1,5 +1,5 @@
 import Bytes
-public import GoFormats
+import GoFormats
 
 /// The parameters of a request in their order, parsed as by `url.ParseQuery` of Go 1.15.
 public struct QueryParameters: Equatable, Sendable {

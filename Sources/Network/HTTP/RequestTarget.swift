@@ -1,5 +1,5 @@
 import Bytes
-public import GoFormats
+import GoFormats
 
 /// The target of a request line, split and cleaned as by Go's server and ServeMux.
 public enum RequestTarget: Equatable, Sendable {

@@ -1,5 +1,5 @@
 public import Bytes
-public import GoFormats
+import GoFormats
 
 /// Headers that describe the state that a read was served from.
 public struct ResponseMetadata: Equatable, Sendable {

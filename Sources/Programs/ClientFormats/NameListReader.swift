@@ -1,6 +1,6 @@
 package import Bytes
 package import GoFormats
-package import JSON
+import JSON
 
 /// Reads a JSON array of strings in pieces, as the response to `?keys`.
 package struct NameListReader {

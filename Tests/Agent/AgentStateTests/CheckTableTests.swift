@@ -1,4 +1,5 @@
 import Bytes
+import ConsulProtocol
 import LogCommands
 import SeededRandom
 import Testing

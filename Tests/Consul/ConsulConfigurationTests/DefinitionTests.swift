@@ -1,4 +1,6 @@
 import Bytes
+import ConsulProtocol
+import GoFormats
 import HCL
 import LogCommands
 import Testing

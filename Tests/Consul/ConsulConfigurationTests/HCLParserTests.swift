@@ -1,5 +1,6 @@
 import Bytes
 import HCL
+import JSON
 import Testing
 
 @testable import ConsulConfiguration

@@ -1,3 +1,4 @@
+import ConsulProtocol
 import Foundation
 import NIOCore
 import NIOEmbedded

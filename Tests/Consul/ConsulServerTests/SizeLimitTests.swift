@@ -1,3 +1,4 @@
+import ConsulProtocol
 import ConsulServer
 import Foundation
 import Testing

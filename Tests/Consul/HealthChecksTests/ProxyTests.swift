@@ -1,4 +1,5 @@
 import Bytes
+import ConsulProtocol
 import Testing
 import X509
 

@@ -1,4 +1,5 @@
 import Bytes
+import ConsulProtocol
 import Foundation
 import GoFormats
 import HealthChecks

@@ -1,4 +1,5 @@
 import Bytes
+import ConsulProtocol
 import Crypto
 import HealthChecks
 import LogCommands

@@ -1,4 +1,5 @@
 import Bytes
+import ConsulProtocol
 import Foundation
 import Logging
 import Settings

@@ -1,4 +1,5 @@
 package import Bytes
+import ConsulProtocol
 import LogCommands
 
 /// The checks of this machine by their IDs, with indexes by which the work for one check does not

@@ -1,4 +1,5 @@
 import Bytes
+import ConsulProtocol
 import LogCommands
 
 /// Results of checks, and what follows from the time alone.

@@ -1,4 +1,5 @@
 import Bytes
+import ConsulProtocol
 import JSON
 
 /// IDs that the agent has put into the catalog and that no file of their own stands for: those of

@@ -2,6 +2,7 @@ import AgentAPI
 import AgentState
 import Bytes
 import GoFormats
+import JSON
 import LogCommands
 import Logging
 import NIOCore

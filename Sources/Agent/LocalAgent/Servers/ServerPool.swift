@@ -2,6 +2,7 @@ import AgentState
 import Bytes
 import ConsulProtocol
 import GoFormats
+import HTTP
 import Logging
 import NIOCore
 import TransportSecurity

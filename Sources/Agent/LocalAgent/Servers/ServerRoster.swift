@@ -1,5 +1,6 @@
 import AgentState
 import Bytes
+import ConsulProtocol
 import JSON
 
 /// The members of a cluster, as a server lists them at /v1/roost/agents/servers.

@@ -1,3 +1,4 @@
+import HTTP
 import Multiplexing
 import NIOCore
 import NIOHPACK

@@ -1,5 +1,6 @@
 import Bytes
 import ConsulProtocol
+import HTTP
 import NIOCore
 
 /// A client's request for /v1/roost/changes or /v1/roost/history. It goes to a server that has the

@@ -1,3 +1,4 @@
+import HTTP
 import NIOCore
 
 /// Serves reads with `?cached`. `CacheEntry` decides; this sends the requests and keeps the bounds.

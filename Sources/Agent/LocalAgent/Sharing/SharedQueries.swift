@@ -1,3 +1,4 @@
+import HTTP
 import NIOCore
 
 /// The clients of equal blocking queries, and which of them a response is for.

@@ -1,6 +1,7 @@
 package import Bytes
-package import Filters
-package import GoFormats
+import ConsulProtocol
+import Filters
+import GoFormats
 package import JSON
 package import LogCommands
 

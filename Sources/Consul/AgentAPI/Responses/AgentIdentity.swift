@@ -1,6 +1,6 @@
 import Bytes
 package import ConsulProtocol
-package import JSON
+import JSON
 package import LogCommands
 
 /// What /v1/agent/self says of a server or an agent.

@@ -2,7 +2,7 @@ package import Bytes
 import ConsulACL
 package import ConsulProtocol
 package import Filters
-package import JSON
+import JSON
 
 /// A server or an agent, as Serf describes it.
 package struct AgentMember {

@@ -1,4 +1,5 @@
 import Bytes
+import ConsulProtocol
 import JSON
 
 /// What /v1/agent/host says of the machine, under gopsutil's names, as Consul does.

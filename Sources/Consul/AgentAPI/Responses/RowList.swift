@@ -2,6 +2,8 @@ import Bytes
 import ConsulACL
 import ConsulProtocol
 import Filters
+import GoFormats
+import HTTP
 import JSON
 import LogCommands
 

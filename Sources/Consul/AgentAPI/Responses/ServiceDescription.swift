@@ -1,4 +1,6 @@
 package import Bytes
+import ConsulProtocol
+import HTTP
 import JSON
 package import LogCommands
 

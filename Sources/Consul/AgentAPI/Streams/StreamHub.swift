@@ -1,5 +1,5 @@
 package import HTTP
-package import JSON
+import JSON
 import Synchronization
 
 /// A response that lasts until its client leaves.

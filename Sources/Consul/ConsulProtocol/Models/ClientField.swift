@@ -1,3 +1,4 @@
+import HTTP
 package import LogCommands
 
 /// How an agent tells a server whose request it passes on: a second field after the `ClusterTag`.

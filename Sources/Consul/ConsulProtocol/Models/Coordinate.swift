@@ -1,6 +1,6 @@
 package import Bytes
-public import GoFormats
-public import JSON
+package import GoFormats
+package import JSON
 
 /// A node's place in Serf's model of a network: a point, and a height above it. Distances are
 /// round trips in seconds.

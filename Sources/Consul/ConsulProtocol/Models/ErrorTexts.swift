@@ -1,6 +1,6 @@
 public import Bytes
 public import ConsulACL
-public import GoFormats
+import GoFormats
 public import LogCommands
 
 /// Errors of the state in Consul's words.

@@ -1,6 +1,6 @@
 import Bytes
-public import GoFormats
-public import JSON
+import GoFormats
+import JSON
 import LogCommands
 
 /// Decodes fields of Go structs from parsed JSON, with the errors of Go's decoder.

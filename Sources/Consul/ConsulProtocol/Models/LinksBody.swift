@@ -1,7 +1,7 @@
 import Bytes
 import ConsulACL
 public import GoFormats
-public import JSON
+import JSON
 public import LogCommands
 
 /// The policies and identities in the body of a token or role.

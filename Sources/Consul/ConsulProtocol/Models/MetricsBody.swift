@@ -1,5 +1,5 @@
-public import HTTP
-public import JSON
+import HTTP
+import JSON
 package import MetricTypes
 
 /// /v1/agent/metrics as go-metrics writes it: current gauges, and the counters and samples of one

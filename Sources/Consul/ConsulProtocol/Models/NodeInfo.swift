@@ -1,6 +1,6 @@
 import Bytes
-public import Filters
-public import JSON
+package import Filters
+package import JSON
 package import LogCommands
 
 extension JSONWriter {
@@ -36,13 +36,4 @@ extension Schemas {
         "Meta": .map(.text), "Services": .list(service), "Checks": .list(check),
         "Partition": .text, "PeerName": .text,
     ])
-}
-
-extension JSONValue {
-    /// The last member of this name; nil also if it is null.
-    package func value(of name: String) -> JSONValue? {
-        guard case .object(let members) = self else { return nil }
-        let value = members.last { $0.name == name }?.value
-        return value == JSONValue.null ? nil : value
-    }
 }

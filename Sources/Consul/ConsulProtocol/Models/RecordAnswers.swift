@@ -1,37 +1,11 @@
 public import Bytes
-public import GoFormats
+import GoFormats
 public import HTTP
 public import JSON
 public import LogCommands
 
 /// Records as JSON, with the names and the order of Go's structs (agent/structs, api).
 extension JSONWriter {
-    public mutating func member(_ name: String, _ value: ByteString) {
-        self.name(name)
-        string(value)
-    }
-
-    public mutating func member(_ name: String, _ value: Bool) {
-        self.name(name)
-        bool(value)
-    }
-
-    public mutating func member(_ name: String, _ value: UInt64) {
-        self.name(name)
-        integer(value)
-    }
-
-    public mutating func member(_ name: String, _ value: Int) {
-        self.name(name)
-        integer(value)
-    }
-
-    public mutating func texts(_ values: [ByteString]) {
-        beginArray()
-        for value in values { string(value) }
-        endArray()
-    }
-
     /// `structs.QueryMeta`: the headers' values, which some bodies have too.
     public mutating func members(of metadata: ResponseMetadata, isFiltered: Bool = false) {
         let contact = GoDuration(milliseconds: Int64(clamping: metadata.lastContactMilliseconds))

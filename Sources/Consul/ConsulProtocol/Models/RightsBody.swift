@@ -1,7 +1,7 @@
 import Bytes
 import ConsulACL
 public import GoFormats
-public import JSON
+import JSON
 public import LogCommands
 
 /// The response of /v1/internal/acl/rights, from which an agent decides its own routes.

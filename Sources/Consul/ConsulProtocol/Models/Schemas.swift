@@ -1,4 +1,4 @@
-public import Filters
+package import Filters
 
 /// Fields that a filter may use, as named in the responses. Those that Roost never sets (such as
 /// `PeerName`) can be named too, and are empty.

@@ -1,5 +1,5 @@
 import Bytes
-public import JSON
+import JSON
 
 /// The event that ends a stream of /v1/roost/changes, as servers and agents write it.
 public enum ServerEvent {

@@ -1,6 +1,6 @@
 package import Bytes
-public import GoFormats
-public import JSON
+package import GoFormats
+package import JSON
 package import LogCommands
 
 /// A config entry. Nothing here acts on one: it is stored for the tools that write and read it.

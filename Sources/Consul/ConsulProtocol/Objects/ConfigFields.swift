@@ -1,6 +1,6 @@
 import Bytes
-public import GoFormats
-public import JSON
+import GoFormats
+import JSON
 
 /// Gives the fields of a config entry the names and types that Consul responds with.
 ///

@@ -1,7 +1,7 @@
 import Bytes
-public import Filters
-public import HTTP
-public import JSON
+import Filters
+import HTTP
+import JSON
 
 /// The fields of config entries up to Consul 1.22.
 enum ConfigSchema {

@@ -1,6 +1,6 @@
 package import Bytes
-public import GoFormats
-public import JSON
+package import GoFormats
+package import JSON
 package import LogCommands
 
 /// A stored query for the healthy instances of a service (`structs.PreparedQuery`).

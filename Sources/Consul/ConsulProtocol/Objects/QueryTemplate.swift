@@ -1,6 +1,6 @@
 package import Bytes
-public import Filters
-public import GoFormats
+import Filters
+package import GoFormats
 import LogCommands
 
 extension PreparedQuery {

@@ -1,4 +1,4 @@
-public import GoFormats
+import GoFormats
 
 /// `X-Roost-Znode-Auth`: `digest BASE64(USER:PASSWORD)`, repeated or with commas.
 package enum ZnodeAuthHeader {

@@ -1,6 +1,7 @@
 import AgentAPI
 import Bytes
 import ConsulProtocol
+import HTTP
 import LogCommands
 import Logging
 import Replica

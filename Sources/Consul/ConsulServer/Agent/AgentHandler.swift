@@ -1,6 +1,8 @@
 import AgentAPI
 import Bytes
 import ConsulACL
+import ConsulProtocol
+import HTTP
 import LogCommands
 import NIOCore
 import Replica

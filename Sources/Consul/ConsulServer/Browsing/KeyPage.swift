@@ -1,5 +1,7 @@
 import Bytes
 import ConsulACL
+import ConsulProtocol
+import HTTP
 import JSON
 import StateMachine
 

@@ -1,4 +1,5 @@
 import Bytes
+import ConsulProtocol
 import JSON
 
 /// A lock, as its keys or znodes show it. No server grants one: clients follow a recipe.

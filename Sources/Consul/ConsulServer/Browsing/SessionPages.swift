@@ -1,6 +1,8 @@
 import Bytes
 import ConsulACL
 import ConsulProtocol
+import HTTP
+import JSON
 import LogCommands
 import StateMachine
 

@@ -1,5 +1,6 @@
 import Bytes
 import ConsulAudit
+import HTTP
 import LogCommands
 import ZnodeAccess
 

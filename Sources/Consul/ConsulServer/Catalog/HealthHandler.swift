@@ -1,5 +1,6 @@
 import ConsulProtocol
 import GoFormats
+import HTTP
 
 /// /v1/health/
 enum HealthHandler {

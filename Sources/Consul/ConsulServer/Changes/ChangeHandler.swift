@@ -1,5 +1,6 @@
 import Bytes
 import ChangeRecords
+import ConsulProtocol
 import HTTP
 import HistoryStore
 import Replica

@@ -3,6 +3,7 @@ import ConsulACL
 import ConsulProtocol
 import Filters
 import GoFormats
+import HTTP
 import LogCommands
 import Replica
 import StateMachine

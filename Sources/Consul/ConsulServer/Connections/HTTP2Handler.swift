@@ -1,3 +1,4 @@
+import ConsulProtocol
 import DequeModule
 import HTTP
 import Multiplexing

@@ -1,3 +1,4 @@
+import ConsulProtocol
 import HTTP
 import NIOCore
 

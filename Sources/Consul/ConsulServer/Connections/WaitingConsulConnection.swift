@@ -1,5 +1,6 @@
 import Bytes
 import ClusterOverview
+import ConsulProtocol
 import HTTP
 import LogCommands
 package import NIOCore

@@ -1,6 +1,7 @@
 import AgentAPI
 import Bytes
 import ConsulACL
+import HTTP
 import LogCommands
 import StateMachine
 import Synchronization

@@ -1,5 +1,6 @@
 import Bytes
 import ConsulACL
+import ConsulProtocol
 import HTTP
 import JSON
 import LogCommands

@@ -1,4 +1,5 @@
 import Bytes
+import ConsulProtocol
 import GoFormats
 import JSON
 import LogCommands

@@ -2,6 +2,7 @@ import AgentAPI
 import Bytes
 import ConsulACL
 import GoFormats
+import HTTP
 import LogCommands
 import Replica
 import StateMachine

@@ -2,6 +2,7 @@ import Bytes
 import ConsulACL
 import ConsulProtocol
 import Filters
+import HTTP
 import Replica
 import StateMachine
 

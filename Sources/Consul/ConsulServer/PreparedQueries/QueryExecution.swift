@@ -4,6 +4,7 @@ import ConsulProtocol
 import DNSProtocol
 import Discovery
 import GoFormats
+import HTTP
 import JSON
 import LogCommands
 import Replica

@@ -1,4 +1,6 @@
 import Bytes
+import ConsulProtocol
+import HTTP
 import NIOCore
 import Replica
 import StateMachine

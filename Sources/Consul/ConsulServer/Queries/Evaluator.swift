@@ -1,6 +1,7 @@
 import Bytes
 import ConsulProtocol
 import Filters
+import HTTP
 import JSON
 import NIOCore
 import Replica

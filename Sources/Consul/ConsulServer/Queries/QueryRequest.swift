@@ -3,6 +3,7 @@ import ConsulProtocol
 import Discovery
 import Filters
 import GoFormats
+import HTTP
 
 /// A decoded read: what it asks of the state, and how fresh the result must be.
 struct QueryRequest {

@@ -3,6 +3,7 @@ import ConsulACL
 import ConsulProtocol
 import DNSProtocol
 import Discovery
+import HTTP
 import LogCommands
 import StateMachine
 import Watches

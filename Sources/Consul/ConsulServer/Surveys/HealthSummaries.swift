@@ -1,4 +1,5 @@
 import Bytes
+import ConsulProtocol
 import JSON
 import LogCommands
 import StateMachine

@@ -1,5 +1,6 @@
 import Bytes
 import ConsulACL
+import ConsulProtocol
 import Crypto
 import HTTP
 import JSON

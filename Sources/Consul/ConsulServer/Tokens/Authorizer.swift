@@ -1,5 +1,6 @@
 import Bytes
 import ConsulACL
+import HTTP
 import LogCommands
 import Replica
 import StateMachine

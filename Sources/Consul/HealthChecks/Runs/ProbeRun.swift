@@ -1,4 +1,5 @@
 import Bytes
+import GoFormats
 import LogCommands
 import NIOCore
 

@@ -1,5 +1,5 @@
 package import ConsulProtocol
-package import GoFormats
+import GoFormats
 package import HTTP
 package import Listeners
 import Settings

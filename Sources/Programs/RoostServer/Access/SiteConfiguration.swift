@@ -1,5 +1,6 @@
 import ConsulServer
 import Foundation
+import HTTP
 import Settings
 package import WebConsole
 

@@ -1,6 +1,7 @@
 import Audit
 import Bytes
 import ConsulConfiguration
+import ConsulProtocol
 import ConsulServer
 import DNSServer
 import Discovery

@@ -1,3 +1,4 @@
+import ConsulProtocol
 import ConsulServer
 import JSON
 import Logging

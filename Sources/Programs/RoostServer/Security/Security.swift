@@ -1,3 +1,4 @@
+import HTTP
 import KeyRotation
 import Logging
 import NIOCore

@@ -2,6 +2,7 @@ import AgentState
 import Bytes
 import ConsulConfiguration
 import Foundation
+import HTTP
 import LocalAgent
 import LogCommands
 import RoostServer
