@@ -309,8 +309,6 @@ let libraries: [(repository: String, version: Version, modules: String)] = [
     ("apple/swift-nio-ssl", "2.37.6", "NIOSSL"),
     // The HTTP client of `roost`'s own commands, and of logins.
     ("swift-server/async-http-client", "1.37.0", "AsyncHTTPClient"),
-    // Services that stop in the opposite order of their start, when one of them is told to.
-    ("swift-server/swift-service-lifecycle", "2.13.0", "ServiceLifecycle"),
     // Public keys and signatures of the JWTs that clients log in with.
     ("vapor/jwt-kit", "5.7.1", "JWTKit"),
 ]

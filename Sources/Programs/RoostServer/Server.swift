@@ -7,7 +7,6 @@ import MembershipDriver
 import Raft
 import RequestTracing
 package import ServerMetrics
-import ServiceLifecycle
 package import Tracing
 import WebConsole
 
@@ -108,7 +107,7 @@ package struct Server: Sendable {
         signals.begin()
         reportServing(as: engine.nodeName, on: frontEnds.addresses)
         let services = self.services(engine, frontEnds, shared, configuration, definitions.stream)
-        try await run(services, until: signals)
+        try await ServiceGroup(services).run { await signals.wait() }
         // Connections have unowned references to their loops.
         withExtendedLifetime(frontEnds) {}
         logger.notice("stopped")
@@ -140,19 +139,6 @@ package struct Server: Sendable {
         return services
     }
 
-    private func run(_ services: [any Service], until signals: StopSignals) async throws {
-        let stop = ServiceGroupConfiguration.ServiceConfiguration(
-            service: signals,
-            successTerminationBehavior: .gracefullyShutdownGroup
-        )
-        let group = ServiceGroup(
-            configuration: ServiceGroupConfiguration(
-                services: services.map { .init(service: $0) } + [stop],
-                logger: logger
-            )
-        )
-        try await group.run()
-    }
 
     private func resolvingRecursors() async -> ServerConfiguration {
         var configuration = configuration

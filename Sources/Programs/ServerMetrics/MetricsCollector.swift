@@ -1,10 +1,10 @@
+package import Daemon
 package import AgentAPI
 package import ConsulServer
 package import Logging
 package import MetricTypes
 import Platform
 package import Replica
-import ServiceLifecycle
 
 /// Collects all parts' metrics and formats them as Prometheus text or Consul's JSON.
 ///
@@ -44,8 +44,8 @@ package actor MetricsCollector: Service {
     /// Passes each complete interval on, to its streams and its telemetry.
     package func publish(to process: ProcessParts) { self.process = process }
 
-    package func run() async throws {
-        await cancelWhenGracefulShutdown { await self.completeIntervals() }
+    package func run(until shutdown: Shutdown) async throws {
+        await shutdown.cancelling { await self.completeIntervals() }
     }
 
     private func completeIntervals() async {

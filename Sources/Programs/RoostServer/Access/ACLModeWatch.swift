@@ -1,3 +1,4 @@
+import Daemon
 import Bytes
 import ClusterOverview
 import ConsulServer
@@ -7,7 +8,6 @@ import MembershipDriver
 import NIOCore
 import Raft
 import Replica
-import ServiceLifecycle
 import StateMachine
 
 /// Asks the other members for their ACL modes. Each server decides by its own, so a difference is
@@ -29,9 +29,9 @@ actor ACLModeWatch: Service {
         self.logger = logger
     }
 
-    func run() async throws {
+    func run(until shutdown: Shutdown) async throws {
         do {
-            try await cancelWhenGracefulShutdown { try await self.keepOn() }
+            try await shutdown.cancelling { try await self.keepOn() }
         } catch is CancellationError {
             return
         }

@@ -1,10 +1,10 @@
+import Daemon
 import Backup
 import Bytes
 import Foundation
 import Logging
 import Platform
 import ServerMetrics
-import ServiceLifecycle
 
 /// Writes backups of this node's state into a directory at an interval, and deletes the oldest. The
 /// newest file's name says when the next one is due, also after a restart.
@@ -32,9 +32,9 @@ struct BackupSchedule: Service {
         metrics = engine.counters.rare
     }
 
-    func run() async throws {
+    func run(until shutdown: Shutdown) async throws {
         do {
-            try await cancelWhenGracefulShutdown { try await keepOn() }
+            try await shutdown.cancelling { try await keepOn() }
         } catch is CancellationError {
             return
         }

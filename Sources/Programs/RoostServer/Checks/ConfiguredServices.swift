@@ -1,3 +1,4 @@
+import Daemon
 import ConfiguredWatches
 import ConsulConfiguration
 import ConsulProtocol
@@ -9,7 +10,6 @@ import MembershipDriver
 import NIOCore
 import NIOPosix
 import Replica
-import ServiceLifecycle
 
 /// Registers the services and checks that Consul's configuration files define, at the start and at
 /// each reload, and deregisters those that they no longer define. Runs their watches too.
@@ -43,11 +43,16 @@ struct ConfiguredServices: Service {
         self.logger = logger
     }
 
-    func run() async throws {
+    func run(until shutdown: Shutdown) async throws {
+        await shutdown.cancelling { await followUpdates() }
+        try await watches.stop()
+    }
+
+    private func followUpdates() async {
         var task: Task<Void, Never>?
         // Not awaited at shutdown: it may wait for a leader that does not respond.
         defer { task?.cancel() }
-        for await update in definitions.cancelOnGracefulShutdown() {
+        for await update in definitions {
             let definitions = update.definitions
             let wanted = FileDefinitions(definitions)
             checks.adopt(wanted)
@@ -61,7 +66,6 @@ struct ConfiguredServices: Service {
             }
             await watches.run(definitions.watches)
         }
-        try await watches.stop()
     }
 
     /// Tries until the catalog has the definitions.

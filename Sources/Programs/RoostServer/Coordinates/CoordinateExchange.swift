@@ -1,10 +1,10 @@
+import Daemon
 import Bytes
 import ConsulProtocol
 import Discovery
 import MembershipDriver
 import Raft
 import Replica
-import ServiceLifecycle
 import Settings
 
 /// Places this server among the older members by its round trips to them, and fetches the
@@ -45,13 +45,13 @@ actor CoordinateExchange: Service {
         }
     }
 
-    func run() async {
+    func run(until shutdown: Shutdown) async {
         guard let interval else {
             // It ends by a cancellation.
-            try? await gracefulShutdown()
+            try? await shutdown.wait()
             return
         }
-        await cancelWhenGracefulShutdown {
+        await shutdown.cancelling {
             while (try? await Task.sleep(for: interval)) != nil { await self.beginRound() }
         }
     }

@@ -11,7 +11,6 @@ import RaftStore
 import Replica
 import RequestTracing
 import ServerMetrics
-import ServiceLifecycle
 import StateMachine
 import Synchronization
 import Tracing

@@ -1,16 +1,16 @@
+import Daemon
 import MembershipDriver
-import ServiceLifecycle
 
-/// The engine under service lifecycle. It stops last, after all listeners.
+/// Runs the background tasks of the engine. It stops last, after all listeners.
 struct EngineService: Service {
     let engine: Engine
 
-    func run() async throws {
+    func run(until shutdown: Shutdown) async throws {
         let tasks = [
             Task { await engine.upkeep.run() }, Task { await engine.becomeVoter() },
             Task { await engine.reportMembersHealth() },
         ]
-        try await gracefulShutdown()
+        try await shutdown.wait()
         // Not awaited: they may wait for a leader that does not respond.
         for task in tasks { task.cancel() }
         try await engine.stop()
@@ -22,8 +22,8 @@ struct TransferOnShutdown: Service {
     let admin: ClusterAdmin
     let nodeStatus: NodeStatusService
 
-    func run() async throws {
-        try await gracefulShutdown()
+    func run(until shutdown: Shutdown) async throws {
+        try await shutdown.wait()
         nodeStatus.leave()
         await admin.transferBeforeShutdown()
     }

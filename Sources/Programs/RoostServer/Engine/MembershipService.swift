@@ -1,7 +1,7 @@
+import Daemon
 import Glibc
 import Logging
 import MembershipDriver
-import ServiceLifecycle
 import Synchronization
 
 /// Runs autopilot and this member's description, and stops the process when it has left.
@@ -27,12 +27,12 @@ struct MembershipService: Service {
         )
     }
 
-    func run() async throws {
+    func run(until shutdown: Shutdown) async throws {
         let tasks = [
             Task { await admin.runAutopilot() }, Task { await describer.run() },
             Task { for await _ in admin.departures { kill(getpid(), SIGTERM) } },
         ]
-        try await gracefulShutdown()
+        try await shutdown.wait()
         // Not awaited: they may wait for a leader that does not respond.
         for task in tasks { task.cancel() }
     }

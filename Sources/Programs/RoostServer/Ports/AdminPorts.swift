@@ -1,9 +1,9 @@
+import Daemon
 import Foundation
 import Logging
 import Platform
 import RaftStore
 import ServerMetrics
-import ServiceLifecycle
 import Settings
 import Synchronization
 import TransportSecurity
@@ -123,8 +123,8 @@ final class AdminPorts: Service {
     }
 
     /// Until shutdown, which comes before the clients' event loops end.
-    func run() async throws {
-        try await gracefulShutdown()
+    func run(until shutdown: Shutdown) async throws {
+        try await shutdown.wait()
         for listener in listeners { try await listener.close() }
         sources.value.withLock { $0 = AdminSources() }
     }

@@ -1,9 +1,9 @@
+import Daemon
 import Glibc
 import Listeners
 import Logging
 import NIOCore
 import NIOPosix
-import ServiceLifecycle
 import TransportSecurity
 
 /// Drains the connections of one protocol at shutdown.
@@ -186,8 +186,8 @@ struct Listener: Service {
     }
 
     /// Accepts connections until shutdown, then drains those that are open.
-    func run() async throws {
-        try await gracefulShutdown()
+    func run(until shutdown: Shutdown) async throws {
+        try await shutdown.wait()
         try await close()
         try await drainer.drain()
     }

@@ -4,15 +4,12 @@ import Glibc
 import Logging
 import Platform
 import RaftStore
-import ServiceLifecycle
 import Synchronization
 
 /// Handles SIGINT, SIGTERM and SIGHUP from startup until the process ends. Before the node serves,
 /// SIGINT and SIGTERM end the process at once; afterwards they start an orderly shutdown, and
 /// repeated ones have no effect. SIGHUP is passed on as `hangups`.
-///
-/// `ServiceGroup` handles signals only while it runs, which is too late.
-struct StopSignals: Service {
+struct StopSignals: Sendable {
     private enum Phase {
         case starting
         case serving
@@ -60,7 +57,7 @@ struct StopSignals: Service {
     func begin() { state.phase.withLock { $0 = .serving } }
 
     /// Returns at SIGINT or SIGTERM.
-    func run() async {
-        for await _ in stops.cancelOnGracefulShutdown() { return }
+    func wait() async {
+        for await _ in stops { return }
     }
 }

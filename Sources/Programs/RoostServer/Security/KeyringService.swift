@@ -1,3 +1,4 @@
+import Daemon
 import ConsulServer
 import GoFormats
 import KeyRotation
@@ -6,7 +7,6 @@ import MembershipDriver
 import Platform
 import Raft
 import Replica
-import ServiceLifecycle
 import Settings
 import Synchronization
 import TransportSecurity
@@ -84,8 +84,8 @@ final class KeyringService: Service, Sendable {
         }
     }
 
-    func run() async {
-        await cancelWhenGracefulShutdown {
+    func run(until shutdown: Shutdown) async {
+        await shutdown.cancelling {
             while await Self.pause(KeyringLimits.sweepMilliseconds) {
                 self.state.withLock { $0.relay.sweep(now: bootMilliseconds()) }
                 self.answerPolls()
