@@ -12,21 +12,34 @@ struct ConfiguredEntries {
 
     /// Tries until it is done, which takes a leader and level 4, or is cancelled.
     func store(_ entries: [StoredObject]) async {
-        var missing = entries[...]
-        while let entry = missing.first, !Task.isCancelled {
-            let command = ObjectCommand.set(entry, if: .index(0)).encode(CommandHeader())
-            guard status.current.level >= .four, let outcome = try? await replica.apply(command)
-            else {
+        for entry in entries {
+            var reported: String?
+            while !Task.isCancelled, let reason = await attempt(entry) {
+                if reason != reported, !Task.isCancelled {
+                    logger.info(
+                        "a config entry of the configuration is not stored yet",
+                        metadata: ["entry": "\(entry.name)", "reason": "\(reason)"]
+                    )
+                }
+                reported = reason
                 // A cancellation ends the pause early.
                 try? await Task.sleep(for: .milliseconds(ServerLimits.registerRetryMilliseconds))
-                continue
             }
-            missing = missing.dropFirst()
-            guard case .consul(.object(.refused(let reason))) = outcome else { continue }
-            logger.error(
-                "failed to store a config entry of the configuration",
-                metadata: ["entry": "\(entry.name)", "error": "\(reason)"]
-            )
         }
+    }
+
+    /// - Returns: why it must be tried again; nil if the cluster has decided.
+    private func attempt(_ entry: StoredObject) async -> String? {
+        guard status.current.level >= .four else { return "the cluster is below level 4" }
+        let command = ObjectCommand.set(entry, if: .index(0)).encode(CommandHeader())
+        do {
+            if case .consul(.object(.refused(let reason))) = try await replica.apply(command) {
+                logger.error(
+                    "failed to store a config entry of the configuration",
+                    metadata: ["entry": "\(entry.name)", "error": "\(reason)"]
+                )
+            }
+            return nil
+        } catch { return "\(error)" }
     }
 }
