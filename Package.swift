@@ -24,6 +24,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "GoFormatsTests": "HTTP",
         "JSONTests": "",
         "MetricTypesTests": "",
+        "PlatformTests": "",
     ],
     "Consensus": [
         "LMDB": "Bytes CLMDB",
@@ -36,7 +37,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
     "State": [
         "ChangeRecords": "Bytes LogCommands",
         "ConsulACL": "Bytes",
-        "HistoryStore": "Bytes ChangeRecords Platform",
+        "HistoryStore": "Bytes ChangeRecords Platform Settings",
         "LogCommands": "Bytes ConsulACL Crypto",
         "StateMachine": "Bytes ChangeRecords ConsulACL Crypto DNSProtocol LMDB LogCommands",
         "Watches": "Bytes LogCommands",
@@ -61,7 +62,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
     "Cluster": [
         "ClusterOverview": "Bytes JSON",
         "KeyRotation": "JSON Logging Platform TransportSecurity",
-        "Membership": "Bytes LogCommands PeerProtocol Raft StateMachine",
+        "Membership": "Bytes LogCommands PeerProtocol Raft Settings StateMachine",
         "MembershipDriver": """
         Bytes ConsulProtocol GoFormats HTTP HistoryStore JSON LogCommands Logging Membership NIOCore
         PeerProtocol PeerTransport Platform Raft RaftStore Replica StateMachine Watches
@@ -73,7 +74,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         """,
         "Replica": """
         Bytes DequeModule HeapModule HistoryStore LMDB LogCommands MetricTypes Raft RaftStore
-        StateMachine Watches
+        Settings StateMachine Watches
         """,
         "RequestTracing": "Bytes JSON Logging MetricTypes Platform Replica Tracing",
         "VirtualReplica": """
@@ -90,7 +91,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
     ],
     "ZooKeeper": [
         "GSSAPI": "CGSSAPI ZooKeeperAuth",
-        "ZnodeAccess": "Bytes Crypto LogCommands ZooKeeperAuth ZooKeeperProtocol",
+        "ZnodeAccess": "Bytes Crypto LogCommands Settings ZooKeeperAuth ZooKeeperProtocol",
         "ZooKeeperAdmin": """
         Bytes LogCommands MetricTypes NIOCore NIOHTTP1 StateMachine ZnodeAccess ZooKeeperProtocol
         """,
@@ -98,8 +99,8 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "ZooKeeperConfiguration": "Bytes HCL LogCommands Settings ZooKeeperAuth",
         "ZooKeeperProtocol": "Bytes LogCommands MetricTypes",
         "ZooKeeperServer": """
-        Audit Bytes DequeModule LMDB LogCommands Logging MetricTypes NIOCore Raft Replica
-        StateMachine Watches ZnodeAccess ZooKeeperProtocol
+        Audit Bytes DequeModule GSSAPI LMDB LogCommands Logging MetricTypes NIOCore Platform Raft
+        Replica Settings StateMachine Watches ZnodeAccess ZooKeeperAuth ZooKeeperProtocol
         """,
         "ZooKeeperAuthTests": "GSSAPI",
         "ZooKeeperConfigurationTests": "",
@@ -118,17 +119,19 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "ConsulConfiguration": """
         Bytes ConsulProtocol DNSProtocol Filters GoFormats HCL JSON LogCommands Platform Settings
         """,
-        "ConsulProtocol": "Bytes ConsulACL Filters GoFormats HTTP JSON LogCommands MetricTypes",
+        "ConsulProtocol": """
+        Bytes ConsulACL Filters GoFormats HTTP JSON LogCommands MetricTypes Settings
+        """,
         "ConsulServer": """
         AgentAPI Audit Bytes ChangeRecords ClusterOverview ConsulACL ConsulAudit ConsulProtocol
         Crypto DNSProtocol DequeModule Discovery Filters GoFormats HTTP HistoryStore JSON
         LogCommands Logging LoginRules MetricTypes Multiplexing NIOCore NIOHPACK NIOHTTP2
-        PolicyLanguage Replica StateMachine Watches WebConsole ZnodeAccess
+        PolicyLanguage Replica Settings StateMachine Watches WebConsole ZnodeAccess
         """,
         "DNSProtocol": "Bytes",
         "DNSServer": """
         Bytes ConsulACL ConsulProtocol DNSProtocol DequeModule Discovery LogCommands Logging
-        MetricTypes NIOCore NIOPosix Platform Replica StateMachine Watches
+        MetricTypes NIOCore NIOPosix Platform Replica Settings StateMachine Watches
         """,
         "Discovery": """
         Bytes ConsulACL ConsulProtocol DNSProtocol GoFormats LogCommands StateMachine
@@ -136,13 +139,14 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "Filters": "Bytes GoFormats JSON",
         "HealthChecks": """
         Bytes ConsulProtocol DequeModule GoFormats HTTP LogCommands Logging NIOCore NIOHPACK
-        NIOHTTP2 NIOPosix NIOSSL NIOTLS Platform TransportSecurity
+        NIOHTTP2 NIOPosix NIOSSL NIOTLS Platform Settings TransportSecurity
         """,
         "LoginProviders": """
         AsyncHTTPClient Bytes GoFormats JWTKit LogCommands LoginRules NIOCore NIOHTTP1 NIOSSL
         """,
         "LoginRules": "Bytes ConsulACL ConsulProtocol Filters GoFormats JSON LogCommands",
         "PolicyLanguage": "Bytes ConsulACL HCL",
+        "ProcessOutputs": "AgentAPI Audit Bytes Daemon Logging Platform Settings",
         "WebConsole": "Bytes CWebConsole HTTP JSON LogCommands",
         "ConsulConfigurationTests": "SeededRandom",
         "ConsulProtocolTests": "",
@@ -152,6 +156,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "FiltersTests": "",
         "HealthChecksTests": "Crypto SeededRandom SwiftASN1 X509",
         "LoginRulesTests": "",
+        "ProcessOutputsTests": "",
         "WebConsoleTests": "",
     ],
     "Agent": [
@@ -160,7 +165,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         AgentAPI AgentState Audit Bytes ClusterOverview ConfiguredWatches ConsulACL ConsulAudit
         ConsulConfiguration ConsulProtocol DNSProtocol DNSServer Daemon Filters GoFormats HTTP
         HealthChecks JSON KeyRotation Listeners LogCommands Logging MetricTypes Multiplexing NIOCore
-        NIOHPACK NIOHTTP2 NIOPosix NIOSSL NIOTLS Platform TransportSecurity WebConsole
+        NIOHPACK NIOHTTP2 NIOPosix NIOSSL NIOTLS Platform Settings TransportSecurity WebConsole
         """,
         "AgentStateTests": "SeededRandom",
         "LocalAgentTests": "HCL NIOEmbedded",
@@ -180,33 +185,70 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "ImportTests": "SeededRandom",
     ],
     "Programs": [
+        "CatalogChecks": """
+        AgentState Bytes ConfiguredWatches ConsulACL ConsulConfiguration ConsulProtocol ConsulServer
+        Daemon GoFormats HealthChecks LogCommands Logging MembershipDriver NIOCore NIOPosix
+        NodeRuntime Platform ProcessConfiguration Raft Replica ServerPorts StateMachine Watches
+        """,
         "ClientFormats": "Bytes GoFormats JSON",
+        "NodeRuntime": """
+        AgentAPI Backup Bytes Daemon HistoryStore LMDB Listeners LogCommands Logging Membership
+        MembershipDriver MetricTypes NIOCore NIOPosix PeerProtocol PeerTransport Platform
+        ProcessOutputs Raft RaftStore Replica RequestTracing ServerMetrics Settings StateMachine
+        Tracing TransportSecurity
+        """,
+        "NodeServices": """
+        AgentState Audit Bytes ClusterOverview ConsulProtocol ConsulServer CoreMetrics Daemon
+        Discovery GoFormats JSON KeyRotation LogCommands Logging MembershipDriver NIOCore
+        NodeRuntime Platform ProcessConfiguration ProcessOutputs Raft RaftStore Replica
+        ServerBackups ServerMetrics Settings StateMachine TransportSecurity
+        """,
+        "ProcessConfiguration": """
+        ByteStreams Bytes ConsulConfiguration ConsulProtocol ConsulServer Crypto DNSProtocol
+        DNSServer GoFormats HCL HTTP Import KeyRotation Listeners LogCommands Logging Membership
+        MembershipDriver NIOCore NodeRuntime PeerTransport Platform ProcessOutputs RaftStore
+        Settings StateMachine TransportSecurity WebConsole ZnodeAccess ZooKeeperAuth
+        ZooKeeperConfiguration ZooKeeperServer
+        """,
         "RoostServer": """
-        AgentAPI AgentState Audit Backup ByteStreams Bytes ClusterOverview ConfiguredWatches
-        ConsulACL ConsulConfiguration ConsulProtocol ConsulServer CoreMetrics Crypto DNSProtocol
-        DNSServer Daemon Discovery GSSAPI GoFormats HCL HTTP HealthChecks HistoryStore Import JSON
-        KeyRotation LMDB Listeners LogCommands Logging LoginProviders Membership MembershipDriver
-        MetricTypes NIOConcurrencyHelpers NIOCore NIOPosix PeerProtocol PeerTransport Platform Raft
-        RaftStore Replica RequestTracing ServerMetrics ServiceLifecycle Settings StateMachine
-        Tracing TransportSecurity Watches WebConsole ZnodeAccess ZooKeeperAdmin ZooKeeperAuth
-        ZooKeeperConfiguration ZooKeeperProtocol ZooKeeperServer
+        Bytes CatalogChecks ConsulConfiguration ConsulProtocol ConsulServer DNSServer Daemon
+        KeyRotation Logging LoginProviders Membership MembershipDriver MetricTypes NIOCore
+        NodeRuntime NodeServices PeerProtocol Platform ProcessConfiguration ProcessOutputs Raft
+        RaftStore Replica RequestTracing ServerBackups ServerMetrics ServerPorts Settings Tracing
+        TransportSecurity WebConsole ZnodeAccess ZooKeeperAuth ZooKeeperProtocol ZooKeeperServer
+        """,
+        "ServerBackups": """
+        Backup ByteStreams Bytes ConsulServer Daemon Import LMDB LogCommands Logging
+        MembershipDriver NIOCore NIOPosix NodeRuntime Platform RaftStore Replica ServerMetrics
+        Settings StateMachine ZooKeeperAdmin
         """,
         "ServerMetrics": """
-        AgentAPI ClusterOverview ConsulServer CoreMetrics DNSServer HistoryStore LogCommands Logging
-        MetricTypes Platform Raft RaftStore Replica RequestTracing ServiceLifecycle StateMachine
+        AgentAPI ClusterOverview ConsulServer CoreMetrics DNSServer Daemon HistoryStore LogCommands
+        Logging MetricTypes Platform Raft RaftStore Replica RequestTracing StateMachine
+        ZooKeeperProtocol ZooKeeperServer
+        """,
+        "ServerPorts": """
+        Bytes ClusterOverview ConsulServer CoreMetrics DNSServer Daemon HTTP KeyRotation Listeners
+        Logging Membership MembershipDriver NIOConcurrencyHelpers NIOCore NIOPosix NodeRuntime
+        NodeServices PeerProtocol PeerTransport Platform ProcessConfiguration Raft RaftStore Replica
+        ServerBackups ServerMetrics Settings StateMachine TransportSecurity Watches ZooKeeperAdmin
         ZooKeeperProtocol ZooKeeperServer
         """,
         "roost": """
         AgentState ArgumentParser AsyncHTTPClient Audit Backup ByteStreams Bytes ClientFormats
         ConsulACL ConsulConfiguration ConsulProtocol CoreMetrics Crypto GoFormats HCL HTTP Import
-        JSON LocalAgent LogCommands Logging NIOCore NIOHTTP1 NIOPosix NIOSSL Platform Raft RaftStore
-        RequestTracing RoostServer ServerMetrics Settings SwiftASN1 TransportSecurity X509
-        ZooKeeperFiles ZooKeeperProtocol
+        JSON LocalAgent LogCommands Logging NIOCore NIOHTTP1 NIOPosix NIOSSL NodeRuntime Platform
+        ProcessConfiguration ProcessOutputs Raft RaftStore RequestTracing RoostServer ServerMetrics
+        Settings SwiftASN1 TransportSecurity X509 ZooKeeperFiles ZooKeeperProtocol
         """,
+        "CatalogChecksTests": "VirtualReplica",
         "ClientFormatsTests": "",
         "CommandLineTests": "",
-        "RoostServerTests": "VirtualReplica",
+        "NodeRuntimeTests": "",
+        "NodeServicesTests": "InMemoryLogging",
+        "ProcessConfigurationTests": "PeerProtocol Replica",
         "ServerMetricsTests": "",
+        "ServerPortsTests": "",
     ],
     "Tools": [
         "FuzzEntry": """

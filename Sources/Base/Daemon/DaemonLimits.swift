@@ -1,5 +1,7 @@
 /// Limits and timings of this module.
 package enum DaemonLimits {
+    /// Pause between log lines of one kind that any client can cause.
+    static let repeatedLogMilliseconds: Int64 = 10_000
     /// How long a message waits for a daemon that does not read.
     static let sendMilliseconds = 1_000
     /// Log lines that wait for one destination; further ones are lost.

@@ -1,13 +1,16 @@
+import Platform
 import Synchronization
 
 /// Limits log lines that any client can cause.
-final class LogRateLimiter: Sendable {
+package final class LogRateLimiter: Sendable {
     private let loggedAt = Mutex<Int64?>(nil)
 
+    package init() {}
+
     /// - Parameter now: monotonic milliseconds.
-    func isDue(now: Int64 = HostClock.monotonic()) -> Bool {
+    package func isDue(now: Int64 = bootMilliseconds()) -> Bool {
         loggedAt.withLock { loggedAt in
-            if let last = loggedAt, now - last < ServerLimits.repeatedLogMilliseconds {
+            if let last = loggedAt, now - last < DaemonLimits.repeatedLogMilliseconds {
                 return false
             }
             loggedAt = now

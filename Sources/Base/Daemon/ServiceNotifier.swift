@@ -8,7 +8,8 @@ import Platform
 ///
 /// Map: `ServiceNotifier` speaks to the service manager, and `PIDFile` to older ones. `LogQueue`
 /// passes log lines to a `RotatingFile` or to `Syslog`; `LogOutage` decides what is said of their
-/// failures. `Telemetry` sends metrics to statsd and its like. `DaemonLimits` has the numbers.
+/// failures. `Telemetry` sends metrics to statsd and its like. `LogRateLimiter` limits repeated
+/// lines. `ServiceGroup` stops the parts of a process in order. `DaemonLimits` has the numbers.
 package struct ServiceNotifier: Sendable {
     private let address: String?
     private let logger: Logger

@@ -4,7 +4,8 @@
 /// neither connections nor the state. `ConsulLimits` limits every parser.
 ///
 /// Map: `Requests` (parameters and headers), `Models` (bodies of requests and responses, and the
-/// fields that filters see), `Objects` (prepared queries, their templates, config entries).
+/// fields that filters see), `Objects` (prepared queries, their templates, config entries),
+/// `Settings` (what the configuration says of the node, the limits and autopilot).
 ///
 /// `ConsulVersion` is the version of Consul that clients are told.
 public enum ConsulVersion {

@@ -16,7 +16,7 @@ package enum AuditFile {
     package static func open(
         _ settings: ResolvedSettings,
         logger: Logger,
-        reportLoss: @escaping @Sendable () -> Void = {}
+        reportLoss: @escaping @Sendable () -> Void
     ) throws -> AuditLog? {
         let path = settings.text(.auditFile)
         guard !path.isEmpty else { return nil }

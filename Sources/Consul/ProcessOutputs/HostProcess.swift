@@ -2,12 +2,23 @@ package import AgentAPI
 import Daemon
 package import Logging
 import Platform
-import Settings
+package import Settings
 import Synchronization
 
 /// What surrounds the run of a server or an agent: the destinations of its log and its metrics,
 /// and its PID file.
+///
+/// This module opens, by the settings, what module Daemon implements. A destination that fails must
+/// never end a running process.
+///
+/// Map: `ServerLog` formats the log, and `LogCopies` passes it to a file and to syslog. `AuditFile`
+/// has the audit log. `ProcessTelemetry` sends metrics by `TelemetrySettings`. `HostFactsReading`
+/// describes the machine.
 package enum HostProcess {
+    private struct PIDFileError: Error, CustomStringConvertible {
+        let description: String
+    }
+
     private static let pidFile = Mutex<PIDFile?>(nil)
 
     /// For the API.
@@ -23,27 +34,33 @@ package enum HostProcess {
     /// - Parameter body: runs the server or agent.
     /// - Throws: `ConfigurationError` if a file cannot be created, or what `body` throws.
     package static func run(
-        _ configuration: ServerConfiguration,
+        _ settings: ResolvedSettings,
+        warnings: [String],
         body: (SharedLogLevel, Logger) async throws -> Void
     ) async throws {
-        let level = ServerLog.bootstrap(configuration, monitors: parts.streams)
+        let isJSON = settings.text(.logFormat) == "json"
+        let level = ServerLog.bootstrap(
+            level: try Logger.Level(settings),
+            isJSON: isJSON,
+            monitors: parts.streams
+        )
         let logger = Logger(label: "roost")
         defer { finish() }
         do {
-            try LogCopies.open(configuration.settings, logger: logger)
-            configuration.warnings.forEach { logger.warning("\($0)") }
-            try createPIDFile(configuration.settings, logger: logger)
-            try ProcessTelemetry.configure(configuration.settings, logger: logger)
+            try LogCopies.open(settings, logger: logger)
+            warnings.forEach { logger.warning("\($0)") }
+            try createPIDFile(settings, logger: logger)
+            try ProcessTelemetry.configure(settings, logger: logger)
             try await body(level, logger)
         } catch {
             // The command prints it on standard error.
-            ServerLog.logToCopies(error, isJSON: configuration.isLogJSON)
+            ServerLog.logToCopies(error, isJSON: isJSON)
             throw error
         }
     }
 
     /// Removes the PID file and writes the last log lines; for every way in which the process ends.
-    static func finish(milliseconds: Int64 = DaemonLimits.flushMilliseconds) {
+    package static func finish(milliseconds: Int64 = DaemonLimits.flushMilliseconds) {
         do throws(DiskError) { try pidFile.withLock { $0.take() }?.remove() } catch {
             let logger = Logger(label: "roost")
             logger.warning("failed to remove the PID file", metadata: ["error": "\(error)"])
@@ -58,13 +75,14 @@ package enum HostProcess {
         let file: PIDFile?
         do throws(DiskError) { file = try PIDFile.create(at: path) } catch {
             // Unlike a wrong path, a full disk may be over at the next start.
-            if error.isDiskFull { throw StartupError.state("failed to write \(error)") }
+            if error.isDiskFull { throw PIDFileError(description: "failed to write \(error)") }
             let reason = SystemError(code: error.code)
             return try settings.reportUnwritable(.pidFile, because: reason, to: logger)
         }
         guard let file else {
-            throw StartupError.state(
-                "\(path) is the PID file of a running process; stop it, or set another "
+            throw PIDFileError(
+                description:
+                    "\(path) is the PID file of a running process; stop it, or set another "
                     + Setting.pidFile.flag
             )
         }

@@ -1,11 +1,11 @@
-import Daemon
+package import Daemon
 import Logging
 import Platform
-import Settings
+package import Settings
 import Synchronization
 
 /// The destinations that get the log beside standard error: a file, and syslog.
-enum LogCopies {
+package enum LogCopies {
     private static let queues = Mutex<[LogQueue]>([])
 
     /// - Parameter logger: is told of their failures.
@@ -33,7 +33,7 @@ enum LogCopies {
     }
 
     /// Nil if syslog is off.
-    static func facility(
+    package static func facility(
         in settings: ResolvedSettings
     ) throws(ConfigurationError) -> Syslog.Facility? {
         guard settings.bool(.enableSyslog) else { return nil }

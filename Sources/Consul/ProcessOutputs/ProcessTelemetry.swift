@@ -1,12 +1,12 @@
 import AgentAPI
 import Daemon
-import Logging
+package import Logging
 import Platform
-import Settings
+package import Settings
 import Synchronization
 
 /// The daemons that get the metrics of this process.
-enum ProcessTelemetry {
+package enum ProcessTelemetry {
     private struct State {
         var settings: TelemetrySettings?
         var sinks: [MetricSink] = []
@@ -15,7 +15,9 @@ enum ProcessTelemetry {
     private static let state = Mutex(State())
 
     /// At the start, and at each reload.
-    static func configure(_ resolved: ResolvedSettings, logger: Logger) throws(ConfigurationError) {
+    package static func configure(_ resolved: ResolvedSettings, logger: Logger)
+        throws(ConfigurationError)
+    {
         let settings = try TelemetrySettings(resolved)
         let earlier = state.withLock { $0.settings }
         guard settings != earlier else { return }

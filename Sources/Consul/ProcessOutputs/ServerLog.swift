@@ -2,6 +2,7 @@ import AgentAPI
 import Bytes
 package import Logging
 import Platform
+package import Settings
 import Synchronization
 
 /// Logs to standard error and to `LogCopies`, as text or JSON lines, and to the clients of
@@ -9,11 +10,9 @@ import Synchronization
 enum ServerLog {
     /// Call once, before the first logger is created.
     /// - Returns: the level of all loggers; it can change while the server runs.
-    static func bootstrap(_ configuration: ServerConfiguration, monitors: StreamHub)
-        -> SharedLogLevel
+    static func bootstrap(level: Logger.Level, isJSON: Bool, monitors: StreamHub) -> SharedLogLevel
     {
-        let level = SharedLogLevel(configuration.logLevel)
-        let isJSON = configuration.isLogJSON
+        let level = SharedLogLevel(level)
         LoggingSystem.bootstrap {
             LineHandler(label: $0, isJSON: isJSON, level: level, monitors: monitors, write: write)
         }
@@ -52,7 +51,7 @@ package final class SharedLogLevel: Sendable {
     }
 
     /// For a reload. A level that was set by hand stays, unless the configured one has changed.
-    func configure(_ new: Logger.Level) {
+    package func configure(_ new: Logger.Level) {
         let index = Self.index(of: new)
         if ofSettings.exchange(index, ordering: .relaxed) != index { level = new }
     }
@@ -122,7 +121,7 @@ struct LineHandler: LogHandler {
             case .error, .critical: .error
             }
         return MonitorLine(
-            time: HostClock.wall(),
+            time: wallMilliseconds(),
             level: level,
             module: label,
             message: "\(event.message)",
@@ -143,7 +142,7 @@ struct LineHandler: LogHandler {
 
     /// Time (milliseconds since 1970), level, label, message, then the metadata as strings.
     private func json(of event: LogEvent) -> String {
-        var line = "{\"time\":\(HostClock.wall()),\"level\":\"\(event.level)\""
+        var line = "{\"time\":\(wallMilliseconds()),\"level\":\"\(event.level)\""
         line += ",\"label\":\(Self.quoted(label)),\"message\":\(Self.quoted("\(event.message)"))"
         for (key, value) in fields(of: event).sorted(by: { $0.key < $1.key }) {
             line += ",\(Self.quoted(key)):\(Self.quoted("\(value)"))"
@@ -177,5 +176,16 @@ extension Logger.Level {
         case .warn: self = .warning
         case .error: self = .error
         }
+    }
+
+    /// As Consul names levels, too: `WARN`, `err`.
+    package init(_ settings: ResolvedSettings) throws(ConfigurationError) {
+        let text = settings.text(.logLevel)
+        let name = text.lowercased()
+        let names = ["warn": "warning", "err": "error"]
+        guard let level = Logger.Level(rawValue: names[name] ?? name) else {
+            throw .value(.logLevel, text, wanted: Setting.logLevel.help)
+        }
+        self = level
     }
 }

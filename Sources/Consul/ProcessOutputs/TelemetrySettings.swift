@@ -1,15 +1,15 @@
 import AgentAPI
 import Bytes
 import Daemon
-import Settings
+package import Settings
 
 /// Where metrics are sent, and which.
-struct TelemetrySettings: Equatable, Sendable {
+package struct TelemetrySettings: Equatable, Sendable {
     private(set) var addresses: [MetricSink.Kind: MetricSink.Address] = [:]
     private(set) var naming = MetricNaming()
-    private(set) var warnings: [String] = []
+    package private(set) var warnings: [String] = []
 
-    init(_ settings: ResolvedSettings) throws(ConfigurationError) {
+    package init(_ settings: ResolvedSettings) throws(ConfigurationError) {
         let rows: [(MetricSink.Kind, Setting)] = [
             (.statsd, .statsdAddress), (.statsite, .statsiteAddress),
             (.dogstatsd, .dogstatsdAddress),

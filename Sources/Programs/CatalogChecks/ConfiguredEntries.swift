@@ -23,7 +23,9 @@ struct ConfiguredEntries {
                 }
                 reported = reason
                 // A cancellation ends the pause early.
-                try? await Task.sleep(for: .milliseconds(ServerLimits.registerRetryMilliseconds))
+                try? await Task.sleep(
+                    for: .milliseconds(RegistrationLimits.registerRetryMilliseconds)
+                )
             }
         }
     }

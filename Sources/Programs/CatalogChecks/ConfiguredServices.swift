@@ -1,19 +1,21 @@
-import Daemon
 import ConfiguredWatches
-import ConsulConfiguration
+package import ConsulConfiguration
 import ConsulProtocol
 import ConsulServer
+package import Daemon
 import Foundation
 import LogCommands
-import Logging
+package import Logging
 import MembershipDriver
 import NIOCore
 import NIOPosix
+package import NodeRuntime
 import Replica
+package import ServerPorts
 
 /// Registers the services and checks that Consul's configuration files define, at the start and at
 /// each reload, and deregisters those that they no longer define. Runs their watches too.
-struct ConfiguredServices: Service {
+package struct ConfiguredServices: Service {
     private let replica: ReplicaClient
     private let status: SharedStatus
     private let consul: ConsulLoops
@@ -23,16 +25,17 @@ struct ConfiguredServices: Service {
     private let definitions: AsyncStream<DefinitionsUpdate>
     private let logger: Logger
 
-    init(
+    package init(
         _ engine: Engine,
         _ consul: ConsulLoops,
         _ definitions: AsyncStream<DefinitionsUpdate>,
+        checks: ServerChecks,
         logger: Logger
     ) {
         replica = engine.replicaClient
         status = engine.sharedStatus
         self.consul = consul
-        checks = engine.checks
+        self.checks = checks
         let api = OwnAPI(loops: engine.loops.group) {
             try ConsulFrontEnd.configure($0, loop: consul.loop(of: $0))
         }
@@ -43,7 +46,7 @@ struct ConfiguredServices: Service {
         self.logger = logger
     }
 
-    func run(until shutdown: Shutdown) async throws {
+    package func run(until shutdown: Shutdown) async throws {
         await shutdown.cancelling { await followUpdates() }
         try await watches.stop()
     }
@@ -92,14 +95,14 @@ struct ConfiguredServices: Service {
                 isReported = true
             }
             // A cancellation ends the pause early.
-            try? await Task.sleep(for: .milliseconds(ServerLimits.registerRetryMilliseconds))
+            try? await Task.sleep(for: .milliseconds(RegistrationLimits.registerRetryMilliseconds))
         }
     }
 
     private func awaitLevel() async throws {
         var isReported = false
         repeat {
-            try await Task.sleep(for: .milliseconds(ServerLimits.levelPollMilliseconds))
+            try await Task.sleep(for: .milliseconds(RegistrationLimits.levelPollMilliseconds))
             guard !isReported, status.current.level < .two, !status.current.isLevelDue else {
                 continue
             }
@@ -123,21 +126,23 @@ struct ConfiguredServices: Service {
 }
 
 /// What the files define at the start, or at a reload.
-struct DefinitionsUpdate: Sendable {
+package struct DefinitionsUpdate: Sendable {
     let definitions: ConsulDefinitions
     private let registration = AsyncStream<Void>.makeStream()
 
     /// - Parameter definitions: nil: there are no files.
-    init(_ definitions: ConsulDefinitions?) {
+    package init(_ definitions: ConsulDefinitions?) {
         self.definitions = definitions ?? ConsulDefinitions()
     }
 
     fileprivate func markRegistered() { registration.continuation.finish() }
 
     /// Gives up after a while: a reload must also end without a leader.
-    func awaitRegistration() async {
+    package func awaitRegistration() async {
         let timeout = Task {
-            try await Task.sleep(for: .milliseconds(ServerLimits.reloadRegistrationMilliseconds))
+            try await Task.sleep(
+                for: .milliseconds(RegistrationLimits.reloadRegistrationMilliseconds)
+            )
             registration.continuation.finish()
         }
         defer { timeout.cancel() }

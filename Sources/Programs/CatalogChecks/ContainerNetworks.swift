@@ -1,4 +1,4 @@
-import LogCommands
+package import LogCommands
 import NIOCore
 import Platform
 
@@ -6,7 +6,7 @@ import Platform
 ///
 /// Their addresses are the same on every machine, so a program that comes from one is taken for a
 /// program of this machine (see `AgentPlacement`).
-struct ContainerNetworks: Sendable {
+package struct ContainerNetworks: Sendable {
     struct Interface: Sendable {
         var address: ClientAddress
         var mask: ClientAddress
@@ -30,7 +30,7 @@ struct ContainerNetworks: Sendable {
     }
 
     /// The machine's networks as they are now.
-    static func current(advertised: String) -> ContainerNetworks {
+    package static func current(advertised: String) -> ContainerNetworks {
         let devices = (try? System.enumerateDevices()) ?? []
         let interfaces = devices.compactMap { device -> Interface? in
             guard let address = device.address?.ipAddress, let mask = device.netmask?.ipAddress
@@ -50,7 +50,9 @@ struct ContainerNetworks: Sendable {
         )
     }
 
-    func contains(_ client: ClientAddress) -> Bool { networks.contains { $0.contains(client) } }
+    package func contains(_ client: ClientAddress) -> Bool {
+        networks.contains { $0.contains(client) }
+    }
 }
 
 extension ContainerNetworks.Interface {

@@ -4,16 +4,25 @@ import ConsulServer
 import Foundation
 import HealthChecks
 import LogCommands
-import Logging
+package import Logging
 import NIOCore
-import Settings
+package import NodeRuntime
+package import ProcessConfiguration
 import Synchronization
 
 /// Runs the health checks of this server's catalog node, once there are any.
 ///
 /// Until then nothing is followed: an event loop that follows the catalog is woken by each batch of
 /// entries.
-final class ServerChecks: Sendable {
+///
+/// This module does for a server's node what an agent does for its machine. It must never change
+/// the catalog other than by proposals.
+///
+/// Map: `CheckFollower` finds the checks and writes their results, with `AliasHealth`.
+/// `ConfiguredServices` and `ConfiguredEntries` register what Consul's files define.
+/// `ServiceRescue` moves a dead server's services. `ContainerNetworks` tells which clients are on
+/// this machine.
+package final class ServerChecks: Sendable {
     private let loops: ClientLoops
     private let node: ByteString
     private let settings: CheckRunnerSettings
@@ -25,27 +34,16 @@ final class ServerChecks: Sendable {
     private let fileCommands: Mutex<FileCommands>
     private let follower: NIOLoopBoundBox<CheckFollower?>
 
-    init(
-        loops: ClientLoops,
-        nodeName: String,
-        configuration: ServerConfiguration,
-        logger: Logger
-    ) {
-        self.loops = loops
-        node = ByteString(nodeName)
-        var settings = CheckRunnerSettings()
-        settings.scripts = ScriptPolicy(
-            enablesAll: configuration.enableScriptChecks,
-            enablesLocal: configuration.enableLocalScriptChecks
-        )
-        let interval = configuration.settings.number(.checkUpdateMilliseconds)
-        settings.updateOutputAfterMilliseconds = Int64(interval)
+    package init(_ engine: Engine, configuration: ServerConfiguration, logger: Logger) {
+        loops = engine.loops
+        node = ByteString(engine.nodeName)
+        var settings = CheckRunnerSettings(configuration.settings)
         settings.nodeTLS = configuration.security.ofChecks
         settings.environment = ProcessInfo.processInfo.environment
         let files = FileDefinitions(configuration.consul?.definitions ?? ConsulDefinitions())
         fileCommands = Mutex(files.commands)
         self.settings = settings
-        let access = configuration.access
+        let access = TokenSettings(configuration.settings)
         let datacenter = ByteString(configuration.datacenter)
         scope =
             access.isEnabled
@@ -58,7 +56,7 @@ final class ServerChecks: Sendable {
     }
 
     /// Runs all checks that the node has or gets from now on. Only the first call does anything.
-    func run() {
+    package func run() {
         guard !hasBegun.exchange(true, ordering: .relaxed) else { return }
         loops.contexts[0].loop.execute { self.begin() }
     }
@@ -89,7 +87,7 @@ final class ServerChecks: Sendable {
     }
 
     /// Call it before the event loops refuse requests.
-    func stop() async throws {
+    package func stop() async throws {
         hasBegun.store(true, ordering: .relaxed)
         try await loops.contexts[0].loop.submit { [follower] in
             follower.value?.stop()

@@ -1,14 +1,15 @@
 import ConsulServer
 import LogCommands
-import Logging
-import MembershipDriver
+package import Logging
+package import MembershipDriver
 import NIOCore
-import Raft
-import Replica
+package import NodeRuntime
+package import Raft
+package import Replica
 import StateMachine
 
 /// Moves the services of a dead server to living ones, on the leader; see `AgentPlacement`.
-struct ServiceRescue: Sendable {
+package struct ServiceRescue: Sendable {
     private let replica: ReplicaClient
     private let loops: ClientLoops
     private let sharedStatus: SharedStatus
@@ -17,7 +18,7 @@ struct ServiceRescue: Sendable {
     /// Services in one entry of the log.
     private static let groupCount = 64
 
-    init(
+    package init(
         replica: ReplicaClient,
         loops: ClientLoops,
         sharedStatus: SharedStatus,
@@ -32,7 +33,7 @@ struct ServiceRescue: Sendable {
     }
 
     /// What cannot be moved now stays, until its program's next heartbeat or registration.
-    func moveServices(from dead: NodeID) async {
+    package func moveServices(from dead: NodeID) async {
         let status = sharedStatus.current
         guard let server = status.servers.first(where: { $0.node == dead }) else { return }
         do {

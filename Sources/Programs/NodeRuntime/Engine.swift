@@ -1,102 +1,58 @@
 import HistoryStore
 import LMDB
 import Logging
-import Membership
-import MembershipDriver
-import NIOCore
-import PeerTransport
+package import Membership
+package import MembershipDriver
 import Platform
-import Raft
-import RaftStore
-import Replica
-import RequestTracing
-import ServerMetrics
+package import Raft
+package import RaftStore
+package import Replica
+package import RequestTracing
+package import ServerMetrics
+package import Settings
 import StateMachine
-import Synchronization
-import Tracing
-import Watches
+package import Synchronization
+package import Tracing
 
 /// Storage, the replica's threads, the links to peers and the event loops of one node.
-final class Engine: Sendable {
-    let loops: ClientLoops
-    let node: NodeID
-    let nodeName: String
-    let nodeUUID: String
-    let sharedStatus: SharedStatus
-    let counters: NodeCounters
-    private let logMetadata: RaftLogMetadata
+///
+/// This module gives the pure replica its threads, files and clocks. It must never know a client's
+/// protocol, or where a setting came from.
+///
+/// Map: `Storage/` opens and repairs the data directory. `EngineParts` makes the `Threads/` from it
+/// and from `RuntimeSettings`. `Process/` has clocks, memory, signals and the exit after a disk
+/// error. `StartupError` says why a server cannot start.
+package final class Engine: Sendable {
+    package let loops: ClientLoops
+    package let node: NodeID
+    package let nodeName: String
+    package let nodeUUID: String
+    package let sharedStatus: SharedStatus
+    package let counters: NodeCounters
+    package let logMetadata: RaftLogMetadata
     private let replica: ReplicaThread
     private let applier: ApplyThread
     private let maintenance: MaintenanceThread
     private let memory: MemoryThread
     private let history: History
     private let historyThread: HistoryThread
-    let replicaClient: ReplicaClient
+    package let replicaClient: ReplicaClient
     /// Whether the node has joined, and is not known to have been a voter.
-    let awaitsVote: Atomic<Bool>
-    let upkeep: ClusterUpkeep
-    let admin: ClusterAdmin
+    package let awaitsVote: Atomic<Bool>
+    package let upkeep: ClusterUpkeep
+    package let admin: ClusterAdmin
     private let admission: NodeAdmission
-    private let ensemble: EnsembleSettings
-    let exporter: Exporter
-    let restorer: Restorer
-    let checks: ServerChecks
+    package let identity: NodeIdentity
+    package let snapshots: SnapshotStore
     private let cluster: Cluster
     /// Holds the lock of the data directory.
-    private let directory: DataDirectory
+    package let directory: DataDirectory
     private let tables: StateTables
-    private let currentState: CurrentState
+    package let currentState: CurrentState
     private let inbox: Mailbox<ReplicaInput>
     private let logger: Logger
 
-    /// Opens the data directory; a new one founds or joins a cluster first.
-    static func open(
-        _ configuration: ServerConfiguration,
-        _ security: Security,
-        registry: MetricsRegistry,
-        logger: Logger
-    ) async throws -> Engine {
-        try configuration.checkZooKeeperData()
-        let directory: DataDirectory
-        do throws(StoreError) {
-            directory = try DataDirectory(configuration.dataDirectory)
-            try NewNode.checkIsNew(directory)
-        } catch { throw StartupError.storage(error) }
-        Security.checkPrivacy(of: directory.path, logger: logger)
-        var storage: Storage?
-        if WriteAheadLog.exists(directory.logPath) {
-            storage = try Storage.open(directory, logger: logger)
-        }
-        if let log = storage?.log, !log.bootstrapRecord.hasBegun {
-            storage = nil
-            do { try NewNode(in: directory, logger: logger).discardUnbegun(log) } catch {
-                throw StartupError.storage(error)
-            }
-        }
-        if let storage, storage.awaitsVoters(of: configuration) {
-            try await ClusterEntry.awaitVoters(storage, configuration, security, logger: logger)
-        }
-        if storage == nil {
-            try await ClusterEntry.run(
-                in: directory,
-                configuration: configuration,
-                security: security,
-                logger: logger
-            )
-        }
-        try configuration.recordZooKeeperZxid(isNew: storage == nil)
-        let parts = try EngineParts(
-            storage: try storage ?? Storage.open(directory, logger: logger),
-            isNew: storage == nil,
-            configuration: configuration,
-            security: security.peers,
-            registry: registry,
-            logger: logger
-        )
-        return try Engine(parts: parts, configuration: configuration)
-    }
-
-    private init(parts: EngineParts, configuration: ServerConfiguration) throws(StartupError) {
+    package init(parts: EngineParts) throws(StartupError) {
         let storage = parts.storage
         node = storage.log.identity.node
         nodeName = storage.log.identity.name
@@ -114,47 +70,36 @@ final class Engine: Sendable {
         logger = parts.logger
         awaitsVote = Atomic(parts.hasJoined)
         admin = parts.clusterAdmin()
-        ensemble = configuration.ensemble
         admission = parts.nodeAdmission()
         upkeep = parts.clusterUpkeep(admission: admission)
-        (exporter, restorer) = (parts.exporter(), parts.restorer())
-        checks = ServerChecks(
-            loops: parts.loops,
-            nodeName: storage.log.identity.name,
-            configuration: configuration,
-            logger: parts.logger
-        )
+        identity = storage.log.identity
+        snapshots = storage.snapshots
         history = parts.history
         historyThread = parts.historyThread()
-        memory = parts.memoryThread(configuration)
-        maintenance = parts.maintenanceThread(configuration)
+        memory = parts.memoryThread()
+        maintenance = parts.maintenanceThread()
         applier = try parts.applyThread()
-        replica = try parts.replicaThread(
-            applier: applier,
-            maintenance: maintenance,
-            configuration: configuration
-        )
+        replica = try parts.replicaThread(applier: applier, maintenance: maintenance)
     }
 
-    var members: MemberRegistry { cluster.members }
+    package var members: MemberRegistry { cluster.members }
 
     /// Reports slow and traced requests.
-    func requestReports(
-        _ configuration: ServerConfiguration,
-        _ tracer: (any Tracer)?
-    ) -> RequestReports {
+    package func requestReports(_ settings: ResolvedSettings, tracer: (any Tracer)?)
+        -> RequestReports
+    {
         RequestReports(
             stages: counters.stages,
-            slowMilliseconds: configuration.slowOperationMilliseconds,
+            slowMilliseconds: settings.number(.slowOperationMilliseconds),
             tracer: tracer,
-            traceOneIn: configuration.traceOneIn,
+            traceOneIn: settings.number(.traceOneIn),
             logger: logger,
             onSlowRequest: { [rare = counters.rare] in rare.slowOperation() }
         )
     }
 
     /// Sizes of the node's files; nil where one cannot be read.
-    var storageMetrics: StorageMetrics {
+    package var storageMetrics: StorageMetrics {
         StorageMetrics(
             log: counters.slots.sizes,
             bytesSinceSnapshot: logMetadata.bytes,
@@ -167,7 +112,7 @@ final class Engine: Sendable {
 
     /// Starts the threads and connects to the peers. A single node is ready when this returns; in a
     /// cluster, clients may still have to wait for a leader.
-    func start() async throws {
+    package func start() async throws {
         if let divergence = sharedStatus.current.divergence {
             logger.error(
                 "\(divergence.text)",
@@ -194,7 +139,7 @@ final class Engine: Sendable {
     }
 
     /// Asks the leader to make this node a voter; returns at once unless the node has joined.
-    func becomeVoter() async {
+    package func becomeVoter(in ensemble: EnsembleSettings) async {
         guard awaitsVote.load(ordering: .relaxed) else { return }
         defer { awaitsVote.store(false, ordering: .relaxed) }
         let promotion = VoterPromotion(
@@ -210,20 +155,16 @@ final class Engine: Sendable {
     }
 
     /// Runs until cancelled.
-    func reportMembersHealth() async {
-        let rescue = ServiceRescue(
-            replica: replicaClient,
-            loops: loops,
-            sharedStatus: sharedStatus,
-            checks: checks,
-            logger: logger
-        )
+    /// - Parameter beforeCritical: gets a member before it is marked as failed.
+    package func reportMembersHealth(beforeCritical: @escaping @Sendable (NodeID) async -> Void)
+        async
+    {
         let reporter = SerfHealthReporter(
             replica: replicaClient,
             cluster: cluster,
             sharedStatus: sharedStatus,
             logger: logger,
-            beforeCritical: { await rescue.moveServices(from: $0) }
+            beforeCritical: beforeCritical
         )
         do { try await reporter.run() } catch {
             logger.debug("stopped updating members' health", metadata: ["reason": "\(error)"])
@@ -231,19 +172,18 @@ final class Engine: Sendable {
     }
 
     private func waitUntilReady() async throws {
-        let deadline = HostClock.monotonic() + ServerLimits.startSeconds * 1_000
+        let deadline = HostClock.monotonic() + RuntimeLimits.startSeconds * 1_000
         while true {
             do { return try await replicaClient.barrier() } catch is AdminError {}
             guard HostClock.monotonic() < deadline else {
-                throw StartupError.notReady(seconds: ServerLimits.startSeconds)
+                throw StartupError.notReady(seconds: RuntimeLimits.startSeconds)
             }
             try await Task.sleep(for: .milliseconds(2))
         }
     }
 
     /// Stops in the order in which requests flow. Acknowledged writes are on the disk already.
-    func stop() async throws {
-        try await checks.stop()
+    package func stop() async throws {
         try await loops.refuse()
         replica.stop()
         // Before the state is synced, which may be slow: the peers should notice at once.

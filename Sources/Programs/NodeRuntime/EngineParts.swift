@@ -1,87 +1,73 @@
 import HistoryStore
-import LMDB
 import Listeners
-import Logging
+package import Logging
 import Membership
-import MembershipDriver
-import PeerProtocol
-import PeerTransport
+package import MembershipDriver
+package import PeerTransport
 import Platform
 import Raft
 import RaftStore
 import Replica
-import ServerMetrics
-import Settings
+package import ServerMetrics
 import StateMachine
 
 /// What the threads and services of an `Engine` share; makes each of them.
-struct EngineParts {
-    let storage: Storage
+package struct EngineParts {
+    package let storage: Storage
     let history: History
     let loops: ClientLoops
     let replicaInbox: Mailbox<ReplicaInput>
     let currentState: CurrentState
     let logMetadata: RaftLogMetadata
     let counters: NodeCounters
-    let cluster: Cluster
+    package let cluster: Cluster
     let sharedStatus: SharedStatus
     let replicaClient: ReplicaClient
     /// Whether the node began as a learner.
     let hasJoined: Bool
-    let logger: Logger
+    package let logger: Logger
     private let applyTasks: Mailbox<ApplyTask>
     private let replicaWakeup = AutoResetEvent()
     private let applyWakeup = AutoResetEvent()
     private let historyWakeup = AutoResetEvent()
     private let historyInbox: Mailbox<(message: HistoryMessage, peer: NodeID)>
     private let fatalExit: FatalExit
-    private let limits: ReplicaLimits
-    private let raftLimits: RaftLimits
+    private let settings: RuntimeSettings
 
     /// - Parameter isNew: whether this process created the log.
-    init(
+    package init(
         storage: Storage,
         isNew: Bool,
-        configuration: ServerConfiguration,
+        isToldToJoin: Bool,
+        settings: RuntimeSettings,
+        clusterSettings: ClusterSettings,
         security: PeerSecurity,
         registry: MetricsRegistry,
         logger: Logger
     ) throws(StartupError) {
-        try storage.check(configuration)
         let stored: StoredMembership
         do {
             let node = NewNode(in: storage.directory, logger: logger)
-            stored = try node.complete(storage.log, isToldToJoin: !configuration.seeds.isEmpty)
+            stored = try node.complete(storage.log, isToldToJoin: isToldToJoin)
         } catch { throw .storage(error) }
         hasJoined = stored.hasJoined
-        var limits = ReplicaLimits()
-        limits.raisesLevel = !configuration.isLevelHeld
-        limits.containerCheckMilliseconds =
-            Int64(configuration.settings.number(.znodeCheckMilliseconds))
-        limits.containersPerCheckMax = configuration.settings.number(.znodesPerCheck)
-        self.limits = limits
-        let election = configuration.settings.number(.electionMilliseconds)
-        raftLimits = Self.raftLimits(electionMilliseconds: election)
+        self.settings = settings
         self.storage = storage
         self.logger = logger
         let fatalExit = FatalExit(logger: logger)
         self.fatalExit = fatalExit
-        loops = ClientLoops(count: configuration.eventLoopCount) { fatalExit.end($0) }
+        loops = ClientLoops(count: settings.eventLoopCount) { fatalExit.end($0) }
         replicaInbox = Mailbox { [replicaWakeup] in replicaWakeup.signal() }
         applyTasks = Mailbox { [applyWakeup] in applyWakeup.signal() }
         logMetadata = RaftLogMetadata(storage.log)
         counters = NodeCounters(log: storage.log, registry: registry)
         currentState = CurrentState(storage)
-        let retention = HistoryRetention(
-            seconds: configuration.settings.number(.historySeconds),
-            bytes: configuration.settings.number(.historyMegabytes) << 20,
-            openFilesMax: SystemIdentity.openFilesMax() ?? .max
-        )
+        let retention = settings.history
         if retention.isOn { DescriptorReserve.enlarge(by: retention.segmentsMax) }
         history = try storage.openHistory(retention) { [historyWakeup] in historyWakeup.signal() }
         historyInbox = Mailbox { [historyWakeup] in historyWakeup.signal() }
         cluster = Cluster(
-            settings: configuration.clusterSettings(name: storage.log.identity.name),
+            settings: clusterSettings,
             log: storage.log,
             snapshots: storage.snapshots,
             level: storage.machine.summary.level,
@@ -96,18 +82,6 @@ struct EngineParts {
         let loop = loops.contexts[0].loop
         replicaClient = ReplicaClient(loop: loop, inbox: replicaInbox) { [loops] in
             loops.replica(on: loop)
-        }
-        if !isNew { warnOfIgnored(configuration) }
-    }
-
-    private func warnOfIgnored(_ configuration: ServerConfiguration) {
-        let ignored = configuration.ignoredByMember(
-            among: cluster.members.all.map(\.name),
-            // A compacted log does not tell where it began.
-            beginning: storage.log.manifests.isEmpty ? storage.log.beginning.rawValue : nil
-        )
-        for text in ignored {
-            logger.warning("setting ignored by a member", metadata: ["reason": "\(text)"])
         }
     }
 
@@ -138,28 +112,10 @@ struct EngineParts {
         )
     }
 
-    func exporter() -> Exporter {
-        Exporter(
-            Exporter.Dependencies(
-                currentState: currentState,
-                logMetadata: logMetadata,
-                snapshots: storage.snapshots,
-                replica: replicaClient,
-                sharedStatus: sharedStatus,
-                identity: storage.log.identity,
-                logger: logger
-            )
-        )
-    }
-
-    func restorer() -> Restorer {
-        Restorer(directory: storage.directory, replica: replicaClient, logger: logger)
-    }
-
-    func memoryThread(_ configuration: ServerConfiguration) -> MemoryThread {
+    func memoryThread() -> MemoryThread {
         MemoryThread(
             currentState: currentState,
-            residentBytesMax: configuration.residentBytesMax,
+            residentBytesMax: settings.residentBytesMax,
             logger: logger
         )
     }
@@ -179,7 +135,7 @@ struct EngineParts {
         )
     }
 
-    func maintenanceThread(_ configuration: ServerConfiguration) -> MaintenanceThread {
+    func maintenanceThread() -> MaintenanceThread {
         MaintenanceThread(
             dependencies: MaintenanceThread.Dependencies(
                 slots: storage.log.slots,
@@ -193,7 +149,7 @@ struct EngineParts {
                 logger: logger,
                 failure: fatalExit
             ),
-            scheduler: SnapshotScheduler(logBytesMin: configuration.snapshotLogBytesMin),
+            scheduler: SnapshotScheduler(logBytesMin: settings.snapshotLogBytesMin),
             replica: replicaInbox
         )
     }
@@ -220,7 +176,7 @@ struct EngineParts {
                 tables: storage.tables,
                 environment: storage.state.environment,
                 loops: loopInboxes,
-                limits: limits,
+                limits: settings.replica,
                 history: history
             )
         } catch { throw .state(FailureText.replica(error)) }
@@ -228,8 +184,7 @@ struct EngineParts {
 
     func replicaThread(
         applier: ApplyThread,
-        maintenance: MaintenanceThread,
-        configuration: ServerConfiguration
+        maintenance: MaintenanceThread
     ) throws(StartupError) -> ReplicaThread {
         ReplicaThread(
             driver: ReplicaDriver(
@@ -237,12 +192,12 @@ struct EngineParts {
                 inbox: replicaInbox,
                 loops: loopInboxes,
                 sharedStatus: sharedStatus,
-                tickMilliseconds: ServerLimits.tickMilliseconds
+                tickMilliseconds: RuntimeLimits.tickMilliseconds
             ),
             surroundings: surroundings(applier: applier, maintenance: maintenance),
             inbox: replicaInbox,
             wakeup: replicaWakeup,
-            polling: PollingPolicy(microsecondsMax: configuration.pollMicroseconds),
+            polling: PollingPolicy(microsecondsMax: settings.pollMicroseconds),
             failure: fatalExit
         )
     }
@@ -284,15 +239,6 @@ struct EngineParts {
         return position
     }
 
-    /// The timeout only grows, so the leader's lease stays below that of every node.
-    private static func raftLimits(electionMilliseconds milliseconds: Int) -> RaftLimits {
-        var limits = RaftLimits()
-        limits.electionTicks = milliseconds / Int(ServerLimits.tickMilliseconds)
-        limits.storageStallTicks = limits.electionTicks
-        limits.transferTicks = limits.electionTicks
-        return limits
-    }
-
     private func consensus() throws(StartupError) -> Consensus {
         let applied = LogIndex(storage.machine.summary.appliedIndex)
         do throws(ReplicaError) {
@@ -302,8 +248,8 @@ struct EngineParts {
                 id: storage.log.identity.node,
                 restored: restored,
                 log: storage.log,
-                limits: limits,
-                raftLimits: raftLimits,
+                limits: settings.replica,
+                raftLimits: settings.raft,
                 random: SystemRandomNumberGenerator(),
                 divergence: sharedStatus.current.divergence
             )

@@ -1,16 +1,17 @@
-import Daemon
 import Bytes
 import ConsulProtocol
-import Discovery
+package import Daemon
+package import Discovery
 import MembershipDriver
+package import NodeRuntime
 import Raft
 import Replica
-import Settings
+package import Settings
 
 /// Places this server among the older members by its round trips to them, and fetches the
 /// coordinates that the others have been told.
-actor CoordinateExchange: Service {
-    nonisolated let table = CoordinateTable(tableID: .random(in: 1 ... .max))
+package actor CoordinateExchange: Service {
+    package nonisolated let table = CoordinateTable(tableID: .random(in: 1 ... .max))
     private let admin: ClusterAdmin
     private let status: SharedStatus
     private let name: ByteString
@@ -28,7 +29,7 @@ actor CoordinateExchange: Service {
     /// Asks for a response and no changes, whose length would add to the time.
     private static let probe = "probe"
 
-    init(_ engine: Engine, _ settings: ResolvedSettings) {
+    package init(_ engine: Engine, _ settings: ResolvedSettings) {
         admin = engine.admin
         status = engine.sharedStatus
         name = ByteString(engine.nodeName)
@@ -45,7 +46,7 @@ actor CoordinateExchange: Service {
         }
     }
 
-    func run(until shutdown: Shutdown) async {
+    package func run(until shutdown: Shutdown) async {
         guard let interval else {
             // It ends by a cancellation.
             try? await shutdown.wait()

@@ -1,21 +1,24 @@
 import Bytes
 import ConsulConfiguration
+import NodeRuntime
 import PeerTransport
 import Platform
+import ProcessOutputs
 import RaftStore
 package import Settings
 import TransportSecurity
 import ZnodeAccess
 import ZooKeeperAuth
+import ZooKeeperServer
 
 extension ServerConfiguration {
     /// The effective value of a setting that means "automatic"; nil for others.
     package func meaning(of setting: Setting) -> String? {
         switch setting {
         case .name where !isNameGiven: name
-        case .eventLoops: "\(eventLoopCount) threads"
-        case .minSessionTimeoutMilliseconds: "\(minSessionTimeoutMilliseconds) ms"
-        case .maxSessionTimeoutMilliseconds: "\(maxSessionTimeoutMilliseconds) ms"
+        case .eventLoops: "\(RuntimeSettings(settings).eventLoopCount) threads"
+        case .minSessionTimeoutMilliseconds: "\(zooKeeper.minSessionTimeoutMilliseconds) ms"
+        case .maxSessionTimeoutMilliseconds: "\(zooKeeper.maxSessionTimeoutMilliseconds) ms"
         case .advertise: advertise
         case .clientBind: clientAddresses.zooKeeper
         case .peerPort where ownPeerPort != peerPort: "\(ownPeerPort), from cluster"
@@ -52,7 +55,7 @@ extension ServerConfiguration {
         guard agentRequirement == .tlsAndKey, !security.peerKeys.closesPort else { return [] }
         return [
             "agents need neither a certificate nor a key: anyone who reaches the peer port can "
-                + "use the Consul API" + (access.isEnabled ? ", within the ACLs" : "")
+                + "use the Consul API" + (hasACLs ? ", within the ACLs" : "")
                 + "; give servers and agents one key (\(Setting.peerKeyFile.flag) or encrypt)"
         ]
     }
@@ -69,7 +72,7 @@ extension ServerConfiguration {
                     + "roost raft level --raise closes it"
             ]
         }
-        guard security.isPeerPortOpen, access.isEnabled || !Self.isLoopback(bind) else {
+        guard security.isPeerPortOpen, hasACLs || !Self.isLoopback(bind) else {
             return security.peerKeys.warnings
         }
         let advice =
@@ -80,7 +83,7 @@ extension ServerConfiguration {
                 + "\(Setting.peerTls.flag) require"
         return security.peerKeys.warnings + [
             "the peer port is open: anyone who reaches it can read and change everything"
-                + (access.isEnabled ? ", whatever the ACLs say" : "")
+                + (hasACLs ? ", whatever the ACLs say" : "")
                 + "; \(advice); see Security.md"
         ]
     }
@@ -104,7 +107,7 @@ extension ServerConfiguration {
             httpPort != nil && !Self.isLoopback(clientAddresses.http)
             || security.httpsPort != nil && !Self.isLoopback(clientAddresses.https)
             || agentRequirement != nil && security.peers != .require && !Self.isLoopback(bind)
-        guard authenticates, !access.isEnabled, !access.keepsSnapshotsLocal, isReached else {
+        guard authenticates, !hasACLs, !settings.bool(.snapshotsLocalOnly), isReached else {
             return []
         }
         return [
@@ -163,7 +166,9 @@ extension ServerConfiguration {
         consul?.definitions.validationErrors(allowsScripts: allowsLocalScripts) ?? []
     }
 
-    package var allowsLocalScripts: Bool { enableScriptChecks || enableLocalScriptChecks }
+    package var allowsLocalScripts: Bool {
+        settings.bool(.enableScriptChecks) || settings.bool(.enableLocalScriptChecks)
+    }
 
     static func isLoopback(_ host: String) -> Bool {
         host == "localhost" || host == "::1" || host.hasPrefix("127.")

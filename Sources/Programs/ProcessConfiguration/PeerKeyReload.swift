@@ -1,14 +1,19 @@
-import KeyRotation
-import Settings
+package import KeyRotation
+package import Settings
 import TransportSecurity
 
 /// Gives a running node the keys that its configuration has now.
-struct PeerKeyReload: Sendable {
-    let local: LocalKeys
-    let sources: SettingSources
+package struct PeerKeyReload: Sendable {
+    package let local: LocalKeys
+    package let sources: SettingSources
+
+    package init(local: LocalKeys, sources: SettingSources) {
+        self.local = local
+        self.sources = sources
+    }
 
     /// - Throws: `ConfigurationError` or `CredentialError`; the former keys stay.
-    func perform(_ settings: ResolvedSettings) throws {
+    package func perform(_ settings: ResolvedSettings) throws {
         let keys: PeerKeySettings
         do throws(ConfigurationError) { keys = try PeerKeySettings(reading: settings) } catch {
             throw error.withSource(in: settings)

@@ -1,21 +1,32 @@
 package import Bytes
 import ConsulConfiguration
+import ConsulProtocol
+import ConsulServer
+package import DNSServer
 import Foundation
 package import Logging
-import Membership
+package import Membership
+import ProcessOutputs
 import RaftStore
 package import Settings
-import ZnodeAccess
-import ZooKeeperConfiguration
+package import ZnodeAccess
+package import ZooKeeperConfiguration
+package import ZooKeeperServer
 
 /// The settings of a server, checked against each other. An agent has those that both roles use.
+///
+/// This module runs at a start, at a reload and for `roost config`. It must never run for a
+/// request, or copy a value that another module can read from `settings` itself.
+///
+/// Map: `Reading/` joins flags, variables and the files of Roost, Consul and ZooKeeper. `Cluster/`
+/// and `Ports/` derive what depends on several settings. `ConfigurationWarnings` and `MachineCheck`
+/// find suspicious ones. `SettingChanges` and `PeerKeyReload` take up a reload.
 package struct ServerConfiguration: Sendable {
-    /// All of them. One that needs no check beyond its row is read here, where it is used.
+    /// All of them. Each module reads its own, by an `init(_: ResolvedSettings)`.
     package let settings: ResolvedSettings
     /// A reload replaces the rules.
-    let authentication = CurrentAuthenticationRules()
-    package var node: NodeConfiguration
-    let ensemble: EnsembleSettings
+    package let authentication = CurrentAuthenticationRules()
+    package let ensemble: EnsembleSettings
     package var name: String
     /// False if the name is the default, the host's.
     package var isNameGiven: Bool
@@ -34,7 +45,7 @@ package struct ServerConfiguration: Sendable {
     /// Nil unless the node must find the cluster, or its other initial voters.
     package var search: ClusterSearch?
     /// All of `--retry-join` and `--join`; a member looks for moved ones there too.
-    var seeds: [HostPort] = []
+    package var seeds: [HostPort] = []
     /// The host by which peers reach this node, unless `cluster` gives it.
     package var advertise: String
     package var datacenter: String
@@ -42,37 +53,21 @@ package struct ServerConfiguration: Sendable {
     package var isLevelHeld: Bool
     /// Of a new cluster.
     package var firstIndex: UInt64
-    var enableScriptChecks: Bool
-    var enableLocalScriptChecks: Bool
-    package var eventLoopCount: Int
-    package var pollMicroseconds: Int64
-    package var tickMilliseconds: Int
-    package var minSessionTimeoutMilliseconds: Int
-    package var maxSessionTimeoutMilliseconds: Int
-    package var fourLetterWords: [String]
-    /// Limit of resident mapped memory; nil: no limit.
-    package var residentBytesMax: Int?
-    package var snapshotLogBytesMin: Int
     package var security: SecuritySettings
-    package var access: AccessConfiguration
-    package var dns: DNSConfiguration
-    /// Nil: no scheduled backups.
-    var backup: BackupSchedule.Plan?
+    package let http: HTTPConfiguration
+    package let zooKeeper: ZooKeeperSettings
+    package var dns: DNSSettings
     let telemetry: TelemetrySettings
     package var logLevel: Logger.Level
-    package var isLogJSON: Bool
-    package var slowOperationMilliseconds: Int
-    package var traceFile: String
-    package var traceOneIn: Int
     /// Nil if nothing of Consul's own configuration was given.
     package var consul: ConsulSource?
     /// Nil without a zoo.cfg or an image.
-    var zooCfg: ZooCfgSettings?
-    let sources: SettingSources
+    package var zooCfg: ZooCfgSettings?
+    package let sources: SettingSources
 
     package var role: Role { settings.role }
-    package var keyValueBytesMax: Int { settings.number(.kvMaxValueSize) }
-    package var transactionBytesMax: Int { settings.number(.txnMaxReqLen) }
+    package var dnsPort: Int? { settings.port(.dnsPort) }
+    package var hasACLs: Bool { settings.bool(.aclEnabled) }
 
     /// Reads the files, the environment and the flags.
     package static func load(
@@ -118,8 +113,8 @@ package struct ServerConfiguration: Sendable {
     ) throws(ConfigurationError) {
         self.settings = settings
         self.sources = sources
-        node = try NodeConfiguration(reading: settings)
-        ensemble = try EnsembleSettings(reading: settings)
+        _ = try NodeDescription(settings)
+        ensemble = try EnsembleSettings(settings)
         let name = settings.text(.name)
         isNameGiven = !name.isEmpty
         self.name = name.isEmpty ? ProcessInfo.processInfo.hostName : name
@@ -136,64 +131,39 @@ package struct ServerConfiguration: Sendable {
         datacenter = settings.text(.datacenter)
         isLevelHeld = settings.bool(.holdLevel)
         firstIndex = UInt64(settings.number(.firstIndex))
-        enableScriptChecks = settings.bool(.enableScriptChecks)
-        enableLocalScriptChecks = settings.bool(.enableLocalScriptChecks)
-        let loops = settings.number(.eventLoops)
-        let processors = ProcessInfo.processInfo.activeProcessorCount
-        eventLoopCount = loops == 0 ? min(processors, ServerLimits.eventLoopsByDefaultMax) : loops
-        pollMicroseconds = Int64(settings.number(.pollMicroseconds))
-        tickMilliseconds = settings.number(.tickMilliseconds)
-        let least = settings.number(.minSessionTimeoutMilliseconds)
-        let most = settings.number(.maxSessionTimeoutMilliseconds)
-        minSessionTimeoutMilliseconds = least == 0 ? 2 * tickMilliseconds : least
-        maxSessionTimeoutMilliseconds = most == 0 ? 20 * tickMilliseconds : most
-        fourLetterWords = settings.list(.fourLetterWords)
-        snapshotLogBytesMin = settings.number(.snapshotLogMegabytes) << 20
-        let resident = settings.number(.residentMegabytes)
-        residentBytesMax = resident == 0 ? nil : resident << 20
-        access = try AccessConfiguration(reading: settings)
-        dns = try DNSConfiguration(reading: settings, datacenter: datacenter, access)
-        let backupDirectory = settings.text(.backupDirectory)
-        let interval = settings.number(.backupIntervalSeconds)
-        let kept = settings.number(.backupKeep)
-        backup =
-            backupDirectory.isEmpty
-            ? nil : .init(directory: backupDirectory, intervalSeconds: interval, keptMax: kept)
-        logLevel = try Self.logLevel(in: settings)
-        isLogJSON = settings.text(.logFormat) == "json"
+        http = try HTTPConfiguration(reading: settings)
+        zooKeeper = try ZooKeeperSettings(settings)
+        try Self.checkACLs(in: settings)
+        dns = try DNSSettings(settings)
+        logLevel = try Logger.Level(settings)
         _ = try LogCopies.facility(in: settings)
         telemetry = try TelemetrySettings(settings)
         security = try SecuritySettings(reading: settings)
-        let servesHTTP = httpPort != nil || security.httpsPort != nil || access.http.socket != nil
+        let servesHTTP = httpPort != nil || security.httpsPort != nil || http.socket != nil
         guard servesHTTP || settings.role == .agent || settings.isGiven(.zookeeperDataDir) else {
             throw .value(.httpPort, "-1", wanted: "a port, unless \(Setting.httpsPort.flag) is set")
         }
-        slowOperationMilliseconds = settings.number(.slowOperationMilliseconds)
-        traceFile = settings.text(.traceFile)
-        traceOneIn = settings.number(.traceOneIn)
         join = try Self.addresses(of: .join, in: settings, port: peerPort).first
         advertise = settings.text(.advertise)
         if advertise.isEmpty {
             advertise = Self.isEveryAddress(bind) ? ProcessInfo.processInfo.hostName : bind
         }
         guard settings.role == .server else { return }
-        authentication.rules = try AuthenticationSettings.rules(in: settings, data: dataDirectory)
-        _ = try AdminPorts.path(in: settings)
+        authentication.rules = try AuthenticationRules(settings, dataDirectory: dataDirectory)
+        _ = try Self.adminPath(in: settings)
         try readSearch()
         try checkMembership()
     }
 
-    /// As Consul names levels, too: `WARN`, `err`.
-    static func logLevel(
-        in settings: ResolvedSettings
-    ) throws(ConfigurationError) -> Logger.Level {
-        let text = settings.text(.logLevel)
-        let name = text.lowercased()
-        let names = ["warn": "warning", "err": "error"]
-        guard let level = Logger.Level(rawValue: names[name] ?? name) else {
-            throw .value(.logLevel, text, wanted: Setting.logLevel.help)
+    private static func checkACLs(in settings: ResolvedSettings) throws(ConfigurationError) {
+        let tokens = TokenSettings(settings)
+        // An agent sends its default token to the servers, which may have ACLs.
+        let isMeant =
+            !tokens.allowsByDefault || !tokens.initialManagement.isEmpty
+            || !settings.text(.aclDefaultToken).isEmpty && settings.role == .server
+        guard tokens.isEnabled || !isMeant else {
+            throw .value(.aclEnabled, "false", wanted: "true, because other ACL settings are set")
         }
-        return level
     }
 
     /// HOST:PORT, or HOST for the given port; several are separated by commas.
@@ -265,7 +235,9 @@ package struct ServerConfiguration: Sendable {
     package var ownMember: ClusterMember? { cluster.first { $0.name == name } }
 
     /// False for a single-node cluster.
-    var isOneOfSeveral: Bool { cluster.count > 1 || join != nil || (search?.expected ?? 1) != 1 }
+    package var isOneOfSeveral: Bool {
+        cluster.count > 1 || join != nil || (search?.expected ?? 1) != 1
+    }
 
     /// The peer port: the one in `cluster`, unless `peerPort` was set.
     package var ownPeerPort: Int {

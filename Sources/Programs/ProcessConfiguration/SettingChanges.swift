@@ -1,4 +1,5 @@
 package import Logging
+package import ProcessOutputs
 package import Settings
 
 /// What a reload does with settings that differ from those of the start: it takes up a few, and
@@ -14,7 +15,7 @@ package struct SettingChanges: Sendable {
         self.logger = logger
     }
 
-    var hasZooCfg: Bool { started.isGiven(.zookeeperDataDir) }
+    package var hasZooCfg: Bool { started.isGiven(.zookeeperDataDir) }
 
     private func reloaded(in new: ResolvedSettings) -> [Setting] {
         switch started.role {
@@ -42,7 +43,7 @@ package struct SettingChanges: Sendable {
     /// - Returns: why the reload fails, if one of those protects something. Whoever tightens access
     ///   must not be told of success.
     package func apply(_ new: ResolvedSettings) throws(ConfigurationError) -> String? {
-        logLevel.configure(try ServerConfiguration.logLevel(in: new))
+        logLevel.configure(try Logger.Level(new))
         try ProcessTelemetry.configure(new, logger: logger)
         let reloaded = reloaded(in: new) + Setting.telemetryRows
         let changed = Setting.all.filter {

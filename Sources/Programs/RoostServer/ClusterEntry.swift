@@ -1,6 +1,9 @@
 import Logging
 import MembershipDriver
+import NodeRuntime
+import ProcessConfiguration
 import RaftStore
+import ServerPorts
 
 /// Founds or joins a cluster for a node without a log, and keeps the clients' ports open meanwhile.
 enum ClusterEntry {
@@ -57,16 +60,5 @@ enum ClusterEntry {
         }
         try await frontEnd.close()
         if let failure { throw failure }
-    }
-}
-
-extension StartupError {
-    init(_ error: ClusterError) {
-        switch error {
-        case .storage(let error): self = .storage(error)
-        case .listen(let host, let port, let cause):
-            self = .listen(what: "the peer port", address: host, port: port, reason: "\(cause)")
-        case .joinRefused(let reason): self = .join(reason)
-        }
     }
 }

@@ -1,18 +1,34 @@
+import CatalogChecks
 import Daemon
+import Logging
+import Membership
 import MembershipDriver
+import NodeRuntime
+import NodeServices
 
 /// Runs the background tasks of the engine. It stops last, after all listeners.
 struct EngineService: Service {
     let engine: Engine
+    let ensemble: EnsembleSettings
+    let checks: ServerChecks
+    let logger: Logger
 
     func run(until shutdown: Shutdown) async throws {
+        let rescue = ServiceRescue(
+            replica: engine.replicaClient,
+            loops: engine.loops,
+            sharedStatus: engine.sharedStatus,
+            checks: checks,
+            logger: logger
+        )
         let tasks = [
-            Task { await engine.upkeep.run() }, Task { await engine.becomeVoter() },
-            Task { await engine.reportMembersHealth() },
+            Task { await engine.upkeep.run() }, Task { await engine.becomeVoter(in: ensemble) },
+            Task { await engine.reportMembersHealth { await rescue.moveServices(from: $0) } },
         ]
         try await shutdown.wait()
         // Not awaited: they may wait for a leader that does not respond.
         for task in tasks { task.cancel() }
+        try await checks.stop()
         try await engine.stop()
     }
 }

@@ -2,6 +2,8 @@ import Daemon
 import Glibc
 import Logging
 import MembershipDriver
+import NodeRuntime
+import ProcessConfiguration
 import Synchronization
 
 /// Runs autopilot and this member's description, and stops the process when it has left.

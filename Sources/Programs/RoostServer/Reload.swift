@@ -1,10 +1,14 @@
+import CatalogChecks
 import ConsulConfiguration
 import KeyRotation
 import Logging
+import NodeServices
+import ProcessConfiguration
 import Settings
 import TransportSecurity
 import ZnodeAccess
 import ZooKeeperAuth
+import ZooKeeperServer
 
 /// Reads again what can change without a restart: TLS files, peer keys, SASL's users, the log
 /// level, rate limits, the default and DNS tokens, and the services and checks of Consul's files.
@@ -39,7 +43,7 @@ struct Reload: Sendable {
         controls.configureRates(settings)
         try tokens.load(settings)
         try peerKeys.perform(settings)
-        authentication.rules = try AuthenticationSettings.rules(in: settings, data: dataDirectory)
+        authentication.rules = try AuthenticationRules(settings, dataDirectory: dataDirectory)
         if let reason = try changes.apply(settings) {
             throw ConfigurationError.file(path: "reload", reason: reason)
         }

@@ -1,26 +1,28 @@
-import ConsulConfiguration
+import CatalogChecks
+import ConsulServer
 import DNSServer
 import Daemon
-import LMDB
 package import Logging
-import MembershipDriver
-import Raft
+import NodeRuntime
+import NodeServices
+package import ProcessConfiguration
+package import ProcessOutputs
 import RequestTracing
+import ServerBackups
 package import ServerMetrics
+import ServerPorts
 package import Tracing
 import WebConsole
 
 /// Runs a node. This module builds the parts of all others: storage, threads, event loops, front
 /// ends.
 ///
-/// It must never hold state that another module owns, or respond to a client.
+/// It must never hold state that another module owns, or do the work of a request, a batch or a
+/// connection: `Tools/run` does not optimise it.
 ///
-/// Map: `Configuration/` has the checked settings. `Storage/` opens the data directory. `Threads/`
-/// are the threads and event loops, and `Engine/` joins them with the modules `MembershipDriver`,
-/// `ServerMetrics` and `RequestTracing`. `Ports/` and `DNS/` listen for clients, under the limits of
-/// `Access/` and the TLS of `Security/`. `Checks/` runs the health checks of this server's catalog
-/// node, `Backups/` its snapshots for users. `Probes/` and `Logs/` report on the node. `Process/`
-/// has signals, the PID file, clocks and memory.
+/// Map: `EngineOpening` makes the engine, after `ClusterEntry` has found a cluster. `FrontEnds`
+/// joins the protocols to it. `EngineService` and `MembershipService` run its background tasks.
+/// `Reload` passes new settings to all parts, and `TracerSetup` installs the tracer.
 package struct Server: Sendable {
     private let configuration: ServerConfiguration
     private let registry: MetricsRegistry
@@ -85,8 +87,8 @@ package struct Server: Sendable {
         )
         try await engine.start()
         let nodeStatus = NodeStatusService(engine, logLevel, logger)
-        let requests = engine.requestReports(configuration, tracer)
-        let aclModes = ACLModeWatch(configuration.access, engine, logger: logger)
+        let requests = engine.requestReports(settings, tracer: tracer)
+        let aclModes = ACLModeWatch(TokenSettings(settings), engine, logger: logger)
         let shared = FrontEnds.Services(
             nodeStatus: nodeStatus,
             requests: requests.watch,
@@ -95,6 +97,9 @@ package struct Server: Sendable {
             tokens: tokens,
             aclModes: aclModes,
             keyring: KeyringService(engine, configuration, security.peerKeys.local, logger: logger),
+            exporter: Exporter(engine, logger: logger),
+            restorer: Restorer(engine, logger: logger),
+            checks: ServerChecks(engine, configuration: configuration, logger: logger),
             adminPorts: adminPorts
         )
         let frontEnds = try await FrontEnds.open(
@@ -122,9 +127,21 @@ package struct Server: Sendable {
         _ definitions: AsyncStream<DefinitionsUpdate>
     ) -> [any Service] {
         var services: [any Service] = [
-            EngineService(engine: engine), frontEnds.collector, frontEnds.consul,
+            EngineService(
+                engine: engine,
+                ensemble: configuration.ensemble,
+                checks: shared.checks,
+                logger: logger
+            ),
+            frontEnds.collector, frontEnds.consul,
             frontEnds.zooKeeper, shared.aclModes, frontEnds.coordinates, shared.keyring,
-            frontEnds.configuredServices(definitions, engine, logger: logger),
+            ConfiguredServices(
+                engine,
+                frontEnds.consulLoops,
+                definitions,
+                checks: shared.checks,
+                logger: logger
+            ),
         ]
         let port = frontEnds.zooKeeper.port("zookeeper")
         services.append(
@@ -133,16 +150,15 @@ package struct Server: Sendable {
         if let dns = frontEnds.dns { services.append(dns) }
         if let adminPorts = shared.adminPorts { services.append(adminPorts) }
         services.append(TransferOnShutdown(admin: engine.admin, nodeStatus: shared.nodeStatus))
-        if let plan = configuration.backup {
-            services.append(BackupSchedule(plan, engine, logger: logger))
+        if let plan = BackupSchedule.Plan(configuration.settings) {
+            services.append(BackupSchedule(plan, engine, exporter: shared.exporter, logger: logger))
         }
         return services
     }
 
-
     private func resolvingRecursors() async -> ServerConfiguration {
         var configuration = configuration
-        await configuration.dns.settings.recursors.resolveNames(logger: logger)
+        await configuration.dns.recursors.resolveNames(logger: logger)
         return configuration
     }
 

@@ -1,6 +1,8 @@
 import Logging
 package import Platform
+package import ProcessConfiguration
 package import RequestTracing
+import Settings
 import Tracing
 
 extension FileTracer {
@@ -9,9 +11,10 @@ extension FileTracer {
     package static func bootstrap(
         _ configuration: ServerConfiguration
     ) throws(DiskError) -> FileTracer? {
-        guard !configuration.traceFile.isEmpty else { return nil }
+        let path = configuration.settings.text(.traceFile)
+        guard !path.isEmpty else { return nil }
         let tracer = try FileTracer(
-            path: configuration.traceFile,
+            path: path,
             node: configuration.name,
             logger: Logger(label: "roost")
         )

@@ -1,21 +1,31 @@
-import Daemon
 import Backup
 import Bytes
+package import Daemon
 import Foundation
-import Logging
+package import Logging
+package import NodeRuntime
 import Platform
 import ServerMetrics
+package import Settings
 
 /// Writes backups of this node's state into a directory at an interval, and deletes the oldest. The
 /// newest file's name says when the next one is due, also after a restart.
 ///
 /// Errors are counted, logged once, and retried.
-struct BackupSchedule: Service {
+package struct BackupSchedule: Service {
     /// The settings of scheduled backups.
-    struct Plan: Sendable {
+    package struct Plan: Sendable {
         var directory: String
         var intervalSeconds: Int
         var keptMax: Int
+
+        /// Nil: no scheduled backups.
+        package init?(_ settings: ResolvedSettings) {
+            directory = settings.text(.backupDirectory)
+            intervalSeconds = settings.number(.backupIntervalSeconds)
+            keptMax = settings.number(.backupKeep)
+            if directory.isEmpty { return nil }
+        }
     }
 
     private let plan: Plan
@@ -24,15 +34,15 @@ struct BackupSchedule: Service {
     private let metrics: EventMetrics
     private let logger: Logger
 
-    init(_ plan: Plan, _ engine: Engine, logger: Logger) {
+    package init(_ plan: Plan, _ engine: Engine, exporter: Exporter, logger: Logger) {
         self.plan = plan
         self.logger = logger
         backups = BackupDirectory(directory: plan.directory, node: engine.nodeName)
-        exporter = engine.exporter
+        self.exporter = exporter
         metrics = engine.counters.rare
     }
 
-    func run(until shutdown: Shutdown) async throws {
+    package func run(until shutdown: Shutdown) async throws {
         do {
             try await shutdown.cancelling { try await keepOn() }
         } catch is CancellationError {
@@ -64,7 +74,7 @@ struct BackupSchedule: Service {
                     )
                 }
                 isFailing = true
-                pauseSeconds = min(plan.intervalSeconds, ServerLimits.backupRetrySeconds)
+                pauseSeconds = min(plan.intervalSeconds, SnapshotTransferLimits.backupRetrySeconds)
             }
         }
     }

@@ -1,48 +1,46 @@
 import Backup
-import ConsulServer
+package import ConsulServer
 import Import
 import LMDB
-import Logging
+package import Logging
 import MembershipDriver
 import NIOPosix
+package import NodeRuntime
 import Platform
-import Raft
 import RaftStore
 import Replica
 import StateMachine
 import Synchronization
-import ZooKeeperAdmin
+package import ZooKeeperAdmin
 
 /// Copies the state for backups and clients. The copy is first made on this node's disk and sent
 /// from there: a slow client would otherwise hold a read transaction, and with it all pages freed
 /// meanwhile. The file is unlinked at once, so that it vanishes with its last reader.
-final class Exporter: Sendable {
-    struct Dependencies: Sendable {
-        let currentState: CurrentState
-        let logMetadata: RaftLogMetadata
-        let snapshots: SnapshotStore
-        let replica: ReplicaClient
-        let sharedStatus: SharedStatus
-        let identity: NodeIdentity
-        let logger: Logger
-    }
-
-    private let dependencies: Dependencies
+///
+/// This module moves snapshots out of and into a running server. It must never block an event loop,
+/// or take the disk space that writes need.
+///
+/// Map: `Exporter` makes copies, also for `BackupSchedule`. `Restorer` proposes the rows of an
+/// `UnpackedSnapshot`, also for ZooKeeper's AdminServer (`ZnodeRestore`).
+package final class Exporter: Sendable {
+    private let engine: Engine
+    private let logger: Logger
     private let copies = Mutex(Copies())
 
     /// Slots in use, by number.
     private struct Copies {
-        var isTaken = [Bool](repeating: false, count: ServerLimits.exportsMax)
+        var isTaken = [Bool](repeating: false, count: SnapshotTransferLimits.exportsMax)
     }
 
-    init(_ dependencies: Dependencies) {
-        self.dependencies = dependencies
+    package init(_ engine: Engine, logger: Logger) {
+        self.engine = engine
+        self.logger = logger
     }
 
     /// For a client. Unless `isStale`, the copy has all writes acknowledged before the call.
-    func respond(isStale: Bool) async -> ExportResponse {
+    package func respond(isStale: Bool) async -> ExportResponse {
         do {
-            if !isStale { try await dependencies.replica.barrier() }
+            if !isStale { try await engine.replicaClient.barrier() }
             let copy = try await copy()
             let archive = copy.archive
             return .exported(
@@ -72,7 +70,7 @@ final class Exporter: Sendable {
     }
 
     /// This node's znodes and their sessions in ZooKeeper's format. For one caller at a time.
-    func zooKeeperSnapshot() async -> Result<AdminSnapshot, AdminFailure> {
+    package func zooKeeperSnapshot() async -> Result<AdminSnapshot, AdminFailure> {
         do {
             let slot = try takeSlot()
             return .success(try await onOwnThread(named: "roost-export") { try self.convert(slot) })
@@ -86,12 +84,12 @@ final class Exporter: Sendable {
 
     private func convert(_ slot: ExportSlot) throws -> AdminSnapshot {
         // The state's copy, and the file that is made from it.
-        try checkRoom(for: 2 * dependencies.currentState.environment.usedBytes())
+        try checkRoom(for: 2 * engine.currentState.environment.usedBytes())
         let (path, _, copied) = try copyState(slot)
         let opened = Result { try SnapshotStore.open(path) }
         try FileSystem.remove(path)
         let output = try UnlinkedFile(path, slot)
-        let snapshot = ExportedSnapshot(scratchPath: dependencies.snapshots.directory) { _, _ in
+        let snapshot = ExportedSnapshot(scratchPath: engine.snapshots.directory) { _, _ in
             try self.checkRoom(for: 0)
         }
         _ = try snapshot.write(opened.get(), to: output.file)
@@ -109,21 +107,21 @@ final class Exporter: Sendable {
     }
 
     private func logFailure(_ error: any Error) {
-        dependencies.logger.error("failed to send a snapshot to a client: \(error)")
+        logger.error("failed to send a snapshot to a client: \(error)")
     }
 
     private func copyState(_ slot: ExportSlot) throws -> (String, SnapshotManifest, StateSummary) {
-        let environment = dependencies.currentState.environment
-        let path = "\(dependencies.snapshots.directory)/export-\(slot.number).tmp"
+        let environment = engine.currentState.environment
+        let path = "\(engine.snapshots.directory)/export-\(slot.number).tmp"
         var copied = StateSummary()
-        let manifest = try dependencies.snapshots.copyOut(
+        let manifest = try engine.snapshots.copyOut(
             environment,
             to: path,
-            bytesPerSecondMax: ServerLimits.snapshotBytesPerSecond
+            bytesPerSecondMax: RuntimeLimits.snapshotBytesPerSecond
         ) { copy throws(SnapshotError) in
-            let (coverage, summary) = try dependencies.logMetadata.coverage(
+            let (coverage, summary) = try engine.logMetadata.coverage(
                 of: copy,
-                at: dependencies.snapshots.directory
+                at: engine.snapshots.directory
             )
             copied = summary
             return coverage
@@ -132,15 +130,15 @@ final class Exporter: Sendable {
     }
 
     private func makeCopy(_ slot: ExportSlot) throws -> StateCopy {
-        try checkRoom(for: dependencies.currentState.environment.usedBytes())
+        try checkRoom(for: engine.currentState.environment.usedBytes())
         let (path, manifest, copied) = try copyState(slot)
         let file = try File(path, .readOnly)
         try FileSystem.remove(path)
         try checkIntact()
         let head = ArchiveHead(
             manifest: manifest,
-            clusterID: dependencies.identity.clusterID,
-            node: dependencies.identity.name,
+            clusterID: engine.identity.clusterID,
+            node: engine.identity.name,
             time: HostClock.wall(),
             counts: StateCounts(copied)
         )
@@ -152,15 +150,15 @@ final class Exporter: Sendable {
 
     /// The state may have been found corrupt during a copy.
     private func checkIntact() throws {
-        if let divergence = dependencies.sharedStatus.current.divergence {
+        if let divergence = engine.sharedStatus.current.divergence {
             throw ExportError.wrong(divergence.text)
         }
     }
 
     /// Backups must leave disk space for writes.
     private func checkRoom(for bytes: Int) throws {
-        let free = try FileSystem.space(at: dependencies.snapshots.directory).freeBytes
-        let needed = bytes + ServerLimits.exportFreeBytesMin
+        let free = try FileSystem.space(at: engine.snapshots.directory).freeBytes
+        let needed = bytes + SnapshotTransferLimits.exportFreeBytesMin
         guard free >= needed else {
             throw ExportError.noRoom(needed: needed, free: free)
         }
@@ -179,7 +177,7 @@ final class Exporter: Sendable {
     }
 }
 
-/// One of `ServerLimits.exportsMax` slots; released when deallocated.
+/// One of `SnapshotTransferLimits.exportsMax` slots; released when deallocated.
 final class ExportSlot: Sendable {
     let number: Int
     private let free: @Sendable () -> Void
@@ -246,45 +244,12 @@ enum ExportError: Error, CustomStringConvertible {
     var description: String {
         switch self {
         case .busy:
-            "already sending \(ServerLimits.exportsMax) snapshots; retry later"
+            "already sending \(SnapshotTransferLimits.exportsMax) snapshots; retry later"
         case .noRoom(let needed, let free):
             "not enough disk space: a snapshot needs \(needed) bytes, \(free) are free; use "
                 + "another node"
         case .wrong(let text): text
         case .stopping: "agent is shutting down"
         }
-    }
-}
-
-extension RaftLogMetadata {
-    /// What a copy of the state covers, as recorded in it.
-    func coverage(
-        of copy: Environment,
-        at currentState: String
-    ) throws(SnapshotError) -> (SnapshotCoverage, StateSummary) {
-        let summary: StateSummary
-        do throws(StateError) { summary = try Self.summary(of: copy) } catch {
-            throw .undescribed(path: currentState, reason: error.description)
-        }
-        let index = LogIndex(summary.appliedIndex)
-        guard let membership = membership(at: index) else {
-            let reason = "unknown membership at index \(index.rawValue)"
-            throw .undescribed(path: currentState, reason: reason)
-        }
-        let term = Term(summary.appliedTerm)
-        let coverage = SnapshotCoverage(
-            index: index,
-            term: term,
-            membership: membership,
-            formatVersion: summary.format
-        )
-        return (coverage, summary)
-    }
-
-    private static func summary(of copy: Environment) throws(StateError) -> StateSummary {
-        let tables = try StateTables.open(copy, create: false)
-        let reading: ReadTransaction
-        do { reading = try ReadTransaction(copy) } catch { throw .storage(error) }
-        return try StateView(reading.reader, tables: tables).summary
     }
 }

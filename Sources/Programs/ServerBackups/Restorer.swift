@@ -1,11 +1,12 @@
 import Backup
 import Bytes
-import ConsulServer
+package import ConsulServer
 import LogCommands
-import Logging
+package import Logging
 import MembershipDriver
 import NIOCore
 import NIOPosix
+package import NodeRuntime
 import Platform
 import RaftStore
 import Replica
@@ -14,19 +15,19 @@ import Synchronization
 
 /// Restores clients' snapshots into the running cluster, one at a time. The file is stored on this
 /// node's disk and verified whole before the first of its rows is proposed.
-final class Restorer: Sendable {
+package final class Restorer: Sendable {
     private let place: UploadPlace
     private let replica: ReplicaClient
     private let logger: Logger
     private let isTaken = Atomic<Bool>(false)
 
-    init(directory: DataDirectory, replica: ReplicaClient, logger: Logger) {
-        place = UploadPlace(dataDirectory: directory.path)
-        self.replica = replica
+    package init(_ engine: Engine, logger: Logger) {
+        place = UploadPlace(dataDirectory: engine.directory.path)
+        replica = engine.replicaClient
         self.logger = logger
     }
 
-    func beginUpload(isOfZooKeeper: Bool = false) async -> UploadResponse {
+    package func beginUpload(isOfZooKeeper: Bool = false) async -> UploadResponse {
         guard !isTaken.exchange(true, ordering: .acquiringAndReleasing) else {
             return .failure(.failure(409, "this server is receiving another snapshot; retry later"))
         }
@@ -85,7 +86,7 @@ final class Restorer: Sendable {
             isOfZooKeeper: isOfZooKeeper
         )
         defer { extendLifetime(snapshot) }
-        try place.checkRoom(for: ServerLimits.restoreCopies * snapshot.byteCount)
+        try place.checkRoom(for: SnapshotTransferLimits.restoreCopies * snapshot.byteCount)
         var metadata: Logger.Metadata = [
             "client": "\(header.client.endpoint)", "scope": "\(snapshot.source.scope)",
             "snapshot_index": "\(snapshot.source.summary.clientIndex)",
@@ -143,8 +144,8 @@ final class Restorer: Sendable {
         }
     }
 
-    /// After a restore `SelfRegistration` proposes the tokens of the configuration, which the client may
-    /// use next. This entry follows that one, and does nothing.
+    /// After a restore `SelfRegistration` proposes the tokens of the configuration, which the
+    /// client may use next. This entry follows that one, and does nothing.
     private func awaitOwnTokens(id: UInt64) {
         let command = RestoreCommand(id: id, .abandon(ifPieceCount: nil))
         _ = replica.proposeAndWait(command.encode(CommandHeader()))

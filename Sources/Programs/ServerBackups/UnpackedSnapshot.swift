@@ -3,6 +3,7 @@ import ByteStreams
 import Import
 import LMDB
 import LogCommands
+import NodeRuntime
 import Platform
 import RaftStore
 import StateMachine
@@ -27,7 +28,7 @@ struct UnpackedSnapshot {
                 source = try RestoreSource(state.environment, tables, scope: .everything)
                 (owner, byteCount) = (state, try state.environment.usedBytes())
             } else {
-                let (file, free) = (place.archive, ServerLimits.exportFreeBytesMin)
+                let (file, free) = (place.archive, SnapshotTransferLimits.exportFreeBytesMin)
                 let (state, report) =
                     isOfZooKeeper
                     ? try ZooKeeperImport.convert(fileAt: file, to: place.state, freeBytesMin: free)
@@ -61,43 +62,12 @@ struct UnpackedSnapshot {
             copyOf: nil,
             settings: Storage.stateSettings
         )
-        guard try state.ensureReserve(ServerLimits.stateReserveBytes) else {
+        guard try state.ensureReserve(RuntimeLimits.stateReserveBytes) else {
             throw StateError.storage(.diskFull(.put))
         }
         let tables = try StateTables.open(state.environment)
         try state.machine(tables).raiseLevel(to: level)
         return (state, tables)
-    }
-}
-
-/// Where an uploaded snapshot is kept until it is restored.
-struct UploadPlace: Sendable {
-    private let dataDirectory: String
-
-    init(dataDirectory: String) { self.dataDirectory = dataDirectory }
-
-    private var directory: String { "\(dataDirectory)/upload" }
-    var archive: String { "\(directory)/archive" }
-    var state: String { "\(directory)/state" }
-
-    /// With an empty archive.
-    func create() throws(DiskError) {
-        try remove()
-        try FileSystem.makeDirectory(directory)
-        _ = try File(archive, .new)
-    }
-
-    func remove() throws(DiskError) {
-        try FileSystem.removeDirectory(state)
-        try FileSystem.removeDirectory(directory)
-    }
-
-    /// A restore must leave disk space for writes.
-    func checkRoom(for bytes: Int) throws {
-        let free = try FileSystem.space(at: dataDirectory).freeBytes
-        guard free - ServerLimits.exportFreeBytesMin >= bytes else {
-            throw RestoreError.noRoom(needed: bytes, free: free)
-        }
     }
 }
 
@@ -128,8 +98,18 @@ enum RestoreError: Error, CustomStringConvertible {
         case .badFile(let reason): reason
         case .noRoom(let needed, let free):
             "not enough disk space: \(needed) bytes are needed beside a reserve of "
-                + "\(ServerLimits.exportFreeBytesMin), and \(free) are free"
+                + "\(SnapshotTransferLimits.exportFreeBytesMin), and \(free) are free"
         case .stopping: "agent is shutting down"
+        }
+    }
+}
+
+extension UploadPlace {
+    /// A restore must leave disk space for writes.
+    func checkRoom(for bytes: Int) throws {
+        let free = try FileSystem.space(at: dataDirectory).freeBytes
+        guard free - SnapshotTransferLimits.exportFreeBytesMin >= bytes else {
+            throw RestoreError.noRoom(needed: bytes, free: free)
         }
     }
 }

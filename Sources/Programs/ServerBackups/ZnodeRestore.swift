@@ -1,15 +1,22 @@
 import ConsulServer
-import LogCommands
-import Replica
-import ZooKeeperAdmin
+package import LogCommands
+package import Replica
+package import ZooKeeperAdmin
 
 /// The AdminServer's `restore`: a snapshot of ZooKeeper replaces the cluster's znodes.
-struct ZnodeRestore: Sendable {
-    let restorer: Restorer
-    let status: SharedStatus
+package struct ZnodeRestore: Sendable {
+    private let restorer: Restorer
+    private let status: SharedStatus
+
+    package init(restorer: Restorer, status: SharedStatus) {
+        self.restorer = restorer
+        self.status = status
+    }
 
     /// - Returns: the zxid of the restore.
-    func run(_ body: RequestBody, from client: ClientAddress) async throws(AdminFailure) -> UInt64 {
+    package func run(_ body: RequestBody, from client: ClientAddress) async throws(AdminFailure)
+        -> UInt64
+    {
         var header = CommandHeader()
         (header.client, header.level) = (client, status.current.level)
         guard header.level >= .four else {

@@ -1,6 +1,6 @@
-package import Daemon
 package import AgentAPI
 package import ConsulServer
+package import Daemon
 package import Logging
 package import MetricTypes
 import Platform

@@ -1,19 +1,20 @@
-import Daemon
+package import Daemon
 import Foundation
-import Logging
+package import Logging
+import NodeRuntime
 import Platform
+package import ProcessConfiguration
 import RaftStore
+package import ServerBackups
 import ServerMetrics
 import Settings
 import Synchronization
-import TransportSecurity
-import ZnodeAccess
 import ZooKeeperAdmin
-import ZooKeeperServer
+package import ZooKeeperServer
 
 /// ZooKeeper's AdminServer and metrics port. They have an event loop of their own, and answer
 /// probes from before the node is in a cluster until it stops.
-final class AdminPorts: Service {
+package final class AdminPorts: Service {
     private let sources: CurrentSources
     private let loops: ClientLoops
     private let listeners: [Listener]
@@ -23,12 +24,12 @@ final class AdminPorts: Service {
     }
 
     /// Listening addresses by endpoint name.
-    var addresses: [String: String] {
+    package var addresses: [String: String] {
         listeners.reduce([:]) { $0.merging($1.addresses) { first, _ in first } }
     }
 
     /// Nil if both ports are off.
-    init?(_ configuration: ServerConfiguration, logger: Logger) async throws {
+    package init?(_ configuration: ServerConfiguration, logger: Logger) async throws {
         let (settings, hosts) = (configuration.settings, configuration.clientAddresses)
         let (admin, metrics) = (
             settings.port(.zookeeperAdminPort), settings.port(.zookeeperMetricsPort)
@@ -60,7 +61,10 @@ final class AdminPorts: Service {
                 .metrics(sources: current)
             )
         ]
-        let commands = AdminPort.commands(at: try Self.path(in: settings), sources: current)
+        let commands = AdminPort.commands(
+            at: try ServerConfiguration.adminPath(in: settings),
+            sources: current
+        )
         do {
             let endpoint = ListenerEndpoint(
                 "zookeeper-admin",
@@ -78,31 +82,23 @@ final class AdminPorts: Service {
         (self.sources, self.loops, self.listeners) = (sources, loops, listeners)
     }
 
-    /// Without a slash at its end.
-    static func path(in settings: ResolvedSettings) throws(ConfigurationError) -> String {
-        let text = settings.text(.zookeeperAdminPath)
-        guard text.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "/._-".contains($0)) })
-        else { throw .value(.zookeeperAdminPath, text, wanted: "a path such as /commands") }
-        return text.split(separator: "/").map { "/\($0)" }.joined()
-    }
-
     /// The node serves from now on.
-    func attach(
+    package func attach(
         _ zooKeeper: ZooKeeperFrontEnd,
-        _ engine: Engine,
-        _ configuration: ServerConfiguration
+        _ configuration: ServerConfiguration,
+        exporter: Exporter,
+        restore: ZnodeRestore
     ) {
         let snapshots = DataDirectory.snapshotsPath(configuration.dataDirectory)
         let (authentication, superDigest) = (
             configuration.authentication, zooKeeper.settings.superDigest
         )
-        let (settings, exporter) = (configuration.settings, engine.exporter)
+        let settings = configuration.settings
         let command = SnapshotCommand(
             intervalMilliseconds: Int64(settings.number(.zookeeperAdminSnapshotMilliseconds)),
             now: { HostClock.monotonic() },
             make: { await exporter.zooKeeperSnapshot() }
         )
-        let restore = ZnodeRestore(restorer: engine.restorer, status: engine.sharedStatus)
         sources.value.withLock {
             if settings.bool(.zookeeperAdminRestore) {
                 $0.restore = { body, client throws(AdminFailure) in
@@ -123,7 +119,7 @@ final class AdminPorts: Service {
     }
 
     /// Until shutdown, which comes before the clients' event loops end.
-    func run(until shutdown: Shutdown) async throws {
+    package func run(until shutdown: Shutdown) async throws {
         try await shutdown.wait()
         for listener in listeners { try await listener.close() }
         sources.value.withLock { $0 = AdminSources() }
@@ -140,10 +136,8 @@ final class AdminPorts: Service {
     }
 }
 
-extension ServerConfiguration {
-    /// Whether no ZooKeeper port serves a client without a certificate.
-    var needsZooKeeperCertificate: Bool {
-        zooKeeperPort == nil && authentication.rules.takesCertificates
-            && security.zooKeeperClients == .certified
+extension FileManager {
+    fileprivate func modificationTime(of path: String) -> Date? {
+        (try? attributesOfItem(atPath: path))?[.modificationDate] as? Date
     }
 }

@@ -1,12 +1,14 @@
 import ConsulServer
 import Logging
 import NIOCore
+package import NodeRuntime
 import PeerTransport
+import ProcessConfiguration
 import Settings
 import TransportSecurity
 
 /// The peer port, as agents use it.
-struct AgentPort: Sendable {
+package struct AgentPort: Sendable {
     private let handOver: AgentHandOver
     /// Nil if it serves none.
     private let admission: AgentPortPolicy?
@@ -26,15 +28,15 @@ struct AgentPort: Sendable {
         // Unless nodes need certificates, whoever is let in could join, and get all data so.
         let access = AgentAccess(
             servesSnapshots: configuration.security.peers != .require
-                || configuration.access.isEnabled
+                || configuration.hasACLs
         )
         proven = policy.forAgents(access, isProven: true)
         unproven = policy.forAgents(access, isProven: false)
-        let limit = configuration.access.httpConnectionsPerAddressMax
+        let limit = configuration.settings.number(.httpMaxConnsPerClient)
         limiter = ConnectionLimiter(limit, "agent", logger)
     }
 
-    func open(on loops: ClientLoops, _ consul: ConsulLoops) {
+    package func open(on loops: ClientLoops, _ consul: ConsulLoops) {
         guard let admission else { return }
         handOver.open(on: loops.group) { channel in
             try admission.watch(channel) { channel, isProven in
@@ -52,20 +54,6 @@ struct AgentPort: Sendable {
             },
             remains: consul.haveConnections
         )
-    }
-}
-
-extension ServerConfiguration {
-    /// What an agent must show at the peer port; nil if the port serves no agents.
-    var agentRequirement: AgentPortPolicy.Requirement? {
-        let choice = settings.text(.peerAgents)
-        // Who has turned the Consul API off has no agents; a server of Consul serves them anyway.
-        let hasAPI =
-            httpPort != nil || security.httpsPort != nil || access.http.socket != nil
-            || consul != nil
-        guard choice != "off", hasAPI else { return nil }
-        guard security.peers == .require else { return .key }
-        return choice == "uncertified" ? .tlsAndKey : .certificate
     }
 }
 

@@ -1,3 +1,4 @@
+import Daemon
 import Logging
 import NIOCore
 import Synchronization

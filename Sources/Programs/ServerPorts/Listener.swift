@@ -1,9 +1,10 @@
-import Daemon
+package import Daemon
 import Glibc
 import Listeners
 import Logging
 import NIOCore
 import NIOPosix
+import NodeRuntime
 import TransportSecurity
 
 /// Drains the connections of one protocol at shutdown.
@@ -12,12 +13,12 @@ struct ConnectionDrainer: Sendable {
     let retire: @Sendable () async throws -> Void
     let remains: @Sendable () async throws -> Bool
 
-    /// Returns when all connections are closed, or after `ServerLimits.drainMilliseconds`.
+    /// Returns when all connections are closed, or after `PortLimits.drainMilliseconds`.
     func drain() async throws {
         try await retire()
-        let deadline = HostClock.monotonic() + ServerLimits.drainMilliseconds
+        let deadline = HostClock.monotonic() + PortLimits.drainMilliseconds
         while try await remains(), HostClock.monotonic() < deadline {
-            try await Task.sleep(for: .milliseconds(ServerLimits.drainPollMilliseconds))
+            try await Task.sleep(for: .milliseconds(PortLimits.drainPollMilliseconds))
         }
     }
 }
@@ -74,12 +75,12 @@ struct ListenerEndpoint: Sendable {
 }
 
 /// The listening sockets of one protocol.
-struct Listener: Service {
+package struct Listener: Service {
     private let drainer: ConnectionDrainer
     private var ports: [String: BoundPort] = [:]
     private var unixSockets: [any Channel] = []
     /// Listening addresses by endpoint name.
-    private(set) var addresses: [String: String] = [:]
+    package private(set) var addresses: [String: String] = [:]
 
     private static let keepIdle = NIOBSDSocket.Option(rawValue: TCP_KEEPIDLE)
     private static let keepInterval = NIOBSDSocket.Option(rawValue: TCP_KEEPINTVL)
@@ -146,10 +147,10 @@ struct Listener: Service {
     ) -> ServerBootstrap {
         ServerBootstrap(group: loops.group)
             .pausingWithoutFiles(keepsReserve: true, logger: Logger(label: "roost"))
-            .serverChannelOption(.backlog, value: ServerLimits.listenBacklog)
+            .serverChannelOption(.backlog, value: PortLimits.listenBacklog)
             .serverChannelOption(.autoRead, value: false)
             .childChannelOption(.allowRemoteHalfClosure, value: true)
-            .childChannelOption(.maxMessagesPerRead, value: ServerLimits.readsPerTurnMax)
+            .childChannelOption(.maxMessagesPerRead, value: PortLimits.readsPerTurnMax)
             .childChannelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture { try initialize(channel) }
             }
@@ -163,15 +164,15 @@ struct Listener: Service {
             .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
             .childChannelOption(.tcpOption(.tcp_nodelay), value: 1)
             .childChannelOption(.socketOption(.so_keepalive), value: 1)
-            .childChannelOption(.tcpOption(keepIdle), value: ServerLimits.keepAliveSeconds)
-            .childChannelOption(.tcpOption(keepInterval), value: ServerLimits.keepAliveSeconds)
+            .childChannelOption(.tcpOption(keepIdle), value: PortLimits.keepAliveSeconds)
+            .childChannelOption(.tcpOption(keepInterval), value: PortLimits.keepAliveSeconds)
     }
 
     /// Nil if the endpoint is off, or a Unix socket.
-    func port(_ name: String) -> Int? { ports[name]?.number }
+    package func port(_ name: String) -> Int? { ports[name]?.number }
 
     /// Starts to accept connections.
-    func accept() async throws {
+    package func accept() async throws {
         for port in ports.values { try await port.accept() }
         for socket in unixSockets {
             try await socket.setOption(.autoRead, value: true).get()
@@ -186,7 +187,7 @@ struct Listener: Service {
     }
 
     /// Accepts connections until shutdown, then drains those that are open.
-    func run(until shutdown: Shutdown) async throws {
+    package func run(until shutdown: Shutdown) async throws {
         try await shutdown.wait()
         try await close()
         try await drainer.drain()

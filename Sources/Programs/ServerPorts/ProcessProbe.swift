@@ -1,11 +1,11 @@
 import Foundation
 import Platform
 import RaftStore
-import ZooKeeperProtocol
+package import ZooKeeperProtocol
 
 /// Facts about this process from the operating system, for the four-letter words.
-enum ProcessProbe {
-    static func facts(dataDirectory: String) -> ProcessFacts {
+package enum ProcessProbe {
+    package static func facts(dataDirectory: String) -> ProcessFacts {
         var facts = ProcessFacts()
         facts.dataDirectory = URL(fileURLWithPath: dataDirectory).path
         facts.logDirectory = DataDirectory.logPath(facts.dataDirectory)
@@ -18,7 +18,7 @@ enum ProcessProbe {
         return facts
     }
 
-    static func usage(dataDirectory: String) -> ProcessUsage {
+    package static func usage(dataDirectory: String) -> ProcessUsage {
         var usage = ProcessUsage()
         let log = DataDirectory.logPath(dataDirectory)
         usage.logBytes = bytes(below: log)

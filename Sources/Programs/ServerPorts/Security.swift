@@ -1,16 +1,18 @@
 import HTTP
 import KeyRotation
-import Logging
+package import Logging
 import NIOCore
-import PeerTransport
+package import NodeRuntime
+package import PeerTransport
 import Platform
-import ServerMetrics
+package import ProcessConfiguration
+package import ServerMetrics
 import Settings
-import TransportSecurity
+package import TransportSecurity
 
 /// TLS of all ports of a node.
-struct Security: Sendable {
-    let peers: PeerSecurity
+package struct Security: Sendable {
+    package let peers: PeerSecurity
     /// Nil if the peer port serves no agents.
     let agents: AgentPortPolicy?
     /// Nil if the port is off.
@@ -19,14 +21,14 @@ struct Security: Sendable {
     /// Of the plain port, if it also serves TLS.
     let zooKeeperUnified: TLSPortPolicy?
     /// Reloads the certificate files.
-    let credentialStore: CredentialStore?
-    let peerKeys: PeerKeyReload
+    package let credentialStore: CredentialStore?
+    package let peerKeys: PeerKeyReload
 
     /// The text of Go's server, and so Consul's.
     private static let notHTTPS =
         "HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n"
 
-    static func open(
+    package static func open(
         _ configuration: ServerConfiguration,
         registry: MetricsRegistry,
         logger: Logger
@@ -52,7 +54,7 @@ struct Security: Sendable {
                 count: metrics.counting(label)
             )
         }
-        let headers = configuration.access.http.responseHeaders
+        let headers = configuration.http.responseHeaders
         return Security(
             peers: PeerSecurity(
                 settings.peers,
@@ -109,7 +111,7 @@ struct Security: Sendable {
         let settings = configuration.security
         let store: CredentialStore?
         do throws(CredentialError) {
-            try keys.load(configured: settings.peerKeys.policy())
+            try keys.load(configured: settings.keyPolicy())
             try settings.ofChecks?.checkFiles()
             store = try await openCredentials(settings, metrics: metrics, logger: logger)
         } catch { throw .tls(error) }
@@ -135,7 +137,7 @@ struct Security: Sendable {
     }
 
     /// Warns if other users can read the data directory. Its files are private in any case.
-    static func checkPrivacy(of directory: String, logger: Logger) {
+    package static func checkPrivacy(of directory: String, logger: Logger) {
         // Whoever uses the directory reports its errors.
         guard let status = try? FileSystem.status(directory), status.isOpenToOthers else { return }
         logger.warning(

@@ -4,10 +4,13 @@ import ConsulServer
 import Daemon
 import Logging
 import Membership
-import MembershipDriver
+package import MembershipDriver
 import NIOCore
+import NodeRuntime
+import NodeServices
 import PeerProtocol
 import Platform
+package import ProcessConfiguration
 import Raft
 import Replica
 import Synchronization
@@ -16,7 +19,7 @@ import ZooKeeperServer
 
 /// The clients' ports of a node that is not in a cluster yet: probes, `consul members` and
 /// `consul join` work, and all else is told that there is no leader.
-struct WaitingFrontEnd {
+package struct WaitingFrontEnd {
     private let loops: ClientLoops
     private let listeners: [Listener]
     private let invitations: PendingCount
@@ -26,26 +29,25 @@ struct WaitingFrontEnd {
         let count = Atomic<Int>(0)
     }
 
-    static func open(
+    package static func open(
         _ bootstrap: some ClusterWait,
         _ configuration: ServerConfiguration,
         _ security: Security
     ) async throws -> WaitingFrontEnd {
         let loops = ClientLoops(count: 1) { preconditionFailure("loops without a state: \($0)") }
         let invitations = PendingCount()
-        let settings = settings(bootstrap, configuration, invitations)
+        let settings = try settings(bootstrap, configuration, invitations)
         let policy = configuration.httpPolicy
-        let words = ZooKeeperSettings.whitelist(
-            configuration.fourLetterWords.joined(separator: ",")
-        )
+        let words = ZooKeeperSettings.whitelist(in: configuration.settings)
+        let ports = ClientPorts(configuration, security: security)
         let drainer = ConnectionDrainer(retire: {}, remains: { false })
         let zooKeeper = try await Listener.bind(
-            FrontEnds.zooKeeperEndpoints(configuration, security),
+            ports.zooKeeperEndpoints,
             loops,
             drainer
         ) { try WaitingZooKeeperConnection.configure($0, words: words) }
         let consul = try await Listener.bind(
-            FrontEnds.consulEndpoints(configuration, security),
+            ports.consulEndpoints,
             loops,
             drainer
         ) { channel in
@@ -73,7 +75,7 @@ struct WaitingFrontEnd {
     /// `systemctl start` must return, or the other servers might never be started. A node that
     /// finds its cluster at once is ready only when it serves.
     private static func reportReadiness() async throws {
-        try await Task.sleep(for: .milliseconds(ServerLimits.waitingReadyMilliseconds))
+        try await Task.sleep(for: .milliseconds(PortLimits.waitingReadyMilliseconds))
         ServiceNotifier(logger: Logger(label: "roost")).ready(status: "waiting for its cluster")
     }
 
@@ -81,8 +83,9 @@ struct WaitingFrontEnd {
         _ bootstrap: some ClusterWait,
         _ configuration: ServerConfiguration,
         _ invitations: PendingCount
-    ) -> ConsulSettings {
-        var settings = ConsulSettings(
+    ) throws -> ConsulSettings {
+        var settings = try ConsulSettings(
+            configuration.settings,
             nodeName: configuration.name,
             nodeID: "",
             address: configuration.advertise,
@@ -90,22 +93,11 @@ struct WaitingFrontEnd {
             httpPort: configuration.httpPort ?? -1
         )
         settings.httpsPort = configuration.security.httpsPort ?? -1
-        settings.datacenter = configuration.datacenter
-        settings.tokens = configuration.access.tokens(
-            in: configuration.dataDirectory,
-            Logger(label: "roost")
-        )
         settings.inquire = { query in
             guard case .health(let health) = query else { return .failure(500, "node is starting") }
             var status = ReplicaStatus(node: NodeID(0), name: configuration.name)
             status.exclusion = "not in a cluster yet: \(bootstrap.progress.reason)"
-            let now = HostClock.monotonic()
-            let inputs = HealthInputs(
-                now: now,
-                replicaTurnedAt: nil,
-                loopsTurnedAt: now,
-                status: status
-            )
+            let inputs = HealthInputs(waiting: status, now: HostClock.monotonic())
             return HealthReport.respond(health, inputs)
         }
         settings.overview = { respond in
@@ -125,13 +117,13 @@ struct WaitingFrontEnd {
 
     /// Frees the ports. The event loop ends later, when accepted requests have their responses: a
     /// `consul join` may wait for the timeouts of its own.
-    func close() async throws {
+    package func close() async throws {
         readiness.cancel()
         for listener in listeners { try await listener.close() }
         let (loops, invitations) = (self.loops, self.invitations)
         Task {
             repeat {
-                try await Task.sleep(for: .milliseconds(ServerLimits.drainMilliseconds))
+                try await Task.sleep(for: .milliseconds(PortLimits.drainMilliseconds))
             } while invitations.count.load(ordering: .acquiring) > 0
             try await loops.close()
         }

@@ -3,7 +3,7 @@ import ArgumentParser
 /// roost: the server, and a command line for its keys, znodes, services and status.
 ///
 /// The client commands use Consul's HTTP API, so most work with Consul too. This module decides
-/// nothing about a server: `server` passes its flags to RoostServer's configuration. It never
+/// nothing about a server: `server` passes its flags to module ProcessConfiguration. It never
 /// prints errors on stdout.
 ///
 /// Map: `Running` starts a server or agent and checks its settings; `TLS` creates certificates.

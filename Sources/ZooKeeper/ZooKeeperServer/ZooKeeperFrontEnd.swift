@@ -15,6 +15,7 @@ import ZooKeeperProtocol
 /// Map: `ZooKeeperConnection` performs what the values in `Connection/` decide: `SessionState` and
 /// `RequestPipeline` first. `Requests/` handles requests, `ReplyBuffer` encodes responses,
 /// `FourLetterWords/` reports to operators; `ZooKeeperSettings` and `ZooKeeperLimits` configure it.
+/// `Settings/` reads them, and the rules of authentication.
 package final class ZooKeeperFrontEnd: Sendable {
     package let settings: ZooKeeperSettings
     package let startedAt: Int64

@@ -1,5 +1,9 @@
 /// Limits of the ZooKeeper front end, with the real server's defaults where it has them.
 package struct ZooKeeperLimits: Sendable {
+    /// Size of a JAAS file.
+    static let jaasBytesMax = 4 << 20
+    /// Kerberos tickets that wait to be accepted; the clients of further ones are disconnected.
+    static let waitingTicketsMax = 4_096
     /// Lifetime of a connection to a node that is not in a cluster yet.
     static let waitingMilliseconds: Int64 = 10_000
 

@@ -3,7 +3,7 @@ import Logging
 import Synchronization
 import Testing
 
-@testable import RoostServer
+@testable import ProcessOutputs
 
 @Suite struct ServerLogTests {
     /// A node whose log went to a full disk or a closed pipe trapped at the next line, because
@@ -35,15 +35,5 @@ import Testing
             : [#"one\u{a}two"#, #"three\u{d}\u{1b}four"#, #"five\u{9b}six"#]
         #expect(parts.filter { !text.contains($0) } == [])
         #expect(text.hasSuffix(isJSON ? "}" : "two"))
-    }
-}
-
-@Suite struct StartProblemTests {
-    @Test func `what another start meets again is told from what may pass`() {
-        let name = StartupError.otherNode(directory: "/d", owner: "n1", name: "n2")
-        #expect(name.isConfiguration)
-        #expect(StartupError.clusterOfOne(directory: "/d").isConfiguration)
-        #expect(!StartupError.notReady(seconds: 60).isConfiguration)
-        #expect(!StartupError.join("nobody answers").isConfiguration)
     }
 }

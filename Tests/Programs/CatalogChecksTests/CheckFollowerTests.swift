@@ -11,7 +11,7 @@ import StateMachine
 import Testing
 import VirtualReplica
 
-@testable import RoostServer
+@testable import CatalogChecks
 
 /// What a server does with the checks of its catalog node, n1.
 @Suite final class CheckFollowerTests {

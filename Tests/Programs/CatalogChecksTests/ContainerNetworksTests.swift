@@ -1,7 +1,7 @@
 import LogCommands
 import Testing
 
-@testable import RoostServer
+@testable import CatalogChecks
 
 /// Containers have the same addresses on every machine: programs beside two servers were taken for
 /// one.

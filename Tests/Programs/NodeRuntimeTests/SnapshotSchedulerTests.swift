@@ -1,6 +1,6 @@
 import Testing
 
-@testable import RoostServer
+@testable import NodeRuntime
 
 @Suite struct SnapshotSchedulerTests {
     private func inputs(log: Int, state: Int = 0, isValid: Bool = true) -> SnapshotScheduler.Inputs
@@ -34,7 +34,7 @@ import Testing
         var scheduler = SnapshotScheduler(logBytesMin: 100)
         scheduler.request()
         scheduler.fail(at: 10)
-        let retryAt = 10 + ServerLimits.snapshotRetryMilliseconds
+        let retryAt = 10 + RuntimeLimits.snapshotRetryMilliseconds
         #expect(!scheduler.isDue(inputs(log: 1_000), at: retryAt - 1))
         #expect(scheduler.isDue(inputs(log: 0), at: retryAt))
     }

@@ -1,11 +1,9 @@
-import ConsulServer
 import Foundation
+import InMemoryLogging
 import Logging
-import Settings
-import Synchronization
 import Testing
 
-@testable import RoostServer
+@testable import NodeServices
 
 @Suite struct AccessTests {
     @Test func `a reset of no use is told of once, however often anybody has it read`()
@@ -16,28 +14,17 @@ import Testing
         try FileManager.default.createDirectory(at: directory, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(at: directory) }
         let file = directory.appendingPathComponent("acl-bootstrap-reset")
-        let sources = SettingSources(command: .server, flags: [.aclEnabled: "true"])
-        let settings = try ServerConfiguration.load(from: sources)
-        let lines = Lines()
-        let tokens = settings.access.tokens(in: directory.path, lines.logger)
-        #expect(tokens.bootstrapReset() == 0)
-        #expect(lines.all.withLock { $0.isEmpty })
+        let lines = InMemoryLogHandler()
+        let reset = BootstrapReset(in: directory.path, logger: Logger(label: "t") { _ in lines })
+        #expect(reset.index() == 0)
+        #expect(lines.entries.isEmpty)
         for text in ["thirteen", "13 14 x", String(repeating: "1", count: 40), ""] {
             try text.write(to: file, atomically: true, encoding: .utf8)
-            #expect(tokens.bootstrapReset() == 0, "\(text)")
+            #expect(reset.index() == 0, "\(text)")
         }
-        #expect(lines.all.withLock { $0.map { "\($0["reason"] ?? "")" } } == ["not a number"])
+        #expect(lines.entries.map { "\($0.metadata["reason"] ?? "")" } == ["not a number"])
         try "13\n".write(to: file, atomically: true, encoding: .utf8)
-        #expect(tokens.bootstrapReset() == 13)
+        #expect(reset.index() == 13)
     }
 
-    @Test func `a notice is due again when there was time to read it`() {
-        let pace = LogRateLimiter()
-        let interval = ServerLimits.repeatedLogMilliseconds
-        #expect(pace.isDue(now: -5))
-        #expect(!pace.isDue(now: -5))
-        #expect(!pace.isDue(now: interval - 6))
-        #expect(pace.isDue(now: interval - 5))
-        #expect(!pace.isDue(now: interval))
-    }
 }

@@ -3,7 +3,7 @@ import Raft
 import Replica
 import Testing
 
-@testable import RoostServer
+@testable import NodeServices
 
 @Suite struct HealthTests {
     /// A healthy leader.

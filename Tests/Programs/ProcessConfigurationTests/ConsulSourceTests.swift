@@ -2,12 +2,13 @@ import Bytes
 import ConsulProtocol
 import Foundation
 import Logging
+import ProcessOutputs
 import Settings
 import Synchronization
 import Testing
 
 @testable import ConsulConfiguration
-@testable import RoostServer
+@testable import ProcessConfiguration
 
 /// A server that starts with Consul's own files.
 @Suite struct ConsulSourceTests {
@@ -54,7 +55,7 @@ import Testing
             environment: ["ROOST_HTTP_PORT": "4"]
         )
         let resolved = settings.settings
-        #expect((settings.httpPort, settings.dns.port, settings.peerPort) == (5, 3, 2))
+        #expect((settings.httpPort, settings.dnsPort, settings.peerPort) == (5, 3, 2))
         #expect(settings.dataDirectory == "/x" && settings.zooKeeperPort == nil)
         #expect(resolved.entry(.httpPort).source == .flag)
         #expect(resolved.entry(.peerPort).source.description == "-server-port")
@@ -183,7 +184,7 @@ import Testing
 
     @Test func `an agent sends its default token without acl enabled`() throws {
         let text = "\(Self.usual) acl { tokens { default = \"t\" } }"
-        #expect(try load(text, command: .agent).access.defaultToken == "t")
+        #expect(try load(text, command: .agent).settings.text(.aclDefaultToken) == "t")
         let server = try load("\(text) server = true")
         #expect(server.warnings.contains { $0.contains("acl.tokens.default (acl.enabled is not") })
     }

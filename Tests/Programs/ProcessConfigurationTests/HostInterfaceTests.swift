@@ -1,7 +1,7 @@
 import ConsulConfiguration
 import Testing
 
-@testable import RoostServer
+@testable import ProcessConfiguration
 
 @Suite struct HostInterfaceTests {
     @Test func `the loopback interface has its flags and its prefix`() throws {

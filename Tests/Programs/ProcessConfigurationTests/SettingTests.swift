@@ -1,8 +1,8 @@
 import DNSProtocol
 import Foundation
 import PeerProtocol
+import ProcessConfiguration
 import Replica
-import RoostServer
 import Settings
 import Testing
 

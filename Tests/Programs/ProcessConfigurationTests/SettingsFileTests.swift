@@ -1,5 +1,5 @@
 import Foundation
-import RoostServer
+import ProcessConfiguration
 import Settings
 import Testing
 
@@ -84,7 +84,7 @@ import Testing
         for (way, bytes) in Self.saved {
             let settings = try load(bytes)
             #expect(settings.httpPort == 8501 && settings.name == "n\u{e9}", "\(way)")
-            #expect(settings.access.isEnabled, "\(way)")
+            #expect(settings.hasACLs, "\(way)")
         }
     }
 
@@ -101,7 +101,7 @@ import Testing
                 .utf8
         )
         #expect(settings.name == "é😀\n\"" && settings.httpPort == 8500)
-        #expect(settings.dns.port == nil && settings.join == nil)
+        #expect(settings.dnsPort == nil && settings.join == nil)
     }
 
     /// A machine with another program's ROOST_HOME could not start a server.

@@ -3,7 +3,7 @@ import RaftStore
 import Testing
 import ZooKeeperProtocol
 
-@testable import RoostServer
+@testable import ServerPorts
 
 @Suite struct ProcessProbeTests {
     /// A linked directory had the size 0 and its log more, and `srvr` trapped on the difference.

@@ -1,8 +1,9 @@
 import Foundation
 import Listeners
+import NodeRuntime
 import Testing
 
-@testable import RoostServer
+@testable import ServerPorts
 
 @Suite struct UnixSocketTests {
     private let directory: URL

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import RoostServer
+@testable import ZooKeeperServer
 
 @Suite struct SubjectSpellingTests {
     @Test(arguments: [

@@ -10,7 +10,7 @@ import Synchronization
 
 /// A server process on a host: the real replica, with scheduled turns in place of threads.
 ///
-/// The turns are those of `RoostServer`'s threads: the Raft thread (`ReplicaDriver`), which blocks
+/// The turns are those of `NodeRuntime`'s threads: the Raft thread (`ReplicaDriver`), which blocks
 /// while it stores; the apply thread (`ApplyDriver`); the history's thread; and one event loop for
 /// clients.
 final class NodeProcess {

@@ -7,7 +7,7 @@ struct TrialSettings {
     var nodeCount: Int
     var replica = ReplicaLimits()
     var raft = RaftLimits()
-    /// As `ServerLimits.tickMilliseconds`.
+    /// As `RuntimeLimits.tickMilliseconds`.
     var tickMilliseconds: Int64 = 50
     var entriesPerSnapshot: Int
     var snapshotMicrosecondsMax: Int64

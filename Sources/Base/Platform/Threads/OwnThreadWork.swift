@@ -1,9 +1,8 @@
-import Platform
 import Synchronization
 
 /// Runs blocking work on a thread of its own. If the caller is cancelled, the thread continues and
 /// its result is dropped.
-func onOwnThread<Value: Sendable>(
+package func onOwnThread<Value: Sendable>(
     named name: String,
     _ body: @escaping @Sendable () throws -> Value
 ) async throws -> Value {

@@ -1,16 +1,15 @@
 import Bytes
-import ConsulProtocol
 package import LogCommands
-import Settings
+package import Settings
 
 /// What the catalog says of this node beside its name and address.
-package struct NodeConfiguration: Sendable {
+package struct NodeDescription: Sendable {
     /// Nil: that of the data directory.
     package var id: UUIDValue?
     package var metadata: [Metadatum]
     package var taggedAddresses: [Metadatum]
 
-    init(reading settings: ResolvedSettings) throws(ConfigurationError) {
+    package init(_ settings: ResolvedSettings) throws(ConfigurationError) {
         func pairs(_ setting: Setting) -> [Metadatum] {
             settings.pairs(setting).map {
                 Metadatum(key: ByteString($0.key), value: ByteString($0.value))

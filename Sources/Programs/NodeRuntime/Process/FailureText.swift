@@ -1,6 +1,7 @@
 import Daemon
 import Glibc
 import Logging
+import ProcessOutputs
 import Raft
 import RaftStore
 import Replica

@@ -1,18 +1,18 @@
 import Platform
-import Replica
+package import Replica
 
 /// The machine's clocks, in milliseconds.
-enum HostClock {
+package enum HostClock {
     /// CLOCK_BOOTTIME, which includes suspended time, so that leases end when they should.
-    static func monotonic() -> Int64 { bootMilliseconds() }
+    package static func monotonic() -> Int64 { bootMilliseconds() }
 
     /// The same clock in microseconds, for measuring.
     static func microseconds() -> Int64 { bootMicroseconds() }
 
-    static var loopClock: LoopClock {
+    package static var loopClock: LoopClock {
         LoopClock(monotonic: monotonic, wall: wall, microseconds: microseconds)
     }
 
     /// Since 1970.
-    static func wall() -> Int64 { wallMilliseconds() }
+    package static func wall() -> Int64 { wallMilliseconds() }
 }

@@ -1,15 +1,16 @@
 import AgentAPI
 import Daemon
 import Glibc
-import Logging
+package import Logging
 import Platform
+import ProcessOutputs
 import RaftStore
 import Synchronization
 
 /// Handles SIGINT, SIGTERM and SIGHUP from startup until the process ends. Before the node serves,
 /// SIGINT and SIGTERM end the process at once; afterwards they start an orderly shutdown, and
 /// repeated ones have no effect. SIGHUP is passed on as `hangups`.
-struct StopSignals: Sendable {
+package struct StopSignals: Sendable {
     private enum Phase {
         case starting
         case serving
@@ -22,10 +23,10 @@ struct StopSignals: Sendable {
     private let state = State()
     private let stops: AsyncStream<Void>
     /// For one reader; keeps at most one pending signal.
-    let hangups: AsyncStream<Void>
+    package let hangups: AsyncStream<Void>
 
     /// Returns when the handlers are installed.
-    init(logger: Logger) throws(StartupError) {
+    package init(logger: Logger) throws(StartupError) {
         let stops = AsyncStream.makeStream(of: Void.self, bufferingPolicy: .bufferingNewest(1))
         let hangups = AsyncStream.makeStream(of: Void.self, bufferingPolicy: .bufferingNewest(1))
         (self.stops, self.hangups) = (stops.stream, hangups.stream)
@@ -54,10 +55,10 @@ struct StopSignals: Sendable {
     }
 
     /// From now on a signal starts an orderly shutdown.
-    func begin() { state.phase.withLock { $0 = .serving } }
+    package func begin() { state.phase.withLock { $0 = .serving } }
 
     /// Returns at SIGINT or SIGTERM.
-    func wait() async {
+    package func wait() async {
         for await _ in stops { return }
     }
 }

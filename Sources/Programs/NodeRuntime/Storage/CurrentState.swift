@@ -1,9 +1,9 @@
-import LMDB
+package import LMDB
 import RaftStore
 import Synchronization
 
 /// The LMDB environment now in use; a snapshot replaces it.
-final class CurrentState: Sendable {
+package final class CurrentState: Sendable {
     private let path: String
     private let snapshots: SnapshotStore
     private let current: Mutex<Environment>
@@ -14,7 +14,7 @@ final class CurrentState: Sendable {
         current = Mutex(storage.state.environment)
     }
 
-    var environment: Environment { current.withLock { $0 } }
+    package var environment: Environment { current.withLock { $0 } }
 
     func keepOnly(_ manifest: SnapshotManifest) throws(StoreError) {
         do throws(SnapshotError) { try snapshots.keepOnly(manifest) } catch {

@@ -1,10 +1,12 @@
+package import LMDB
 import Raft
-import RaftStore
+package import RaftStore
+package import StateMachine
 import Synchronization
 
 /// What other threads need to know of the log: bytes since the last snapshot, memberships by index,
 /// and recorded snapshots.
-final class RaftLogMetadata: Sendable {
+package final class RaftLogMetadata: Sendable {
     private struct Entries {
         var bytes: Int
         var memberships: [MembershipRecord]
@@ -54,5 +56,38 @@ final class RaftLogMetadata: Sendable {
 
     func membership(at index: LogIndex) -> MembershipRecord? {
         entries.withLock { entries in entries.memberships.last { $0.index <= index } }
+    }
+}
+
+extension RaftLogMetadata {
+    /// What a copy of the state covers, as recorded in it.
+    package func coverage(
+        of copy: Environment,
+        at currentState: String
+    ) throws(SnapshotError) -> (SnapshotCoverage, StateSummary) {
+        let summary: StateSummary
+        do throws(StateError) { summary = try Self.summary(of: copy) } catch {
+            throw .undescribed(path: currentState, reason: error.description)
+        }
+        let index = LogIndex(summary.appliedIndex)
+        guard let membership = membership(at: index) else {
+            let reason = "unknown membership at index \(index.rawValue)"
+            throw .undescribed(path: currentState, reason: reason)
+        }
+        let term = Term(summary.appliedTerm)
+        let coverage = SnapshotCoverage(
+            index: index,
+            term: term,
+            membership: membership,
+            formatVersion: summary.format
+        )
+        return (coverage, summary)
+    }
+
+    private static func summary(of copy: Environment) throws(StateError) -> StateSummary {
+        let tables = try StateTables.open(copy, create: false)
+        let reading: ReadTransaction
+        do { reading = try ReadTransaction(copy) } catch { throw .storage(error) }
+        return try StateView(reading.reader, tables: tables).summary
     }
 }

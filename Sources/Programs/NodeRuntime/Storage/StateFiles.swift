@@ -2,11 +2,11 @@ import Bytes
 import LMDB
 import Logging
 import MetricTypes
-import Raft
+package import Raft
 import RaftStore
 import Replica
 import ServerMetrics
-import StateMachine
+package import StateMachine
 
 /// The state's files in a server, with metrics and log lines of what is applied to them. Used by
 /// one thread at a time.
@@ -44,7 +44,7 @@ final class StateFiles: ApplySurroundings {
 
     /// Keeps blocks for deletes. False if the disk is full.
     func ensureReserve() throws(ReplicaError) -> Bool {
-        do { return try directory.ensureReserve(ServerLimits.stateReserveBytes) } catch {
+        do { return try directory.ensureReserve(RuntimeLimits.stateReserveBytes) } catch {
             throw .log(error)
         }
     }
@@ -52,7 +52,7 @@ final class StateFiles: ApplySurroundings {
     func prepare(_ task: ApplyTask) throws(ReplicaError) -> Bool {
         guard case .apply(let batch) = task else { return true }
         var bytes = 0
-        for entry in batch.entries { bytes += entry.payload.count + ServerLimits.entryStateBytes }
+        for entry in batch.entries { bytes += entry.payload.count + RuntimeLimits.entryStateBytes }
         guard try ensureRoom(bytes) else { return false }
         applyBegan = HostClock.microseconds()
         counters.applying(batch.entries, at: applyBegan)
@@ -107,14 +107,14 @@ final class StateFiles: ApplySurroundings {
     func shrinkIfDue() throws(ReplicaError) -> OpenState? {
         let began = HostClock.monotonic()
         guard began >= nextShrinkCheck else { return nil }
-        nextShrinkCheck = began + ServerLimits.shrinkCheckMilliseconds
+        nextShrinkCheck = began + RuntimeLimits.shrinkCheckMilliseconds
         do throws(StoreError) {
             guard let smaller = try currentState.shrink(directory) else { return nil }
             directory = smaller
         } catch {
             if error.isFatal { throw .log(error) }
             logger.error("failed to shrink the state, will retry: \(error)")
-            nextShrinkCheck = HostClock.monotonic() + ServerLimits.shrinkRetryMilliseconds
+            nextShrinkCheck = HostClock.monotonic() + RuntimeLimits.shrinkRetryMilliseconds
             return nil
         }
         let milliseconds = HostClock.monotonic() - began
@@ -137,7 +137,7 @@ final class StateFiles: ApplySurroundings {
 extension StateDirectory {
     /// A `Machine` that allocates disk space before it touches new pages.
     /// - Parameter beginning: the index before the first entry, if the state is empty.
-    func machine(
+    package func machine(
         _ tables: StateTables,
         beginning: LogIndex = .zero
     ) throws(StateError) -> Machine {

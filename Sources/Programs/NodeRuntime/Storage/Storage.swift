@@ -2,20 +2,18 @@ import Backup
 import Foundation
 import HistoryStore
 import LMDB
-import Logging
+package import Logging
 import MembershipDriver
 import Platform
-package import Raft
+import Raft
 package import RaftStore
 import Replica
-import Settings
 import StateMachine
-package import TransportSecurity
 
 /// An open data directory: log, snapshots and state.
-struct Storage {
-    let directory: DataDirectory
-    let log: WriteAheadLog
+package struct Storage {
+    package let directory: DataDirectory
+    package let log: WriteAheadLog
     let snapshots: SnapshotStore
     let state: StateDirectory
     let tables: StateTables
@@ -25,7 +23,7 @@ struct Storage {
     private var wasCorrupt = false
 
     /// Opens a directory that has a log.
-    static func open(
+    package static func open(
         _ directory: DataDirectory,
         logger: Logger
     ) throws(StartupError) -> Storage {
@@ -159,7 +157,7 @@ struct Storage {
         return history
     }
 
-    static var stateSettings: StateSettings {
+    package static var stateSettings: StateSettings {
         var settings = StateSettings()
         settings.tablesMax = StateTables.count
         return settings
@@ -195,31 +193,8 @@ struct Storage {
         } catch { throw .database("\(directory.statePath): \(error)") }
     }
 
-    /// Whether the cluster has never had another member, though the settings list several.
-    func awaitsVoters(of configuration: ServerConfiguration) -> Bool {
-        configuration.cluster.count > 1 && hasBeenAlone
-    }
-
-    private var hasBeenAlone: Bool {
-        log.bootstrapRecord.members.isEmpty && log.memberships.last?.membership.members.count == 1
-    }
-
-    /// Checks that the directory belongs to this node, and that state and log have no gap between
-    /// them.
-    func check(_ configuration: ServerConfiguration) throws(StartupError) {
-        let owner = log.identity.name
-        guard owner == configuration.name || !configuration.isNameGiven else {
-            throw .otherNode(directory: directory.path, owner: owner, name: configuration.name)
-        }
-        guard !awaitsVoters(of: configuration) || configuration.settings.bool(.clusterByName) else {
-            throw .clusterOfOne(directory: directory.path)
-        }
-        // An observer lists no voters, and would serve its own import beside them.
-        if configuration.zooCfg != nil, configuration.cluster.isEmpty, configuration.isOneOfSeveral,
-            hasBeenAlone
-        {
-            throw .clusterOfOne(directory: directory.path)
-        }
+    /// Checks that state and log have no gap between them.
+    package func checkContinuity() throws(StartupError) {
         let applied = LogIndex(machine.summary.appliedIndex)
         let first: LogIndex
         let last: LogIndex
@@ -283,51 +258,4 @@ struct Storage {
 
 extension DataDirectory {
     var historyPath: String { History.path(in: path) }
-}
-
-/// Why a server cannot start.
-package enum StartupError: Error, CustomStringConvertible {
-    case storage(StoreError)
-    case log(LogStorageError)
-    case state(String)
-    case otherNode(directory: String, owner: String, name: String)
-    case clusterOfOne(directory: String)
-    case join(String)
-    case gap(applied: UInt64, first: UInt64, last: UInt64)
-    case listen(what: String, address: String, port: Int, reason: String)
-    case notReady(seconds: Int64)
-    case tls(CredentialError)
-
-    /// Whether the settings are wrong, so that a restart would fail again.
-    package var isConfiguration: Bool {
-        switch self {
-        case .otherNode, .clusterOfOne, .tls: true
-        case .storage, .log, .state, .join, .gap, .listen, .notReady: false
-        }
-    }
-
-    package var description: String {
-        switch self {
-        case .storage(.damaged(let path, let damage)):
-            "\(StoreError.damaged(path: path, damage)); keep the directory, "
-                + "and run roost-log verify"
-        case .storage(let error): "\(error)"
-        case .log(let error): "failed to read the Raft log: \(error)"
-        case .state(let text): text
-        case .otherNode(let directory, let owner, let name):
-            "\(directory) belongs to node \(owner), not \(name); use --name \(owner) or another "
-                + "--data-dir"
-        case .clusterOfOne(let directory):
-            "\(directory) belongs to a single-node cluster; start this node without --cluster and "
-                + "the others with --join, or all with empty data directories"
-        case .join(let text): text
-        case .gap(let applied, let first, let last):
-            "log \(applied < first ? "starts at \(first)" : "ends at \(last)") but state ends at "
-                + "\(applied); data directory is incomplete"
-        case .listen(let what, let address, let port, let reason):
-            "failed to listen on \(address):\(port) for \(what): \(reason)"
-        case .tls(let error): "failed to set up TLS: \(error)"
-        case .notReady(let seconds): "node not ready after \(seconds) s"
-        }
-    }
 }

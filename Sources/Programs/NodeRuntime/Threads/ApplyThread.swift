@@ -77,7 +77,7 @@ final class ApplyThread: @unchecked Sendable {
                 }
                 if isLast || !isDone { return }
                 dependencies.wakeup.wait(
-                    milliseconds: isDiskFull ? ServerLimits.diskFullRetryMilliseconds : 1_000
+                    milliseconds: isDiskFull ? RuntimeLimits.diskFullRetryMilliseconds : 1_000
                 )
             }
         } catch {
@@ -88,13 +88,13 @@ final class ApplyThread: @unchecked Sendable {
     /// Retries while the state's disk is full. False if the process ends before a task found space:
     /// the entries are in the log and are applied after the next start.
     private func performAll() throws(ReplicaError) -> Bool {
-        driver.add(dependencies.tasks.takeAll(), entriesMax: ServerLimits.appliedEntriesMax)
+        driver.add(dependencies.tasks.takeAll(), entriesMax: RuntimeLimits.appliedEntriesMax)
         while true {
             if let smaller = try state.shrinkIfDue() { try driver.move(to: smaller) }
             if try driver.performAll(state) { break }
             report(isDiskFull: true)
             if isStopping.load(ordering: .acquiring) { return false }
-            dependencies.wakeup.wait(milliseconds: ServerLimits.diskFullRetryMilliseconds)
+            dependencies.wakeup.wait(milliseconds: RuntimeLimits.diskFullRetryMilliseconds)
         }
         try keepReserve()
         return true
@@ -126,7 +126,7 @@ extension ApplyTask {
     fileprivate var isSmall: Bool {
         switch self {
         case .apply(let batch):
-            batch.entries.count <= ServerLimits.inlineApplyEntriesMax && !batch.startsLeases
+            batch.entries.count <= RuntimeLimits.inlineApplyEntriesMax && !batch.startsLeases
                 && batch.entries.allSatisfy(\.isSmall)
         case .barrier: true
         case .install, .refill, .chores: false
@@ -137,7 +137,7 @@ extension ApplyTask {
 extension Entry {
     fileprivate var isSmall: Bool {
         guard kind == .normal else { return true }
-        return payload.count <= ServerLimits.inlineApplyBytesMax
+        return payload.count <= RuntimeLimits.inlineApplyBytesMax
             && Command.isBounded(payload.rawSpan)
     }
 }

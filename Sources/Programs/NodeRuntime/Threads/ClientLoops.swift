@@ -1,19 +1,19 @@
 import HistoryStore
 import LMDB
-import NIOCore
-import NIOPosix
-import Replica
+package import NIOCore
+package import NIOPosix
+package import Replica
 import StateMachine
 import Synchronization
 
 /// The event loops that serve clients.
-final class ClientLoops: Sendable {
-    let group: MultiThreadedEventLoopGroup
-    let contexts: [LoopContext]
+package final class ClientLoops: Sendable {
+    package let group: MultiThreadedEventLoopGroup
+    package let contexts: [LoopContext]
 
     /// One event loop. Its replica handle is created on the loop and never leaves it.
-    struct LoopContext: Sendable {
-        let loop: any EventLoop
+    package struct LoopContext: Sendable {
+        package let loop: any EventLoop
         let inbox: LoopInbox
         let replica: NIOLoopBoundBox<ReplicaHandle?>
         let activity = LoopActivity()
@@ -28,7 +28,7 @@ final class ClientLoops: Sendable {
         func update() { ranAt.store(HostClock.monotonic(), ordering: .relaxed) }
     }
 
-    init(count: Int, onFailure: @escaping @Sendable (String) -> Never) {
+    package init(count: Int, onFailure: @escaping @Sendable (String) -> Never) {
         group = MultiThreadedEventLoopGroup(numberOfThreads: count)
         contexts = group.makeIterator().map { loop in
             let replica = NIOLoopBoundBox.makeEmptyBox(
@@ -89,10 +89,10 @@ final class ClientLoops: Sendable {
     }
 
     /// When the loop that is furthest behind last ran.
-    var ranAt: Int64 { contexts.map(\.activity.last).min() ?? 0 }
+    package var ranAt: Int64 { contexts.map(\.activity.last).min() ?? 0 }
 
     /// The replica handle of the loop that this is called on.
-    func replica(on loop: any EventLoop) -> ReplicaHandle {
+    package func replica(on loop: any EventLoop) -> ReplicaHandle {
         loop.preconditionInEventLoop()
         for context in contexts where context.loop === loop {
             if let replica = context.replica.value { return replica }
@@ -108,7 +108,7 @@ final class ClientLoops: Sendable {
     }
 
     /// Closes every connection and ends the threads.
-    func close() async throws {
+    package func close() async throws {
         for context in contexts {
             try await context.loop.submit { context.replica.value = nil }.get()
         }

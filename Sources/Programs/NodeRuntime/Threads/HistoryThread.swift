@@ -1,3 +1,4 @@
+import Daemon
 import HistoryStore
 import LMDB
 import Logging
@@ -89,7 +90,7 @@ final class HistoryThread: @unchecked Sendable {
         guard dependencies.sharedStatus.current.lag != nil,
             let stateBytes = try? dependencies.currentState.environment.usedBytes()
         else { return }
-        let needed = 2 * stateBytes + ServerLimits.snapshotFreeBytesMin
+        let needed = 2 * stateBytes + RuntimeLimits.snapshotFreeBytesMin
         upkeep.giveWay(byteCount: needed - freeBytes, at: dependencies.directory.path)
     }
 

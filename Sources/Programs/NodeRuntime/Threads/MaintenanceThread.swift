@@ -1,3 +1,4 @@
+import Daemon
 import HistoryStore
 import LMDB
 import Logging
@@ -82,7 +83,7 @@ final class MaintenanceThread: @unchecked Sendable {
             pruneIfDue()
             clearReadersIfDue()
             takeSnapshotIfDue()
-            wakeup.wait(milliseconds: ServerLimits.maintenanceMilliseconds)
+            wakeup.wait(milliseconds: RuntimeLimits.maintenanceMilliseconds)
         }
     }
 
@@ -91,7 +92,7 @@ final class MaintenanceThread: @unchecked Sendable {
         do throws(StoreError) {
             hasSpare = try spare.adjust(stateBytes: stateBytes)
             guard isDiskFull, HostClock.monotonic() >= nextReclaim else { return }
-            defer { nextReclaim = HostClock.monotonic() + ServerLimits.reclaimMilliseconds }
+            defer { nextReclaim = HostClock.monotonic() + RuntimeLimits.reclaimMilliseconds }
             try spare.reclaim()
         } catch {
             guard spareFailures.isDue() else { return }
@@ -167,12 +168,12 @@ final class MaintenanceThread: @unchecked Sendable {
         // This thread also preallocates the log file, which stops while the copy fills the disk.
         try SnapshotStore.checkRoom(
             for: inputs.stateBytes,
-            leaving: ServerLimits.snapshotFreeBytesMin,
+            leaving: RuntimeLimits.snapshotFreeBytesMin,
             at: dependencies.snapshots.directory
         )
         let manifest = try dependencies.snapshots.create(
             of: environment,
-            bytesPerSecondMax: ServerLimits.snapshotBytesPerSecond,
+            bytesPerSecondMax: RuntimeLimits.snapshotBytesPerSecond,
             describe: { copy throws(SnapshotError) in
                 // Before the snapshot exists: a start from it does not yield these records again.
                 dependencies.history.flush()
@@ -202,7 +203,7 @@ final class MaintenanceThread: @unchecked Sendable {
         guard let space = try? FileSystem.space(at: dependencies.snapshots.directory) else {
             return
         }
-        let usable = space.freeBytes - ServerLimits.snapshotFreeBytesMin
+        let usable = space.freeBytes - RuntimeLimits.snapshotFreeBytesMin
         dependencies.history.giveWay(
             byteCount: stateBytes - max(usable, 0),
             at: dependencies.snapshots.directory
@@ -213,7 +214,7 @@ final class MaintenanceThread: @unchecked Sendable {
     private func clearReadersIfDue() {
         let now = HostClock.monotonic()
         guard now >= nextReaderCheck else { return }
-        nextReaderCheck = now + ServerLimits.readerCheckMilliseconds
+        nextReaderCheck = now + RuntimeLimits.readerCheckMilliseconds
         do {
             try dependencies.currentState.environment.clearStaleReaders()
         } catch { dependencies.logger.error("failed to clear stale LMDB readers: \(error)") }

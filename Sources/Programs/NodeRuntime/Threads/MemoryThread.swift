@@ -42,7 +42,7 @@ final class MemoryThread: @unchecked Sendable {
     private func run() {
         let pause =
             residentBytesMax == nil
-            ? ServerLimits.memoryCheckMilliseconds : ServerLimits.residentCheckMilliseconds
+            ? RuntimeLimits.memoryCheckMilliseconds : RuntimeLimits.residentCheckMilliseconds
         while !isStopping.load(ordering: .acquiring) {
             do {
                 try chooseReadAhead()
@@ -59,7 +59,7 @@ final class MemoryThread: @unchecked Sendable {
     private func chooseReadAhead() throws {
         let now = HostClock.monotonic()
         guard now >= nextCheck else { return }
-        nextCheck = now + ServerLimits.memoryCheckMilliseconds
+        nextCheck = now + RuntimeLimits.memoryCheckMilliseconds
         let environment = currentState.environment
         let stateBytes = try environment.usedBytes()
         let memoryBytes = MachineMemory.bytes()

@@ -64,7 +64,7 @@ final class ReplicaThread: @unchecked Sendable {
         while let due = write {
             surroundings.willStore()
             write = try driver.store(due, surroundings)
-            wasLastCommitSmall = due.entries.count <= ServerLimits.pollEntriesMax
+            wasLastCommitSmall = due.entries.count <= RuntimeLimits.pollEntriesMax
         }
         if !driver.isStopping, !wakeup.poll() { waitForInput() }
     }

@@ -1,4 +1,5 @@
 import Bytes
+import Daemon
 import HistoryStore
 import LogCommands
 import Logging
@@ -42,7 +43,7 @@ final class ServerSurroundings: ReplicaSurroundings {
         self.dependencies = dependencies
         gauge = ReplicaGauge(
             counters: dependencies.counters,
-            tickMilliseconds: ServerLimits.tickMilliseconds
+            tickMilliseconds: RuntimeLimits.tickMilliseconds
         )
     }
 

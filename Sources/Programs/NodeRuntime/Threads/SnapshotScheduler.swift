@@ -32,5 +32,5 @@ struct SnapshotScheduler {
 
     /// Keeps a request. Not retried at once: a snapshot that ran out of disk space took it from the
     /// log for a moment.
-    mutating func fail(at now: Int64) { retryAt = now + ServerLimits.snapshotRetryMilliseconds }
+    mutating func fail(at now: Int64) { retryAt = now + RuntimeLimits.snapshotRetryMilliseconds }
 }

@@ -1,19 +1,21 @@
-import Daemon
 import Bytes
-import ClusterOverview
-import ConsulServer
+package import ClusterOverview
+package import ConsulServer
+package import Daemon
 import LogCommands
-import Logging
+package import Logging
 import MembershipDriver
 import NIOCore
+package import NodeRuntime
 import Raft
 import Replica
+package import ServerBackups
 import StateMachine
 
 /// Asks the other members for their ACL modes. Each server decides by its own, so a difference is
 /// logged, and a server without ACLs keeps the secrets of those that have them.
-actor ACLModeWatch: Service {
-    nonisolated let own: ACLMode
+package actor ACLModeWatch: Service {
+    package nonisolated let own: ACLMode
     private let engine: Engine
     private let logger: Logger
     private let warnings = LogRateLimiter()
@@ -21,7 +23,7 @@ actor ACLModeWatch: Service {
     /// `began`: monotonic milliseconds.
     private var latest: (began: Int64, task: Task<Void, Never>)?
 
-    init(_ access: AccessConfiguration, _ engine: Engine, logger: Logger) {
+    package init(_ access: TokenSettings, _ engine: Engine, logger: Logger) {
         let mode: ACLMode = !access.isEnabled ? .off : access.allowsByDefault ? .allow : .deny
         own = mode
         agreement = ACLAgreement(own: mode)
@@ -29,7 +31,7 @@ actor ACLModeWatch: Service {
         self.logger = logger
     }
 
-    func run(until shutdown: Shutdown) async throws {
+    package func run(until shutdown: Shutdown) async throws {
         do {
             try await shutdown.cancelling { try await self.keepOn() }
         } catch is CancellationError {
@@ -38,7 +40,9 @@ actor ACLModeWatch: Service {
     }
 
     /// For a client.
-    nonisolated func snapshot(from exporter: Exporter, isStale: Bool) async -> ExportResponse {
+    package nonisolated func snapshot(from exporter: Exporter, isStale: Bool) async
+        -> ExportResponse
+    {
         if let refusal = await snapshotRefusal() { return .failure(.failure(403, refusal)) }
         let response = await exporter.respond(isStale: isStale)
         // A server that was behind may have got its first tokens meanwhile.
@@ -47,7 +51,7 @@ actor ACLModeWatch: Service {
     }
 
     /// A restore replaces the tokens, so it is refused where a snapshot is.
-    nonisolated func beginUpload(to restorer: Restorer) async -> UploadResponse {
+    package nonisolated func beginUpload(to restorer: Restorer) async -> UploadResponse {
         if let refusal = await snapshotRefusal() { return .failure(.failure(403, refusal)) }
         return await restorer.beginUpload()
     }
@@ -60,10 +64,10 @@ actor ACLModeWatch: Service {
     }
 
     private func keepOn() async throws {
-        try await Task.sleep(for: .seconds(ServerLimits.aclModeFirstSeconds))
+        try await Task.sleep(for: .seconds(NodeServiceLimits.aclModeFirstSeconds))
         while true {
             await refresh()
-            try await Task.sleep(for: .seconds(ServerLimits.aclModeSeconds))
+            try await Task.sleep(for: .seconds(NodeServiceLimits.aclModeSeconds))
         }
     }
 

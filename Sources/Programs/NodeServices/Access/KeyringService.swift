@@ -1,10 +1,12 @@
-import Daemon
-import ConsulServer
+package import ConsulServer
+package import Daemon
 import GoFormats
-import KeyRotation
-import Logging
+package import KeyRotation
+package import Logging
 import MembershipDriver
+package import NodeRuntime
 import Platform
+package import ProcessConfiguration
 import Raft
 import Replica
 import Settings
@@ -13,7 +15,7 @@ import TransportSecurity
 
 /// Performs what module KeyRotation decides: runs the commands of this server's clients, and takes
 /// the orders of all commands to this server and its agents.
-final class KeyringService: Service, Sendable {
+package final class KeyringService: Service, Sendable {
     typealias Respond = @Sendable (AdminResponse) -> Void
 
     private let local: LocalKeys
@@ -47,8 +49,12 @@ final class KeyringService: Service, Sendable {
     private static let empty = AdminResponse(status: 200, body: [])
     private static let unknownKey = AdminResponse.failure(403, "it lacks the sender's primary key")
 
-    init(_ engine: Engine, _ configuration: ServerConfiguration, _ local: LocalKeys, logger: Logger)
-    {
+    package init(
+        _ engine: Engine,
+        _ configuration: ServerConfiguration,
+        _ local: LocalKeys,
+        logger: Logger
+    ) {
         self.local = local
         self.logger = logger
         admin = engine.admin
@@ -64,7 +70,7 @@ final class KeyringService: Service, Sendable {
 
     private var keys: [PeerKey] { isUnshared ? [] : local.policy.keys }
 
-    func attach(to settings: inout ConsulSettings, guardedBy aclModes: ACLModeWatch) {
+    package func attach(to settings: inout ConsulSettings, guardedBy aclModes: ACLModeWatch) {
         settings.keyring = { [self] call, respond in
             switch call {
             case .poll(let sealed): receive(poll: sealed, respond)
@@ -84,7 +90,7 @@ final class KeyringService: Service, Sendable {
         }
     }
 
-    func run(until shutdown: Shutdown) async {
+    package func run(until shutdown: Shutdown) async {
         await shutdown.cancelling {
             while await Self.pause(KeyringLimits.sweepMilliseconds) {
                 self.state.withLock { $0.relay.sweep(now: bootMilliseconds()) }

@@ -1,20 +1,21 @@
-import Audit
-import ConsulServer
+package import Audit
+package import ConsulServer
 import CoreMetrics
-import Logging
-import ServerMetrics
-import Settings
+package import Logging
+import ProcessOutputs
+package import ServerMetrics
+package import Settings
 
 /// A server's audit log and rate limits, with their metrics.
-struct RequestControls: Sendable {
+package struct RequestControls: Sendable {
     /// Nil: off.
-    let audit: AuditLog?
-    let rates: RequestRateLimiter
+    package let audit: AuditLog?
+    package let rates: RequestRateLimiter
 
     private static let lostLines = "roost.audit.lost_lines_total"
     private static let exceeded = "consul.rpc.rate_limit.exceeded"
 
-    init(_ settings: ResolvedSettings, registry: MetricsRegistry, logger: Logger) throws {
+    package init(_ settings: ResolvedSettings, registry: MetricsRegistry, logger: Logger) throws {
         registry.describe(Self.lostLines, "Lines that did not reach the audit log.")
         registry.describe(Self.exceeded, "Requests above a rate limit.")
         let lost: @Sendable () -> Counter = {
@@ -32,7 +33,7 @@ struct RequestControls: Sendable {
         configureRates(settings)
     }
 
-    func configureRates(_ settings: ResolvedSettings) {
+    package func configureRates(_ settings: ResolvedSettings) {
         rates.configure(
             mode: RequestRateLimiter.Mode(rawValue: settings.text(.requestLimitsMode)) ?? .disabled,
             readRate: settings.number(.requestLimitsReadRate),

@@ -1,28 +1,29 @@
 import AgentState
-import Bytes
+package import Bytes
 import GoFormats
 import Platform
-import Replica
-import Settings
+package import Replica
+package import Settings
 import Synchronization
 
 /// The tokens of a server's clients that send none, from its configuration and /v1/agent/token/.
-final class ServerTokens: Sendable {
+package final class ServerTokens: Sendable {
     private let directory: String
     /// Held while the file is read or written, so no event loop takes it.
     private let store = Mutex(TokenStore())
     private let published = Mutex(AgentTokens())
 
-    init(_ settings: ResolvedSettings, directory: String) throws(ConfigurationError) {
+    package init(_ settings: ResolvedSettings, directory: String) throws(ConfigurationError) {
         self.directory = directory
         try load(settings)
     }
 
-    var fallback: ByteString { published.withLock { $0.fallback } }
-    var dns: ByteString { published.withLock { $0.dns } }
+    /// These two return the secret that holds at the time of the call.
+    package var fallback: @Sendable () -> ByteString { { self.published.withLock { $0.fallback } } }
+    package var dns: @Sendable () -> ByteString { { self.published.withLock { $0.dns } } }
 
     /// For the start and each reload.
-    func load(_ settings: ResolvedSettings) throws(ConfigurationError) {
+    package func load(_ settings: ResolvedSettings) throws(ConfigurationError) {
         var configured = AgentTokens(fallback: ByteString(settings.text(.aclDefaultToken)))
         configured.dns = ByteString(settings.text(.aclDnsToken))
         let persists = settings.bool(.aclEnableTokenPersistence)
@@ -35,7 +36,7 @@ final class ServerTokens: Sendable {
     }
 
     /// - Parameter name: the kind, as in the route's path.
-    func set(_ name: String, to secret: ByteString) async -> AdminResponse {
+    package func set(_ name: String, to secret: ByteString) async -> AdminResponse {
         guard let kind = AgentTokens.Kind(route: name) else {
             return .failure(404, "Token \(Strconv.quoted(name)) is unknown")
         }

@@ -1,9 +1,9 @@
-import ConsulServer
+package import ConsulServer
 import Raft
-import Replica
+package import Replica
 
 /// Inputs of the health checks, as of one time. Times are monotonic milliseconds.
-struct HealthInputs {
+package struct HealthInputs {
     var now: Int64
     /// When the Raft thread last ran; nil before it started.
     var replicaTurnedAt: Int64?
@@ -16,6 +16,13 @@ struct HealthInputs {
     var isLeaving = false
     /// The node has joined, and does not count for the quorum yet.
     var awaitsVote = false
+}
+
+extension HealthInputs {
+    /// Of a node whose threads have not started.
+    package init(waiting status: ReplicaStatus, now: Int64) {
+        self.init(now: now, replicaTurnedAt: nil, loopsTurnedAt: now, status: status)
+    }
 }
 
 /// One check of /livez or /readyz.
@@ -40,7 +47,7 @@ enum HealthCheck: String, CaseIterable {
     func failure(_ inputs: HealthInputs, _ kind: HealthQuery.Kind) -> String? {
         let timeout =
             kind == .live
-            ? ServerLimits.notLiveMilliseconds : ServerLimits.notReadyMilliseconds
+            ? NodeServiceLimits.notLiveMilliseconds : NodeServiceLimits.notReadyMilliseconds
         switch self {
         case .ping: return nil
         case .replica:
@@ -83,8 +90,8 @@ enum HealthCheck: String, CaseIterable {
 
 /// The response of /livez and /readyz in the format of Kubernetes' API server: "ok", or a line for
 /// each check. Unlike there, it includes the reasons.
-enum HealthReport {
-    static func respond(_ query: HealthQuery, _ inputs: HealthInputs) -> AdminResponse {
+package enum HealthReport {
+    package static func respond(_ query: HealthQuery, _ inputs: HealthInputs) -> AdminResponse {
         let all = query.kind == .live ? HealthCheck.live : HealthCheck.ready
         guard query.check.isEmpty else { return respond(query, among: all, inputs: inputs) }
         let names = Set(all.map(\.rawValue))

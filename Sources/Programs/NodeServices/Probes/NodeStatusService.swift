@@ -1,16 +1,25 @@
 import ConsulProtocol
-import ConsulServer
+package import ConsulServer
 import JSON
-import Logging
+package import Logging
 import NIOCore
+package import NodeRuntime
+package import ProcessOutputs
 import RaftStore
-import Replica
+package import Replica
 import ServerMetrics
 import Synchronization
 
 /// Serves requests about this node itself: health and log level. It never waits for the disk or a
 /// leader.
-final class NodeStatusService: Sendable {
+///
+/// This module serves the requests that the replicated state cannot answer: those about this node,
+/// and those that ask the other members. It must never make a shutdown wait for a member.
+///
+/// Map: `Probes/` has health and the cluster's overview. `Access/` has a server's own tokens, rate
+/// limits and audit log, the members' ACL modes, and the keyring's commands. `CoordinateExchange`
+/// measures the distances between servers.
+package final class NodeStatusService: Sendable {
     private let engine: Engine
     private let logLevel: SharedLogLevel
     private let logger: Logger
@@ -24,16 +33,16 @@ final class NodeStatusService: Sendable {
         var due: Int64
     }
 
-    init(_ engine: Engine, _ logLevel: SharedLogLevel, _ logger: Logger) {
+    package init(_ engine: Engine, _ logLevel: SharedLogLevel, _ logger: Logger) {
         self.engine = engine
         self.logLevel = logLevel
         self.logger = logger
     }
 
     /// Makes the node not ready from now on.
-    func leave() { isLeaving.store(true, ordering: .relaxed) }
+    package func leave() { isLeaving.store(true, ordering: .relaxed) }
 
-    func respond(_ query: NodeQuery) -> AdminResponse {
+    package func respond(_ query: NodeQuery) -> AdminResponse {
         switch query {
         case .health(let query): HealthReport.respond(query, inputs)
         case .logLevel: level
@@ -84,7 +93,7 @@ final class NodeStatusService: Sendable {
             let names = Logger.Level.allCases.map(\.rawValue).joined(separator: ", ")
             return .failure(400, "unknown log level \"\(name)\"; use \(names)")
         }
-        let range = 1...ServerLimits.logLevelMillisecondsMax
+        let range = 1...NodeServiceLimits.logLevelMillisecondsMax
         if let milliseconds, !range.contains(milliseconds) {
             return .failure(400, "invalid ?duration=: must be above 0 and at most 24h")
         }

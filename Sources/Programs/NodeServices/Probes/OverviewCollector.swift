@@ -1,13 +1,14 @@
-import ClusterOverview
+package import ClusterOverview
 import LogCommands
 import MembershipDriver
+package import NodeRuntime
 import Raft
-import Replica
-import ServerMetrics
+package import Replica
+package import ServerMetrics
 
 /// Makes the cluster's overview from the leader's list of members and each member's own report.
 /// However many clients poll, the members are asked once in `OverviewLimits.ageMillisecondsMax`.
-actor OverviewCollector {
+package actor OverviewCollector {
     private let engine: Engine
     private let metrics: MetricsCollector
     private let nodeStatus: NodeStatusService
@@ -15,7 +16,7 @@ actor OverviewCollector {
     /// `began`: monotonic milliseconds.
     private var latest: (began: Int64, json: Task<[UInt8], Never>)?
 
-    init(
+    package init(
         _ engine: Engine,
         _ metrics: MetricsCollector,
         _ nodeStatus: NodeStatusService,
@@ -27,7 +28,7 @@ actor OverviewCollector {
         self.nodeStatus = nodeStatus
     }
 
-    func response() async -> AdminResponse {
+    package func response() async -> AdminResponse {
         let now = HostClock.monotonic()
         let current =
             latest.flatMap { now - $0.began < OverviewLimits.ageMillisecondsMax ? $0 : nil }
@@ -37,7 +38,7 @@ actor OverviewCollector {
     }
 
     /// This node's `OwnReport`.
-    func ownReport() async -> AdminResponse {
+    package func ownReport() async -> AdminResponse {
         guard var report = try? await metrics.collected().ownReport else {
             return .failure(503, "node is stopping")
         }

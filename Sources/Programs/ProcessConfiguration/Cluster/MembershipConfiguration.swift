@@ -1,20 +1,22 @@
 import Bytes
+import ConsulProtocol
 import Crypto
 import LogCommands
 import Membership
-import MembershipDriver
+package import MembershipDriver
+import NodeRuntime
 import Settings
 
 extension ServerConfiguration {
     /// - Parameter name: the data directory's, if it has one.
-    func clusterSettings(name: String) -> ClusterSettings {
+    package func clusterSettings(name: String) -> ClusterSettings {
         ClusterSettings(
             membership: membership(name: name),
             bindHost: bind,
             peerPort: ownPeerPort,
             isLevelHeld: isLevelHeld,
-            tickMilliseconds: ServerLimits.tickMilliseconds,
-            autopilot: autopilot,
+            tickMilliseconds: RuntimeLimits.tickMilliseconds,
+            autopilot: AutopilotConfiguration(settings),
             autopilotOrigin: autopilotOrigin
         )
     }
@@ -41,7 +43,7 @@ extension ServerConfiguration {
 
     /// The settings that a member has, and that would only count for a new node.
     /// - Parameter beginning: the index before the cluster's first entry; nil if not known.
-    func ignoredByMember(among members: [String], beginning: UInt64?) -> [String] {
+    package func ignoredByMember(among members: [String], beginning: UInt64?) -> [String] {
         var ignored: [String] = []
         let unknown = cluster.map(\.name).filter { !members.contains($0) }
         if !unknown.isEmpty, ensemble.servers.isEmpty, !settings.bool(.clusterByName) {

@@ -3,9 +3,9 @@ import Settings
 /// The addresses on which the ports of clients listen, each a list with commas.
 package struct ClientAddresses: Hashable, Sendable {
     package var zooKeeper: String
-    var zooKeeperSecure: String
-    var zooKeeperAdmin: String
-    var zooKeeperMetrics: String
+    package var zooKeeperSecure: String
+    package var zooKeeperAdmin: String
+    package var zooKeeperMetrics: String
     package var http: String
     package var https: String
     package var dns: String

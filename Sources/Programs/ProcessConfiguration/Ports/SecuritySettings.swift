@@ -17,7 +17,7 @@ package struct SecuritySettings: Sendable {
     package var httpsPort: Int?
     package var zooKeeperSecurePort: Int?
     /// The plain port, if it also serves TLS.
-    var zooKeeperUnifiedPort: Int?
+    package var zooKeeperUnifiedPort: Int?
     package var httpsClients: TLSPortPolicy.Clients
     package var zooKeeperClients: TLSPortPolicy.Clients
     package var peers: PeerSecurity.Mode
@@ -73,12 +73,12 @@ package struct SecuritySettings: Sendable {
     /// The peer keys; reads their file.
     package func keyPolicy() throws(CredentialError) -> PeerKeyPolicy { try peerKeys.policy() }
 
-    var encryptsPeers: Bool { peers != .off || peerKeys.hasKey }
+    package var encryptsPeers: Bool { peers != .off || peerKeys.hasKey }
     /// Whether a connection to the peer port needs neither certificate nor key.
     var isPeerPortOpen: Bool { peers != .require && !peerKeys.closesPort }
 
     /// What this node's own certificate must identify; nil unless nodes use certificates.
-    var ownRole: ClusterRole? { peers == .off ? nil : role }
+    package var ownRole: ClusterRole? { peers == .off ? nil : role }
 
     /// Reads the keys and certificates as a server's start does; returns the warnings.
     package func checkFiles() async throws(CredentialError) -> [String] {

@@ -1,4 +1,4 @@
-import ConsulServer
+package import ConsulServer
 import Foundation
 import HTTP
 import Settings
@@ -7,7 +7,7 @@ package import WebConsole
 extension ServerConfiguration {
     /// The console, and which browsers are served.
     package var site: WebSite {
-        var hosts = access.http.allowedHosts
+        var hosts = http.allowedHosts
         hosts.add(
             names: [name, advertise, ProcessInfo.processInfo.hostName],
             domains: [settings.text(.dnsDomain), settings.text(.dnsAltDomain)]
@@ -16,18 +16,18 @@ extension ServerConfiguration {
         facts.isAgent = role == .agent
         facts.node = name
         facts.datacenter = datacenter
-        facts.hasACLs = access.isEnabled
-        facts.defaultPolicy = access.isEnabled && !access.allowsByDefault ? .deny : .allow
+        facts.hasACLs = hasACLs
+        facts.defaultPolicy = TokenSettings(settings).defaultPolicy
         return WebSite(
-            browsers: BrowserPolicy(hosts: hosts, headers: access.http.responseHeaders),
-            console: access.http.consolePath.map { ConsolePages(at: $0, facts: facts) }
+            browsers: BrowserPolicy(hosts: hosts, headers: http.responseHeaders),
+            console: http.consolePath.map { ConsolePages(at: $0, facts: facts) }
         )
     }
 
-    var httpPolicy: HTTPPortPolicy {
+    package var httpPolicy: HTTPPortPolicy {
         HTTPPortPolicy(
-            responseHeaders: access.http.responseHeaders,
-            writers: access.http.writers,
+            responseHeaders: http.responseHeaders,
+            writers: http.writers,
             site: site
         )
     }

@@ -9,7 +9,7 @@ package struct ConsulSource: Sendable {
     /// By the key `server` or `-dev`; nil if neither is given.
     package let statedRole: Role?
     /// Whether the files' checks may be commands.
-    var allowsScripts = false
+    package var allowsScripts = false
 
     /// The services and checks that the files define, as they were at startup.
     package var definitions: ConsulDefinitions { settings.definitions }

@@ -1,6 +1,6 @@
 package import ConsulConfiguration
 package import Settings
-import ZooKeeperConfiguration
+package import ZooKeeperConfiguration
 
 /// Where a process's settings come from. The files can be read again while it runs.
 package struct SettingSources: Sendable {
@@ -31,10 +31,10 @@ package struct SettingSources: Sendable {
         variables = SettingVariables(environment)
     }
 
-    var hasFile: Bool { file != nil }
+    package var hasFile: Bool { file != nil }
 
     /// Reads the files. A source is nil if nothing of that program's configuration was given.
-    func read() throws(ConfigurationError) -> (
+    package func read() throws(ConfigurationError) -> (
         settings: ResolvedSettings, source: ConsulSource?, zooCfg: ZooCfgSettings?
     ) {
         var own = variables.values.mapValues { GivenValue($0, from: .environment) }

@@ -8,7 +8,7 @@ import Settings
 enum SettingsFile {
     /// The values as text, by setting. The last one of a repeated name wins.
     static func read(_ path: String) throws(ConfigurationError) -> [Setting: String] {
-        let bytesMax = ServerLimits.settingsFileBytesMax
+        let bytesMax = ConfigurationLimits.settingsFileBytesMax
         let found: [UInt8]?
         do throws(DiskError) {
             found = try FileSystem.contents(path, bytesMax: bytesMax + 1)

@@ -5,7 +5,7 @@ import Import
 import Membership
 import Platform
 import RaftStore
-import Settings
+package import Settings
 import ZooKeeperConfiguration
 
 extension ZooCfgSettings {
@@ -63,7 +63,7 @@ extension ServerConfiguration {
     }
 
     /// Notes on a node without an import how far ZooKeeper had come when the node took its place.
-    func recordZooKeeperZxid(isNew: Bool) throws(ConfigurationError) {
+    package func recordZooKeeperZxid(isNew: Bool) throws(ConfigurationError) {
         let recorded = try recordedZxid()
         guard !zooKeeperDirectories.isEmpty, isNew || recorded == nil else { return }
         let last = try lastZooKeeperZxid()
@@ -146,15 +146,9 @@ extension ServerConfiguration {
     }
 
     /// Refuses a start. One of several nodes waits for the one with the data instead.
-    func checkZooKeeperData() throws(ConfigurationError) {
+    package func checkZooKeeperData() throws(ConfigurationError) {
         try checkImportIsCurrent()
         guard !isOneOfSeveral, let reason = pendingImport else { return }
         throw .file(path: settings.text(.zookeeperDataDir), reason: reason)
-    }
-}
-
-extension FileManager {
-    func modificationTime(of path: String) -> Date? {
-        (try? attributesOfItem(atPath: path))?[.modificationDate] as? Date
     }
 }

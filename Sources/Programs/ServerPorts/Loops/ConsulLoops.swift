@@ -1,15 +1,17 @@
-import ConsulServer
-import Logging
-import NIOCore
-import Replica
+package import ConsulServer
+package import Logging
+package import NIOCore
+package import Replica
 import ServerMetrics
 
 /// The Consul front end of each event loop; created and used on that loop.
-final class ConsulLoops: Sendable {
+package final class ConsulLoops: Sendable {
     private let loops = LoopTable<ConsulLoop>()
     private let agent = LoopTable<SelfRegistration>()
 
-    func open(
+    package init() {}
+
+    package func open(
         _ replica: ReplicaHandle,
         on eventLoop: any EventLoop,
         _ settings: ConsulSettings,
@@ -35,7 +37,7 @@ final class ConsulLoops: Sendable {
         metrics.queries = loop.queryCount
     }
 
-    func loop(of channel: any Channel) -> ConsulLoop { loops.value(of: channel) }
+    package func loop(of channel: any Channel) -> ConsulLoop { loops.value(of: channel) }
 
     func retire() async throws { try await loops.onEach { $0.retire() } }
 
@@ -44,7 +46,7 @@ final class ConsulLoops: Sendable {
     }
 
     /// What the catalog lacks of a configuration's definitions. Call it on the event loop.
-    func difference(
+    package func difference(
         _ definitions: FileDefinitions,
         on eventLoop: any EventLoop
     ) throws -> FileDefinitions.Difference {
@@ -53,7 +55,7 @@ final class ConsulLoops: Sendable {
     }
 
     /// Registers this node in the catalog, from one loop.
-    func announce(on eventLoop: any EventLoop) async throws {
+    package func announce(on eventLoop: any EventLoop) async throws {
         try await eventLoop.submit {
             guard let loop = self.loops.value(on: eventLoop) else { return }
             let agent = SelfRegistration(loop: loop)

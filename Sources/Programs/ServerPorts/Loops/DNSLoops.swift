@@ -1,29 +1,44 @@
-import DNSServer
+package import DNSServer
 import Listeners
-import Logging
-import NIOCore
+package import Logging
+package import NIOCore
 import NIOPosix
-import Replica
+package import NodeRuntime
+package import ProcessConfiguration
+package import Replica
 import ServerMetrics
+import Settings
 
 /// The DNS front end of each event loop; created and used on that loop.
-final class DNSLoops: Sendable {
+package final class DNSLoops: Sendable {
     private let loops = LoopTable<DNSLoop>()
 
+    /// The settings that agents of 0.6.0 took from their servers, and later ones do not.
+    private static let local: [Setting] = [
+        .dnsDomain, .dnsAltDomain, .dnsOnlyPassing, .dnsNodeTtlSeconds, .dnsServiceTtlSeconds,
+        .dnsServiceTtls, .dnsUdpAnswerLimit, .dnsEnableTruncate, .dnsAddressLimit, .dnsRecursors,
+        .dnsNodeMetaTxt, .dnsDisableCompression, .dnsAllowStale, .dnsMaxStaleSeconds,
+        .dnsSoaMinTtlSeconds, .dnsSoaRefreshSeconds, .dnsSoaRetrySeconds, .dnsSoaExpireSeconds,
+        .aclDnsToken,
+    ]
+
+    package init() {}
+
     /// Binds the DNS port by TCP and UDP; queries wait until `accept`. Nil if the port is off.
-    func listen(
+    package func listen(
         _ configuration: ServerConfiguration,
         on clients: ClientLoops,
         logger: Logger
     ) async throws(StartupError) -> Listener? {
-        if !configuration.dns.localFlags.isEmpty {
+        let localFlags = Self.local.filter(configuration.settings.isGiven).map(\.flag)
+        if !localFlags.isEmpty {
             logger.notice(
                 "these DNS settings hold for this server's port; set them on agents too",
-                metadata: ["settings": "\(configuration.dns.localFlags.joined(separator: ","))"]
+                metadata: ["settings": "\(localFlags.joined(separator: ","))"]
             )
         }
-        guard let port = configuration.dns.port else { return nil }
-        let limits = configuration.dns.settings.limits
+        guard let port = configuration.dnsPort else { return nil }
+        let limits = configuration.dns.limits
         let datagrams = DatagramSocket.Settings(
             loop: clients.contexts[0].loop,
             logger: logger,
@@ -49,7 +64,7 @@ final class DNSLoops: Sendable {
         }
     }
 
-    func open(
+    package func open(
         _ replica: ReplicaHandle,
         on eventLoop: any EventLoop,
         settings: DNSSettings,

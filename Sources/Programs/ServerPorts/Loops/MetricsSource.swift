@@ -1,13 +1,14 @@
-import Logging
+package import Logging
 import MembershipDriver
 import NIOCore
+package import NodeRuntime
 import PeerProtocol
 import Raft
 import Replica
 import ServerMetrics
 import StateMachine
 import Watches
-import ZooKeeperServer
+package import ZooKeeperServer
 
 /// Reads the values of all parts of a node. It waits for event loops only.
 private struct MetricsSource: Sendable {
@@ -72,7 +73,7 @@ private struct MetricsSource: Sendable {
 }
 
 extension MetricsCollector {
-    init(
+    package init(
         _ engine: Engine,
         _ zooKeeper: ZooKeeperFrontEnd,
         _ consul: ConsulLoops,

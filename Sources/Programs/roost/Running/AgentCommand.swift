@@ -4,7 +4,8 @@ import Foundation
 import LocalAgent
 import Logging
 import Platform
-import RoostServer
+import ProcessConfiguration
+import ProcessOutputs
 import Settings
 
 struct AgentCommand: AsyncParsableCommand, SettingCommand {
@@ -56,7 +57,9 @@ struct AgentCommand: AsyncParsableCommand, SettingCommand {
         do {
             let security = try tls.resolved(ProcessInfo.processInfo.environment)
             let configuration = try AgentConfiguration.complete(settings, security: security)
-            try await HostProcess.run(settings) { level, logger in
+            try await HostProcess.run(settings.settings, warnings: settings.warnings) {
+                level,
+                logger in
                 let changes = SettingChanges(
                     since: settings.settings,
                     logLevel: level,
@@ -64,7 +67,11 @@ struct AgentCommand: AsyncParsableCommand, SettingCommand {
                 )
                 var configuration = configuration
                 configuration.process = HostProcess.parts
-                configuration.audit = try AuditFile.open(settings.settings, logger: logger)
+                configuration.audit = try AuditFile.open(
+                    settings.settings,
+                    logger: logger,
+                    reportLoss: {}
+                )
                 let agent = MachineAgent(configuration: configuration, logger: logger) {
                     let settings = try ServerConfiguration.load(from: sources)
                     settings.definitionErrors.forEach { logger.warning("\($0)") }

@@ -4,8 +4,7 @@ import ConsulConfiguration
 import Foundation
 import HTTP
 import LocalAgent
-import LogCommands
-import RoostServer
+import ProcessConfiguration
 import Settings
 import TransportSecurity
 
@@ -24,7 +23,8 @@ extension AgentConfiguration {
         let named = [Setting.servers, .retryJoin, .join].first { !settings.text($0).isEmpty }
         let peerPort = Int(settings.number(.peerPort))
         let usualPort = tls == nil ? ServerAddresses.plainPort : ServerAddresses.securePort
-        self.init(
+        try self.init(
+            settings,
             name: common.name,
             dataDirectory: settings.isGiven(.dataDir) ? common.dataDirectory : "./roost-agent",
             servers: try Self.addresses(
@@ -32,39 +32,15 @@ extension AgentConfiguration {
                 port: named == .servers ? usualPort : peerPort
             )
         )
-        serverPeerPort = peerPort
         if let named, case .consul = settings.entry(named).source { hasGossipAddresses = true }
         self.security = tls
         peerSecurity = try PeerPortDialler.make(for: common, tls: tls)
-        storesKeys = !settings.bool(.disableKeyringFile)
         checkTLS = common.security.ofChecks
         environment = ProcessInfo.processInfo.environment
         addPorts(of: common)
         dnsServers = try Self.addresses(settings.text(.dnsServers), port: ServerAddresses.dnsPort)
-        pollMicroseconds = common.pollMicroseconds
-        if settings.bool(.coordinatesEnabled) {
-            coordinateMilliseconds = Int64(settings.number(.coordinateIntervalMilliseconds))
-        }
-        datacenter = common.datacenter
         // Consul's files mean dc1 if they name none.
         requiresDatacenter = settings.isGiven(.datacenter) || common.consul != nil
-        advertise = Self.advertised(by: settings)
-        nodeID = common.node.id
-        metadata = common.node.metadata
-        tokens.fallback = ByteString(common.access.defaultToken)
-        tokens.agent = ByteString(settings.text(.aclAgentToken))
-        tokens.dns = ByteString(settings.text(.aclDnsToken))
-        limits.state.outputMilliseconds = Int64(settings.number(.checkUpdateMilliseconds))
-        persistsTokens = settings.bool(.aclEnableTokenPersistence)
-        tokens.recovery = ByteString(settings.text(.aclAgentRecoveryToken))
-        checksTokens = common.access.isEnabled
-        downPolicy = DownPolicy(rawValue: settings.text(.aclDownPolicy)) ?? .deny
-        enableScriptChecks = settings.bool(.enableScriptChecks)
-        enableLocalScriptChecks = settings.bool(.enableLocalScriptChecks)
-        leavesOnStop = settings.bool(.leaveOnTerminate)
-        if settings.isGiven(.skipLeaveOnInterrupt) {
-            leavesOnInterrupt = !settings.bool(.skipLeaveOnInterrupt)
-        }
         add(common.consul?.definitions ?? ConsulDefinitions())
         guard let own = servers.first(where: isOwnAddress) else { return }
         guard settings.text(.servers).isEmpty else {
@@ -87,26 +63,11 @@ extension AgentConfiguration {
 
     private mutating func addPorts(of common: ServerConfiguration) {
         bind = common.clientAddresses.http
-        httpPort = common.httpPort
         dnsBind = common.clientAddresses.dns
-        dnsPort = common.dns.port
-        dns = common.dns.settings
-        socket = common.access.http.socket
-        responseHeaders = common.access.http.responseHeaders
+        socket = common.http.socket
+        responseHeaders = common.http.responseHeaders
         site = common.site
-        writers = common.access.http.writers
-        let isDenying = common.access.isEnabled && !common.access.allowsByDefault
-        defaultPolicy = isDenying ? .deny : .allow
-    }
-
-    /// "": the address that servers see. `--bind` is where clients connect, but Consul's
-    /// `bind_addr` is where the cluster does.
-    private static func advertised(by settings: ResolvedSettings) -> String {
-        let (given, bind) = (settings.text(.advertise), settings.text(.bind))
-        guard given.isEmpty, case .consul = settings.entry(.bind).source,
-            !["0.0.0.0", "::"].contains(bind)
-        else { return given }
-        return bind
+        writers = common.http.writers
     }
 
     private mutating func add(_ definitions: ConsulDefinitions) {

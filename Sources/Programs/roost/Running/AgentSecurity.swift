@@ -1,5 +1,5 @@
 import LocalAgent
-import RoostServer
+import ProcessConfiguration
 import Settings
 import TransportSecurity
 

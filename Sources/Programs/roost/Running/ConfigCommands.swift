@@ -2,7 +2,7 @@ import ArgumentParser
 import ConsulConfiguration
 import Foundation
 import LocalAgent
-import RoostServer
+import ProcessConfiguration
 import Settings
 
 struct ConfigCommands: AsyncParsableCommand, SettingCommand {

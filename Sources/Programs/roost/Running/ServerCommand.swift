@@ -2,7 +2,10 @@ import ArgumentParser
 import CoreMetrics
 import Foundation
 import Logging
+import NodeRuntime
 import Platform
+import ProcessConfiguration
+import ProcessOutputs
 import RequestTracing
 import RoostServer
 import ServerMetrics
@@ -46,7 +49,9 @@ struct ServerCommand: AsyncParsableCommand, SettingCommand {
         do {
             try ServerConfiguration.checkAddressSpace()
             defer { removeDevelopmentData(settings) }
-            try await HostProcess.run(settings) { logLevel, logger in
+            try await HostProcess.run(settings.settings, warnings: settings.warnings) {
+                logLevel,
+                logger in
                 for warning in warnings { logger.warning("\(warning)") }
                 let registry = MetricsRegistry()
                 MetricsSystem.bootstrap(registry)

@@ -2,7 +2,7 @@ import ArgumentParser
 import ConsulConfiguration
 import ConsulProtocol
 import Foundation
-import RoostServer
+import ProcessConfiguration
 
 // The commands that service units and test harnesses run beside `consul agent`, under its names.
 

@@ -1,7 +1,7 @@
 import ArgumentParser
 import ConsulConfiguration
 import Foundation
-import RoostServer
+import ProcessConfiguration
 import Settings
 
 /// The command that has the flags of the settings.

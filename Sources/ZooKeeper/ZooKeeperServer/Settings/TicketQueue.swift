@@ -11,7 +11,8 @@ final class TicketQueue: Sendable {
 
     /// - Returns: false if too many wait, and the work is not done.
     func run(_ work: @escaping @Sendable () -> Void) -> Bool {
-        guard waiting.add(1, ordering: .relaxed).newValue <= ServerLimits.waitingTicketsMax else {
+        guard waiting.add(1, ordering: .relaxed).newValue <= ZooKeeperLimits.waitingTicketsMax
+        else {
             waiting.subtract(1, ordering: .relaxed)
             return false
         }

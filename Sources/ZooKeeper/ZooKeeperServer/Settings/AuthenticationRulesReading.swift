@@ -1,45 +1,40 @@
 import GSSAPI
 import Platform
-import Settings
-import ZnodeAccess
+package import Settings
+package import ZnodeAccess
 import ZooKeeperAuth
 
-/// How ZooKeeper's clients prove who they are, from the settings and the files that they name.
-enum AuthenticationSettings {
+extension AuthenticationRules {
     private static let schemes = ["sasl", "digest", "x509"]
 
     /// Reads the JAAS file, and checks the keytab.
-    static func rules(
-        in settings: ResolvedSettings,
-        data dataDirectory: String
-    ) throws(ConfigurationError) -> AuthenticationRules {
-        var rules = AuthenticationRules()
-        rules.sasl = try sasl(reading: settings, dataDirectory: dataDirectory)
-        rules.runBlocking = { TicketQueue.shared.run($0) }
-        rules.saslSuperUsers = Set(settings.list(.saslSuperUsers))
-        rules.allowsFailedClients = settings.bool(.saslAllowFailedClients)
+    package init(_ settings: ResolvedSettings, dataDirectory: String) throws(ConfigurationError) {
+        self.init()
+        sasl = try Self.sasl(reading: settings, dataDirectory: dataDirectory)
+        runBlocking = { TicketQueue.shared.run($0) }
+        saslSuperUsers = Set(settings.list(.saslSuperUsers))
+        allowsFailedClients = settings.bool(.saslAllowFailedClients)
         let subject = settings.text(.certificateSuperUser)
-        rules.certificateSuperUser = subject.isEmpty ? nil : SubjectSpelling.id(of: subject)
+        certificateSuperUser = subject.isEmpty ? nil : SubjectSpelling.id(of: subject)
         let required = settings.list(.zookeeperRequireAuth)
-        if let unknown = required.first(where: { !schemes.contains($0) }) {
+        if let unknown = required.first(where: { !Self.schemes.contains($0) }) {
             throw .value(.zookeeperRequireAuth, unknown, wanted: "sasl, digest or x509")
         }
-        rules.requiredSchemes = required
+        requiredSchemes = required
         let source = "\(Setting.jaasFile.flag), \(Setting.saslUsers.flag) or a keytab"
-        guard rules.sasl.isOn || !required.contains("sasl") else {
+        guard sasl.isOn || !required.contains("sasl") else {
             throw .value(.zookeeperRequireAuth, "sasl", wanted: "\(source) with it")
         }
-        if !rules.sasl.isOn, let user = rules.saslSuperUsers.min() {
+        if !sasl.isOn, let user = saslSuperUsers.min() {
             throw .value(.saslSuperUsers, user, wanted: "\(source) with it")
         }
         let hasTLS =
             settings.port(.zookeeperSecurePort) != nil || settings.bool(.zookeeperPortUnification)
-        rules.takesCertificates = hasTLS && settings.text(.zookeeperClientAuth) != "none"
-        if rules.takesCertificates { return rules }
+        takesCertificates = hasTLS && settings.text(.zookeeperClientAuth) != "none"
+        if takesCertificates { return }
         let wanted = "a ZooKeeper port with TLS and client certificates with it"
         if required.contains("x509") { throw .value(.zookeeperRequireAuth, "x509", wanted: wanted) }
         if !subject.isEmpty { throw .value(.certificateSuperUser, subject, wanted: wanted) }
-        return rules
     }
 
     private static func sasl(
@@ -102,7 +97,7 @@ enum AuthenticationSettings {
         let path = settings.text(.jaasFile)
         guard !path.isEmpty else { return nil }
         let bytes: [UInt8]?
-        do { bytes = try FileSystem.contents(path, bytesMax: ServerLimits.jaasBytesMax) } catch {
+        do { bytes = try FileSystem.contents(path, bytesMax: ZooKeeperLimits.jaasBytesMax) } catch {
             throw .file(path: path, reason: "\(error)")
         }
         guard let bytes else { throw .file(path: path, reason: "no such file") }

@@ -1,0 +1,56 @@
+import AgentState
+package import Bytes
+import ConsulProtocol
+import DNSServer
+import HTTP
+package import Settings
+
+extension AgentConfiguration {
+    package init(
+        _ settings: ResolvedSettings,
+        name: String,
+        dataDirectory: String,
+        servers: [HostPort]
+    ) throws(ConfigurationError) {
+        self.init(name: name, dataDirectory: dataDirectory, servers: servers)
+        let node = try NodeDescription(settings)
+        nodeID = node.id
+        metadata = node.metadata
+        datacenter = settings.text(.datacenter)
+        advertise = Self.advertised(by: settings)
+        httpPort = settings.port(.httpPort)
+        dnsPort = settings.port(.dnsPort)
+        dns = try DNSSettings(settings)
+        serverPeerPort = settings.number(.peerPort)
+        storesKeys = !settings.bool(.disableKeyringFile)
+        pollMicroseconds = Int64(settings.number(.pollMicroseconds))
+        if settings.bool(.coordinatesEnabled) {
+            coordinateMilliseconds = Int64(settings.number(.coordinateIntervalMilliseconds))
+        }
+        tokens.fallback = ByteString(settings.text(.aclDefaultToken))
+        tokens.agent = ByteString(settings.text(.aclAgentToken))
+        tokens.dns = ByteString(settings.text(.aclDnsToken))
+        limits.state.outputMilliseconds = Int64(settings.number(.checkUpdateMilliseconds))
+        persistsTokens = settings.bool(.aclEnableTokenPersistence)
+        tokens.recovery = ByteString(settings.text(.aclAgentRecoveryToken))
+        checksTokens = settings.bool(.aclEnabled)
+        defaultPolicy = checksTokens && settings.text(.aclDefaultPolicy) != "allow" ? .deny : .allow
+        downPolicy = DownPolicy(rawValue: settings.text(.aclDownPolicy)) ?? .deny
+        enableScriptChecks = settings.bool(.enableScriptChecks)
+        enableLocalScriptChecks = settings.bool(.enableLocalScriptChecks)
+        leavesOnStop = settings.bool(.leaveOnTerminate)
+        if settings.isGiven(.skipLeaveOnInterrupt) {
+            leavesOnInterrupt = !settings.bool(.skipLeaveOnInterrupt)
+        }
+    }
+
+    /// "": the address that servers see. `--bind` is where clients connect, but Consul's
+    /// `bind_addr` is where the cluster does.
+    private static func advertised(by settings: ResolvedSettings) -> String {
+        let (given, bind) = (settings.text(.advertise), settings.text(.bind))
+        guard given.isEmpty, case .consul = settings.entry(.bind).source,
+            !["0.0.0.0", "::"].contains(bind)
+        else { return given }
+        return bind
+    }
+}

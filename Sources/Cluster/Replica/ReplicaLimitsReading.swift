@@ -1,0 +1,10 @@
+package import Settings
+
+extension ReplicaLimits {
+    package init(_ settings: ResolvedSettings) {
+        self.init()
+        raisesLevel = !settings.bool(.holdLevel)
+        containerCheckMilliseconds = Int64(settings.number(.znodeCheckMilliseconds))
+        containersPerCheckMax = settings.number(.znodesPerCheck)
+    }
+}

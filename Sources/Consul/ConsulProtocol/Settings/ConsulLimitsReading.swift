@@ -1,0 +1,11 @@
+package import Settings
+
+extension ConsulLimits {
+    package init(_ settings: ResolvedSettings) {
+        self.init()
+        valueBytesMax = settings.number(.kvMaxValueSize)
+        transactionBytesMax = settings.number(.txnMaxReqLen)
+        znodeRequestBytesMax = settings.number(.juteMaxBuffer)
+        validatesKeys = settings.bool(.validateKeys)
+    }
+}

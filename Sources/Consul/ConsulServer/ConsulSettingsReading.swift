@@ -1,0 +1,32 @@
+import ConsulProtocol
+package import Settings
+import ZnodeAccess
+
+extension ConsulSettings {
+    package init(
+        _ settings: ResolvedSettings,
+        nodeName: String,
+        nodeID: String,
+        address: String,
+        peerPort: Int,
+        httpPort: Int
+    ) throws(ConfigurationError) {
+        self.init(
+            nodeName: nodeName,
+            nodeID: nodeID,
+            address: address,
+            peerPort: peerPort,
+            httpPort: httpPort
+        )
+        let node = try NodeDescription(settings)
+        configuredNodeID = node.id
+        nodeMetadata = node.metadata
+        taggedAddresses = node.taggedAddresses
+        datacenter = settings.text(.datacenter)
+        limits = ConsulLimits(settings)
+        tokens = TokenSettings(settings)
+        znodes.writes = WritePolicy(settings)
+        hasCoordinates = settings.bool(.coordinatesEnabled)
+        allowsScripts = settings.bool(.enableScriptChecks)
+    }
+}

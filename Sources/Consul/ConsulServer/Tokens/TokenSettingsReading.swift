@@ -1,0 +1,15 @@
+import Bytes
+package import Settings
+
+extension TokenSettings {
+    package init(_ settings: ResolvedSettings) {
+        self.init()
+        isEnabled = settings.bool(.aclEnabled)
+        allowsByDefault = settings.text(.aclDefaultPolicy) == "allow"
+        downPolicy = settings.text(.aclDownPolicy)
+        keepsSnapshotsLocal = settings.bool(.snapshotsLocalOnly)
+        enablesKeyListPolicy = settings.bool(.aclEnableKeyListPolicy)
+        initialManagement = settings.text(.aclInitialManagementToken)
+        fallback = { [secret = ByteString(settings.text(.aclDefaultToken))] in secret }
+    }
+}

@@ -1,0 +1,44 @@
+/// Limits and timings of this module.
+package enum RuntimeLimits {
+    /// Default maximum of event loops. Each one processes every applied batch; more than two have
+    /// not been measured.
+    static let eventLoopsByDefaultMax = 4
+    /// Raft's tick.
+    package static let tickMilliseconds: Int64 = 50
+    /// The Raft thread does not poll after a commit of more entries: the other threads have use for
+    /// the processors.
+    static let pollEntriesMax = 64
+    /// Entries applied in one state transaction.
+    static let appliedEntriesMax = 8_192
+    /// Small batches that the Raft thread applies itself: entries, and bytes of each.
+    static let inlineApplyEntriesMax = 4
+    static let inlineApplyBytesMax = 4_096
+    /// Upper estimate of what an entry adds to the state beside its payload.
+    static let entryStateBytes = 512
+    /// Disk space allocated ahead, so that entries already in the log can be applied on a full
+    /// disk.
+    package static let stateReserveBytes = 1 << 20
+    /// Pause before a batch that ran out of disk space is retried.
+    static let diskFullRetryMilliseconds: Int64 = 200
+    /// How often the state is looked at for free pages that the disk needs, and the pause after
+    /// writing it anew failed.
+    static let shrinkCheckMilliseconds: Int64 = 1_000
+    static let shrinkRetryMilliseconds: Int64 = 10_000
+    /// Pause between two requests to a full file system to free the blocks of deleted files.
+    static let reclaimMilliseconds: Int64 = 2_000
+    /// How often the maintenance thread runs.
+    static let maintenanceMilliseconds: Int64 = 100
+    /// Write rate of snapshots, which leaves bandwidth for the log's flushes.
+    package static let snapshotBytesPerSecond = 100 << 20
+    /// Disk space that must stay free for log and state while a snapshot is copied.
+    static let snapshotFreeBytesMin = 32 << 20
+    /// How often the state is compared with the machine's memory, and mapped memory with its limit.
+    static let memoryCheckMilliseconds: Int64 = 1_000
+    static let residentCheckMilliseconds: Int64 = 20
+    /// How often stale LMDB readers are cleared.
+    static let readerCheckMilliseconds: Int64 = 1_000
+    /// Pause after a failed snapshot.
+    static let snapshotRetryMilliseconds: Int64 = 5_000
+    /// A single node must be ready this long after its start.
+    static let startSeconds: Int64 = 60
+}

@@ -1,0 +1,62 @@
+package import MembershipDriver
+package import Raft
+package import RaftStore
+package import TransportSecurity
+
+/// Why a server cannot start.
+package enum StartupError: Error, CustomStringConvertible {
+    case storage(StoreError)
+    case log(LogStorageError)
+    case state(String)
+    case otherNode(directory: String, owner: String, name: String)
+    case clusterOfOne(directory: String)
+    case join(String)
+    case gap(applied: UInt64, first: UInt64, last: UInt64)
+    case listen(what: String, address: String, port: Int, reason: String)
+    case notReady(seconds: Int64)
+    case tls(CredentialError)
+
+    /// Whether the settings are wrong, so that a restart would fail again.
+    package var isConfiguration: Bool {
+        switch self {
+        case .otherNode, .clusterOfOne, .tls: true
+        case .storage, .log, .state, .join, .gap, .listen, .notReady: false
+        }
+    }
+
+    package var description: String {
+        switch self {
+        case .storage(.damaged(let path, let damage)):
+            "\(StoreError.damaged(path: path, damage)); keep the directory, "
+                + "and run roost-log verify"
+        case .storage(let error): "\(error)"
+        case .log(let error): "failed to read the Raft log: \(error)"
+        case .state(let text): text
+        case .otherNode(let directory, let owner, let name):
+            "\(directory) belongs to node \(owner), not \(name); use --name \(owner) or another "
+                + "--data-dir"
+        case .clusterOfOne(let directory):
+            "\(directory) belongs to a single-node cluster; start this node without --cluster and "
+                + "the others with --join, or all with empty data directories"
+        case .join(let text): text
+        case .gap(let applied, let first, let last):
+            "log \(applied < first ? "starts at \(first)" : "ends at \(last)") but state ends at "
+                + "\(applied); data directory is incomplete"
+        case .listen(let what, let address, let port, let reason):
+            "failed to listen on \(address):\(port) for \(what): \(reason)"
+        case .tls(let error): "failed to set up TLS: \(error)"
+        case .notReady(let seconds): "node not ready after \(seconds) s"
+        }
+    }
+}
+
+extension StartupError {
+    package init(_ error: ClusterError) {
+        switch error {
+        case .storage(let error): self = .storage(error)
+        case .listen(let host, let port, let cause):
+            self = .listen(what: "the peer port", address: host, port: port, reason: "\(cause)")
+        case .joinRefused(let reason): self = .join(reason)
+        }
+    }
+}

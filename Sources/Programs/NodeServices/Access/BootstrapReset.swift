@@ -1,0 +1,41 @@
+import Daemon
+package import Logging
+import Platform
+
+/// The file that allows one more bootstrap of the ACLs. As in Consul's data directory, it holds the
+/// index that a refused bootstrap reported.
+package struct BootstrapReset: Sendable {
+    private let path: String
+    private let logger: Logger
+    /// Any client can have the file read.
+    private let limiter = LogRateLimiter()
+
+    private static let bytesMax = 4_096
+
+    package init(in dataDirectory: String, logger: Logger) {
+        path = dataDirectory + "/acl-bootstrap-reset"
+        self.logger = logger
+    }
+
+    /// 0: there is none.
+    package func index() -> UInt64 {
+        let reason: String
+        do throws(DiskError) {
+            guard let text = try FileSystem.contents(path, bytesMax: Self.bytesMax) else {
+                return 0
+            }
+            // Consul's guide appends to the file.
+            let words = String(decoding: text, as: UTF8.self).split(whereSeparator: \.isWhitespace)
+            if let index = words.last.flatMap({ UInt64($0) }) { return index }
+            reason = "not a number"
+        } catch {
+            reason = "\(error)"
+        }
+        guard limiter.isDue() else { return 0 }
+        logger.warning(
+            "ignored invalid acl-bootstrap-reset file",
+            metadata: ["file": "\(path)", "reason": "\(reason)"]
+        )
+        return 0
+    }
+}

@@ -1,0 +1,34 @@
+import PeerTransport
+package import Settings
+package import TransportSecurity
+import ZnodeAccess
+
+extension ServerConfiguration {
+    /// What an agent must show at the peer port; nil if the port serves no agents.
+    package var agentRequirement: AgentPortPolicy.Requirement? {
+        let choice = settings.text(.peerAgents)
+        // Who has turned the Consul API off has no agents; a server of Consul serves them anyway.
+        let hasAPI =
+            httpPort != nil || security.httpsPort != nil || http.socket != nil
+            || consul != nil
+        guard choice != "off", hasAPI else { return nil }
+        guard security.peers == .require else { return .key }
+        return choice == "uncertified" ? .tlsAndKey : .certificate
+    }
+
+    /// Whether no ZooKeeper port serves a client without a certificate.
+    package var needsZooKeeperCertificate: Bool {
+        zooKeeperPort == nil && authentication.rules.takesCertificates
+            && security.zooKeeperClients == .certified
+    }
+
+    /// Of the AdminServer's commands, without a slash at its end.
+    package static func adminPath(in settings: ResolvedSettings) throws(ConfigurationError)
+        -> String
+    {
+        let text = settings.text(.zookeeperAdminPath)
+        guard text.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "/._-".contains($0)) })
+        else { throw .value(.zookeeperAdminPath, text, wanted: "a path such as /commands") }
+        return text.split(separator: "/").map { "/\($0)" }.joined()
+    }
+}
