@@ -16,7 +16,7 @@ enum CatalogEvaluation {
     ) throws(StateError) -> QueryResult {
         let all = try view.nodes().filter(selection.admits)
         let readable = all.filter(query.rows.mayRead)
-        var list = FilteredList(query, Schemas.node)
+        var list = FilteredList(query)
         for node in query.sorted(readable, by: { $0.definition.name }) {
             list.append { $0.node(node) }
         }
@@ -38,7 +38,7 @@ enum CatalogEvaluation {
         var index = indexes.services
         let names: [ServiceName]
         var hasHiddenInstances = false
-        if selection.nodeMetadata.isEmpty && query.filter.isEmpty {
+        if selection.nodeMetadata.isEmpty && query.filter == nil {
             names = try view.serviceNames()
         } else {
             (names, hasHiddenInstances) = try selectedNames(selection, for: query, in: view)
@@ -65,13 +65,13 @@ enum CatalogEvaluation {
         for query: StateQuery,
         in view: borrowing StateView
     ) throws(StateError) -> (names: [ServiceName], hasHiddenInstances: Bool) {
-        let list = FilteredList(query, Schemas.catalogService)
+        let list = FilteredList(query)
         let rows = query.rows
         var selected: [ServiceRecord] = []
         var hasHidden = false
         for node in try view.nodes() where selection.admits(node) {
             for service in try view.services(node: node.definition.name) {
-                if !query.filter.isEmpty {
+                if query.filter != nil {
                     guard rows.mayRead(service) else {
                         hasHidden = true
                         continue
@@ -94,7 +94,7 @@ enum CatalogEvaluation {
     ) throws(StateError) -> QueryResult {
         let all = try selection.instances(of: name, in: view)
         let readable = all.filter(query.rows.mayRead)
-        var list = FilteredList(query, Schemas.catalogService)
+        var list = FilteredList(query)
         var node: NodeRecord?
         for service in query.sorted(readable, by: { $0.node }) {
             if node?.definition.name != service.node { node = try view.node(service.node) }
@@ -132,7 +132,7 @@ enum CatalogEvaluation {
         let missing = #"{"Node":null,"Services":null}"#
         return try ofNode(name, missing: missing, for: query, in: view) { services, json in
             // As in Go: null without services, but a filter makes an empty list.
-            if services == nil && query.filter.isEmpty { return json.null() }
+            if services == nil && query.filter == nil { return json.null() }
             json.beginArray()
             for service in services ?? [] { json.service(service) }
             json.endArray()
@@ -258,8 +258,8 @@ enum CatalogEvaluation {
         _ services: [ServiceRecord],
         for query: StateQuery
     ) -> [ServiceRecord] {
-        if query.filter.isEmpty { return services }
-        let list = FilteredList(query, Schemas.service)
+        if query.filter == nil { return services }
+        let list = FilteredList(query)
         return services.filter { service in
             var json = JSONWriter()
             json.service(service)

@@ -50,7 +50,7 @@ enum HealthEvaluation {
     ) throws(StateError) -> QueryResult {
         let all = try selection.instances(of: name, in: view)
         let readable = all.filter(query.rows.mayRead)
-        var list = FilteredList(query, Schemas.serviceHealth)
+        var list = FilteredList(query)
         for instance in try view.instances(of: query.sorted(readable, by: { $0.node })) {
             if passingOnly, !isPassing(instance.nodeChecks) || !isPassing(instance.serviceChecks) {
                 continue
@@ -93,7 +93,7 @@ enum HealthEvaluation {
         for query: StateQuery
     ) -> QueryResult {
         let readable = checks.filter(query.rows.mayRead)
-        var list = FilteredList(query, Schemas.check)
+        var list = FilteredList(query)
         for check in query.sorted(readable, by: { $0.definition.node }) {
             list.append { $0.check(check) }
         }

@@ -15,7 +15,7 @@ enum ConfigEntryEvaluation {
     ) throws(StateError) -> QueryResult {
         let all = try view.objects(.configEntry, prefix: kind?.objectName("") ?? "")
         let readable = all.filter { mayRead($0, query) }
-        var list = FilteredList(query, Schemas.serviceDefaults)
+        var list = FilteredList(query)
         for record in readable { list.append { ConfigEntry.write(record, to: &$0) } }
         return QueryResult(
             response: .json(list.finished()),

@@ -6,7 +6,7 @@ import LogCommands
 import Replica
 import StateMachine
 
-/// /v1/status/, the root, and endpoints that only have an empty response yet.
+/// /v1/status/, the root, and the operator's reads of usage and Raft's configuration.
 enum StatusHandler {
     /// The root, and the paths that are not served.
     static func root(_ request: Request, on loop: ConsulLoop) -> Response {

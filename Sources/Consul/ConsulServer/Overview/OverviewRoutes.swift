@@ -129,7 +129,7 @@ struct SurveyRequest {
         on loop: ConsulLoop
     ) throws(StateError) -> HandlerAction {
         guard case .services(let selection) = read.query.subject,
-            !read.query.filter.isEmpty || !selection.nodeMetadata.isEmpty, try !isSmall(on: loop)
+            read.query.filter != nil || !selection.nodeMetadata.isEmpty, try !isSmall(on: loop)
         else { return read.action(for: request) }
         return try handle(Self(.serviceNames(selection), read: read), for: request, on: loop)
     }

@@ -1,8 +1,6 @@
 import Bytes
 import ConsulProtocol
-import Filters
 import HTTP
-import JSON
 import NIOCore
 import Replica
 import StateMachine
@@ -100,45 +98,5 @@ enum Evaluator {
         )
         evaluation.response.head.isCacheMiss = query.isCached
         if case .usage = query.subject { evaluation.response.repeatMetadata() }
-    }
-}
-
-/// A JSON list, restricted by the query's filter.
-struct FilteredList {
-    private var json = JSONWriter(reserving: 1024)
-    private let filter: Filter?
-    private let bytesMax: Int
-
-    init(_ query: StateQuery, _ schema: FilterSchema) {
-        filter = try? Filter(query.filter, schema: schema)
-        bytesMax = query.bytesMax
-        json.beginArray()
-    }
-
-    /// Appends an element if the filter matches it.
-    mutating func append(_ write: (inout JSONWriter) -> Void) {
-        // Each instance repeats its node's checks, so a small catalog can make a list of any size.
-        guard json.bytes.count <= bytesMax else { return }
-        if filter == nil {
-            write(&json)
-        } else {
-            var element = JSONWriter()
-            write(&element)
-            guard admits(element.bytes) else { return }
-            json.raw(element.bytes)
-        }
-    }
-
-    /// Whether the filter matches an element, given as JSON.
-    func admits(_ element: [UInt8]) -> Bool {
-        guard let filter else { return true }
-        guard let value = try? JSONParser.parse(element.rawSpan, depthMax: 64) else { return false }
-        return filter.matches(value)
-    }
-
-    /// The complete list.
-    mutating func finished() -> [UInt8] {
-        json.endArray()
-        return json.bytes
     }
 }

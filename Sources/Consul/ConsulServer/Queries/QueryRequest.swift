@@ -34,11 +34,10 @@ struct QueryRequest {
         query.near = near(request, on: loop)
         if let schema, !options.filter.isEmpty {
             do throws(DecodeError) {
-                _ = try Filter(options.filter, schema: schema)
+                query.filter = try QueryFilter(options.filter, schema: schema)
             } catch {
                 throw Response.textWithIndex(500, error.text)
             }
-            query.filter = options.filter
         }
         return QueryRequest(query: query, options: options)
     }

@@ -62,7 +62,7 @@ struct StateQuery: Hashable {
     }
 
     var subject: Subject
-    var filter = ""
+    var filter: QueryFilter?
     /// Consistency named in the response headers; nil for KV and sessions, which name none.
     var effective: Consistency?
     var isCached = false
@@ -91,7 +91,7 @@ struct StateQuery: Hashable {
         case .sessions: [.sessions]
         case .nodes: [.nodes]
         case .services(let selection):
-            [.services] + (filter.isEmpty ? selection.topics : [.nodes])
+            [.services] + (filter == nil ? selection.topics : [.nodes])
         case .serviceInstances(let name, _): [.service(name)]
         case .address: [.nodes, .services]
         case .node(let name), .nodeServices(let name): [.node(name)]

@@ -10,7 +10,7 @@ enum NodeInfos {
         for query: StateQuery,
         in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
-        var list = FilteredList(query, Schemas.nodeInfo)
+        var list = FilteredList(query)
         var hasHiddenRows = false
         for node in try view.nodes() {
             let info = try read(node, rights: query.rows, in: view)

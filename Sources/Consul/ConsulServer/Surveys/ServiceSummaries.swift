@@ -50,7 +50,7 @@ struct ServiceSummaries {
         for query: StateQuery,
         in view: borrowing StateView
     ) throws(StateError) -> QueryResult {
-        let list = FilteredList(query, Schemas.serviceHealth)
+        let list = FilteredList(query)
         let rights = query.rows
         var summaries = ServiceSummaries()
         var hasHiddenRows = false
@@ -59,7 +59,7 @@ struct ServiceSummaries {
             let readable = all.filter(rights.mayRead)
             hasHiddenRows = hasHiddenRows || readable.count < all.count
             for instance in try view.instances(of: readable)
-            where query.filter.isEmpty || list.admits(json(of: instance)) {
+            where query.filter == nil || list.admits(json(of: instance)) {
                 summaries.add(instance)
             }
         }

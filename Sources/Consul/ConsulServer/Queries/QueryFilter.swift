@@ -1,0 +1,60 @@
+import Bytes
+import Filters
+import GoFormats
+import JSON
+
+/// `?filter=`, parsed when its request is decoded. Filters are compared by their text, since what
+/// is read decides the schema. A class, so that it takes one word of each query.
+final class QueryFilter: Hashable, Sendable {
+    let parsed: Filter
+    private let text: String
+
+    init(_ text: String, schema: FilterSchema) throws(DecodeError) {
+        parsed = try Filter(text, schema: schema)
+        self.text = text
+    }
+
+    static func == (left: QueryFilter, right: QueryFilter) -> Bool { left.text == right.text }
+
+    func hash(into hasher: inout Hasher) { hasher.combine(text) }
+}
+
+/// A JSON list, restricted by the query's filter.
+struct FilteredList {
+    private var json = JSONWriter(reserving: 1024)
+    private let filter: Filter?
+    private let bytesMax: Int
+
+    init(_ query: StateQuery) {
+        filter = query.filter?.parsed
+        bytesMax = query.bytesMax
+        json.beginArray()
+    }
+
+    /// Appends an element if the filter matches it.
+    mutating func append(_ write: (inout JSONWriter) -> Void) {
+        // Each instance repeats its node's checks, so a small catalog can make a list of any size.
+        guard json.bytes.count <= bytesMax else { return }
+        if filter == nil {
+            write(&json)
+        } else {
+            var element = JSONWriter()
+            write(&element)
+            guard admits(element.bytes) else { return }
+            json.raw(element.bytes)
+        }
+    }
+
+    /// Whether the filter matches an element, given as JSON.
+    func admits(_ element: [UInt8]) -> Bool {
+        guard let filter else { return true }
+        guard let value = try? JSONParser.parse(element.rawSpan, depthMax: 64) else { return false }
+        return filter.matches(value)
+    }
+
+    /// The complete list.
+    mutating func finished() -> [UInt8] {
+        json.endArray()
+        return json.bytes
+    }
+}
