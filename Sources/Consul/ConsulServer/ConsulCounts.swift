@@ -159,7 +159,7 @@ extension ConsulLoop {
     }
 
     /// Cheaper than asking the logger for its level.
-    private var isMonitored: Bool { settings.process.streams.lowestLevel != nil }
+    private var isMonitored: Bool { services.process.streams.lowestLevel != nil }
 
     /// Without the rest of its path: the right to the log is none to the names of keys.
     private func logAnswered(_ timing: RequestTiming, at time: Int64) {

@@ -12,6 +12,7 @@ import StateMachine
 package final class ConsulLoop {
     package let replica: ReplicaHandle
     let settings: ConsulSettings
+    let services: ServerServices
     let limits: ConsulLimits
     let eventLoop: any EventLoop
     let logger: Logger
@@ -53,17 +54,19 @@ package final class ConsulLoop {
         port: ReplicaHandle,
         eventLoop: any EventLoop,
         settings: ConsulSettings,
+        services: ServerServices,
         logger: Logger,
         random: @escaping () -> UInt64
     ) {
         self.replica = port
         self.eventLoop = eventLoop
         self.settings = settings
+        self.services = services
         self.logger = logger
         self.random = random
         limits = settings.limits
-        watch = settings.requests
-        sampler = Sampler(oneIn: settings.requests.traceOneIn)
+        watch = services.requests
+        sampler = Sampler(oneIn: services.requests.traceOneIn)
         status = port.status
         place = ServerPlace(node: settings.nodeName, host: settings.address)
         queries = BlockingQueries()
@@ -167,8 +170,13 @@ package final class ConsulLoop {
 
     /// The machine of a client, as in `ClientAddress.machine`, or this server's.
     func machine(of client: ClientAddress) -> ByteString {
-        if client.isLoopback || settings.isOnMachine(client) { return place.machine }
+        if client.isLoopback || services.isOnMachine(client) { return place.machine }
         return client.machine ?? place.machine
+    }
+
+    /// The secret that holds now for a client that sent `sent`.
+    func secret(sent: ByteString) -> ByteString {
+        sent.bytes.isEmpty ? services.defaultToken() : sent
     }
 
     /// The value of the Date header, formatted once a second.

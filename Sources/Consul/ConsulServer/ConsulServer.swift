@@ -1,13 +1,7 @@
-package import AgentAPI
-package import Audit
 import Bytes
 package import ConsulProtocol
 package import Discovery
-import GoFormats
 package import LogCommands
-package import LoginRules
-package import MetricTypes
-package import Replica
 
 /// Consul's HTTP API.
 ///
@@ -29,13 +23,7 @@ package import Replica
 /// and `Mesh`).
 package enum ConsulFrontEnd {}
 
-/// Output format of /v1/agent/metrics.
-package enum MetricsFormat: Sendable {
-    case json
-    case prometheus
-}
-
-/// This node's name, addresses and limits, and its access to the rest of the server.
+/// This node's name, addresses and limits.
 package struct ConsulSettings: Sendable {
     package var nodeName: String
     /// A UUID, kept in the data directory.
@@ -63,67 +51,9 @@ package struct ConsulSettings: Sendable {
     package var coordinates = CoordinateTable()
     /// False for `disable_coordinates`.
     package var hasCoordinates = true
-    package var process = ProcessParts()
     let events = ServerEvents()
-    /// Collects the metrics of the whole node. The handler is called once, on any thread.
-    package var collect:
-        @Sendable (MetricsFormat, @escaping @Sendable (AdminResponse) -> Void) -> Void = {
-            _,
-            respond in respond(.failure(500, "metrics are not available"))
-        }
-    /// Makes the cluster's overview. The handler is called once, on any thread.
-    package var overview: @Sendable (@escaping @Sendable (AdminResponse) -> Void) -> Void = {
-        $0(.failure(500, "the overview is not available"))
-    }
-    package var surveys = SurveyBudget { $0() }
     /// Whether clients may register checks that run commands on this machine.
     package var allowsScripts = false
-    /// Has this server run the checks of its catalog node from now on. Called with each
-    /// registration of one.
-    package var runChecks: @Sendable () -> Void = {}
-    /// Whether a client is on this machine although its address is another, as in a container.
-    package var isOnMachine: @Sendable (ClientAddress) -> Bool = { _ in false }
-    /// Which requests to report, and where to.
-    package var requests = RequestWatch()
-    /// Nil: off.
-    package var audit: AuditLog?
-    package var rates = RequestRateLimiter()
-    /// Responds to queries about this node, without delay.
-    package var inquire: @Sendable (NodeQuery) -> AdminResponse = { _ in
-        .failure(500, "node status is not available")
-    }
-    /// Has the leader carry out an admin request. The handler is called once, on any thread.
-    package var operate:
-        @Sendable (AdminRequest, @escaping @Sendable (AdminResponse) -> Void) -> Void = {
-            _,
-            respond in respond(.failure(500, "admin requests are not available"))
-        }
-    /// Serves a request about the peer keys. The handler is called once, on any thread.
-    package var keyring:
-        @Sendable (KeyringCall, @escaping @Sendable (AdminResponse) -> Void) -> Void = {
-            $1(.failure(500, "the keyring is not available"))
-        }
-    /// Told of each agent's heartbeat, and whether it has shown the key or a certificate.
-    package var noteHeartbeat: @Sendable (_ agent: String, _ isProven: Bool) -> Void = { _, _ in }
-    /// Reads the configuration's files again. The handler is called once, on any thread.
-    package var reload: @Sendable (@escaping @Sendable (AdminResponse) -> Void) -> Void = {
-        $0(AdminResponse(status: 200, body: []))
-    }
-    /// Verifies a login or an auth method at a time in milliseconds since 1970. The handler is
-    /// called once, on any thread, within the time limits of `LoginLimits`.
-    package var verify:
-        @Sendable (Verification, Int64, @escaping @Sendable (VerificationResult) -> Void) -> Void =
-            { $2(.failed(DecodeError("logins are not available"))) }
-    /// Copies the state for a client. The handler is called once, on any thread. With `true` the
-    /// state is this node's, which may be stale.
-    package var export: @Sendable (Bool, @escaping @Sendable (ExportResponse) -> Void) -> Void = {
-        _,
-        respond in respond(.failure(.failure(500, "snapshots are not available")))
-    }
-    /// Makes room for a client's snapshot. The handler is called once, on any thread.
-    package var beginUpload: @Sendable (@escaping @Sendable (UploadResponse) -> Void) -> Void = {
-        $0(.failure(.failure(500, "snapshots are not available")))
-    }
 
     package init(
         nodeName: String,

@@ -3,9 +3,7 @@ import CatalogChecks
 import ConsulProtocol
 import ConsulServer
 import DNSServer
-import Dispatch
 import Logging
-import LoginProviders
 import MembershipDriver
 import MetricTypes
 import NIOCore
@@ -82,22 +80,23 @@ struct FrontEnds {
             datacenter: configuration.datacenter,
             logger: logger
         )
-        var own = try consulSettings(
-            engine,
-            configuration,
-            collector,
-            shared,
-            listener: consulListener,
-            logger
-        )
+        var own = try consulSettings(engine, configuration, listener: consulListener)
         own.dnsAddresses = dns?.addresses["dns"] ?? ""
         let coordinates = CoordinateExchange(engine, configuration.settings)
         own.coordinates = coordinates.table
         let settings = own
-        await collector.publish(to: settings.process)
+        let services = ServerServices(
+            of: engine,
+            configuration: configuration,
+            shared: shared,
+            collector: collector,
+            address: settings.address,
+            logger: logger
+        )
+        await collector.publish(to: services.process)
         try await engine.loops.onEach { replica, loop in
             zooKeeper.open(replica, on: loop)
-            consulLoops.open(replica, on: loop, settings, logger)
+            consulLoops.open(replica, on: loop, settings, services: services, logger)
             var names = configuration.dns
             names.access.secret = shared.tokens.dns
             (names.node, names.coordinates) = (ByteString(settings.nodeName), settings.coordinates)
@@ -146,10 +145,7 @@ struct FrontEnds {
     private static func consulSettings(
         _ engine: Engine,
         _ configuration: ServerConfiguration,
-        _ collector: MetricsCollector,
-        _ shared: Services,
-        listener: Listener,
-        _ logger: Logger
+        listener: Listener
     ) throws -> ConsulSettings {
         let own = HostPort(engine.sharedStatus.current.ownAddress)
         var settings = try ConsulSettings(
@@ -161,63 +157,9 @@ struct FrontEnds {
             httpPort: listener.port("http") ?? -1
         )
         settings.httpsPort = listener.port("https") ?? -1
-        let reset = BootstrapReset(in: configuration.dataDirectory, logger: logger)
-        settings.tokens.bootstrapReset = reset.index
-        settings.tokens.fallback = shared.tokens.fallback
-        settings.tokens.set = { [tokens = shared.tokens] kind, secret, respond in
-            Task { respond(await tokens.set(kind, to: secret)) }
-        }
         settings.znodes.authentication = configuration.authentication
         settings.znodes.needsCertificate = configuration.needsZooKeeperCertificate
-        settings.runChecks = { [checks = shared.checks] in checks.run() }
-        let networks = ContainerNetworks.current(advertised: settings.address)
-        settings.isOnMachine = { networks.contains($0) }
-        settings.collect = { format, respond in Task { respond(await collector.text(format)) } }
-        let overview = OverviewCollector(
-            engine,
-            collector,
-            shared.nodeStatus,
-            aclMode: shared.aclModes.own
-        )
-        settings.overview = { respond in Task { respond(await overview.response()) } }
-        engine.admin.serveOwnReport { [weak overview] in await overview?.ownReport() }
-        settings.surveys = SurveyBudget { DispatchQueue.global().async(execute: $0) }
-        settings.process = HostProcess.parts
-        shared.keyring.attach(to: &settings, guardedBy: shared.aclModes)
-        settings.requests = shared.requests
-        settings.audit = shared.controls.audit
-        settings.rates = shared.controls.rates
-        settings.inquire = { [nodeStatus = shared.nodeStatus] in nodeStatus.respond($0) }
-        settings.reload = { [reload = shared.reload] respond in
-            Task {
-                do {
-                    try await reload.perform()?.awaitRegistration()
-                    respond(AdminResponse(status: 200, body: []))
-                } catch { respond(.failure(500, "\(error)")) }
-            }
-        }
-        settings.verify = { [verifier = LoginVerifier()] verification, now, respond in
-            Task { respond(await verifier.verify(verification, now: now)) }
-        }
-        addOperatorCalls(to: &settings, engine, shared)
         return settings
-    }
-
-    private static func addOperatorCalls(
-        to settings: inout ConsulSettings,
-        _ engine: Engine,
-        _ shared: Services
-    ) {
-        settings.export = {
-            [exporter = shared.exporter, modes = shared.aclModes] isStale, respond in
-            Task { respond(await modes.snapshot(from: exporter, isStale: isStale)) }
-        }
-        settings.beginUpload = { [restorer = shared.restorer, modes = shared.aclModes] respond in
-            Task { respond(await modes.beginUpload(to: restorer)) }
-        }
-        settings.operate = { [admin = engine.admin] request, respond in
-            Task { respond(await admin.perform(request)) }
-        }
     }
 }
 

@@ -21,8 +21,8 @@ import WebConsole
 /// connection: `Tools/run` does not optimise it.
 ///
 /// Map: `EngineOpening` makes the engine, after `ClusterEntry` has found a cluster. `FrontEnds`
-/// joins the protocols to it. `EngineService` and `MembershipService` run its background tasks.
-/// `Reload` passes new settings to all parts, and `TracerSetup` installs the tracer.
+/// and `ConsulWiring` join the protocols to it. `EngineService` and `MembershipService` run its
+/// background tasks. `Reload` passes new settings to all parts; `TracerSetup` installs the tracer.
 package struct Server: Sendable {
     private let configuration: ServerConfiguration
     private let registry: MetricsRegistry

@@ -13,6 +13,7 @@ import Platform
 package import ProcessConfiguration
 import Raft
 import Replica
+import Settings
 import Synchronization
 import ZooKeeperProtocol
 import ZooKeeperServer
@@ -36,7 +37,8 @@ package struct WaitingFrontEnd {
     ) async throws -> WaitingFrontEnd {
         let loops = ClientLoops(count: 1) { preconditionFailure("loops without a state: \($0)") }
         let invitations = PendingCount()
-        let settings = try settings(bootstrap, configuration, invitations)
+        let settings = try settings(configuration)
+        let services = services(bootstrap, configuration, invitations)
         let policy = configuration.httpPolicy
         let words = ZooKeeperSettings.whitelist(in: configuration.settings)
         let ports = ClientPorts(configuration, security: security)
@@ -52,7 +54,13 @@ package struct WaitingFrontEnd {
             drainer
         ) { channel in
             let seconds = wallMilliseconds() / 1_000
-            try WaitingConsulConnection.configure(channel, settings, policy, wallSeconds: seconds) {
+            try WaitingConsulConnection.configure(
+                channel,
+                settings,
+                policy,
+                services: services,
+                wallSeconds: seconds
+            ) {
                 bootstrap.progress.servers.map {
                     ReplicaStatus.Server(
                         node: $0.node,
@@ -79,11 +87,7 @@ package struct WaitingFrontEnd {
         ServiceNotifier(logger: Logger(label: "roost")).ready(status: "waiting for its cluster")
     }
 
-    private static func settings(
-        _ bootstrap: some ClusterWait,
-        _ configuration: ServerConfiguration,
-        _ invitations: PendingCount
-    ) throws -> ConsulSettings {
+    private static func settings(_ configuration: ServerConfiguration) throws -> ConsulSettings {
         var settings = try ConsulSettings(
             configuration.settings,
             nodeName: configuration.name,
@@ -93,26 +97,41 @@ package struct WaitingFrontEnd {
             httpPort: configuration.httpPort ?? -1
         )
         settings.httpsPort = configuration.security.httpsPort ?? -1
-        settings.inquire = { query in
-            guard case .health(let health) = query else { return .failure(500, "node is starting") }
-            var status = ReplicaStatus(node: NodeID(0), name: configuration.name)
-            status.exclusion = "not in a cluster yet: \(bootstrap.progress.reason)"
-            let inputs = HealthInputs(waiting: status, now: HostClock.monotonic())
-            return HealthReport.respond(health, inputs)
-        }
-        settings.overview = { respond in
-            let reason = bootstrap.progress.reason
-            let overview = Overview.withoutCluster(viewer: configuration.name, reason: "\(reason)")
-            respond(AdminResponse(status: 200, body: overview.json))
-        }
-        settings.operate = { request, respond in
-            invitations.count.add(1, ordering: .relaxed)
-            Task {
-                respond(await bootstrap.invite(request.member))
-                invitations.count.subtract(1, ordering: .releasing)
-            }
-        }
         return settings
+    }
+
+    private static func services(
+        _ bootstrap: some ClusterWait,
+        _ configuration: ServerConfiguration,
+        _ invitations: PendingCount
+    ) -> WaitingServices {
+        WaitingServices(
+            defaultToken: ByteString(configuration.settings.text(.aclDefaultToken)),
+            inquire: { query in
+                guard case .health(let health) = query else {
+                    return .failure(500, "node is starting")
+                }
+                var status = ReplicaStatus(node: NodeID(0), name: configuration.name)
+                status.exclusion = "not in a cluster yet: \(bootstrap.progress.reason)"
+                let inputs = HealthInputs(waiting: status, now: HostClock.monotonic())
+                return HealthReport.respond(health, inputs)
+            },
+            overview: { respond in
+                let reason = bootstrap.progress.reason
+                let overview = Overview.withoutCluster(
+                    viewer: configuration.name,
+                    reason: "\(reason)"
+                )
+                respond(AdminResponse(status: 200, body: overview.json))
+            },
+            operate: { request, respond in
+                invitations.count.add(1, ordering: .relaxed)
+                Task {
+                    respond(await bootstrap.invite(request.member))
+                    invitations.count.subtract(1, ordering: .releasing)
+                }
+            }
+        )
     }
 
     /// Frees the ports. The event loop ends later, when accepted requests have their responses: a

@@ -30,6 +30,7 @@ struct LifetimeTests {
             port: replica.port,
             eventLoop: replica.eventLoop,
             settings: settings,
+            services: .unavailable,
             logger: Logger(label: "test"),
             random: { 1 }
         )

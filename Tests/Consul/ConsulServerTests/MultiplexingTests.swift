@@ -145,7 +145,9 @@ struct MultiplexingTests {
             let isOver = pieces.read.add(1, ordering: .relaxed).oldValue == 8
             respond(.success(isOver ? nil : Array(repeating: 1, count: bytes)))
         }
-        let node = try TestNode { $0.export = { _, respond in respond(.exported(exported)) } }
+        var services = ServerServices.unavailable
+        services.export = { _, respond in respond(.exported(exported)) }
+        let node = try TestNode(services: services)
         let client = try MultiplexedClient(node)
         let id = client.open("GET", "/v1/snapshot")
         try client.exchange()

@@ -15,11 +15,11 @@ import VirtualReplica
     }
 
     private func node(_ told: Told) throws -> TestNode {
-        try TestNode { settings in
-            settings.requests.isTracing = true
-            settings.requests.traceOneIn = 1
-            settings.requests.deliver = { report in told.reports.withLock { $0.append(report) } }
-        }
+        var services = ServerServices.unavailable
+            services.requests.isTracing = true
+            services.requests.traceOneIn = 1
+            services.requests.deliver = { report in told.reports.withLock { $0.append(report) } }
+        return try TestNode(services: services)
     }
 
     /// Reports of clients over IPv6 had no address.

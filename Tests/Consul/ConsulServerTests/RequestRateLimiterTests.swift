@@ -3,7 +3,7 @@ import Testing
 @testable import ConsulServer
 
 @Suite struct RequestRateLimiterTests {
-    private let limiter = RequestRateLimiter()
+    private let limiter = RequestRateLimiter { _ in }
 
     /// How many of 1,000 requests at this time are within the rate.
     private func admitted(isWrite: Bool, atMilliseconds time: Int64) -> Int {

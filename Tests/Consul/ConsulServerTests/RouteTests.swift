@@ -13,18 +13,20 @@ private final class Calls: Sendable {
 
     func add() { count.withLock { $0 += 1 } }
 
-    func attach(to settings: inout ConsulSettings) {
+    var services: ServerServices {
+        var services = ServerServices.unavailable
         let done = AdminResponse(status: 200, body: [])
-        settings.runChecks = { self.add() }
-        settings.inquire = { _ in
+        services.runChecks = { self.add() }
+        services.inquire = { _ in
             self.add()
             return done
         }
-        settings.operate = { _, _ in self.add() }
-        settings.keyring = { _, _ in self.add() }
-        settings.collect = { _, _ in self.add() }
-        settings.reload = { _ in self.add() }
-        settings.export = { _, _ in self.add() }
+        services.operate = { _, _ in self.add() }
+        services.keyring = { _, _ in self.add() }
+        services.collect = { _, _ in self.add() }
+        services.reload = { _ in self.add() }
+        services.export = { _, _ in self.add() }
+        return services
     }
 }
 
@@ -33,11 +35,10 @@ private final class Calls: Sendable {
 
     /// A node with a key, a service, a check and a session, whose names contain "private".
     private func populatedNode(allowsByDefault: Bool = false) throws -> (TestNode, String) {
-        let node = try TestNode { [calls] settings in
+        let node = try TestNode(services: calls.services) { settings in
             settings.tokens.isEnabled = true
             settings.tokens.allowsByDefault = allowsByDefault
             settings.tokens.initialManagement = "root"
-            calls.attach(to: &settings)
         }
         try node.raiseLevel()
         let client = try node.connect()

@@ -12,28 +12,32 @@ final class TestNode {
     let replica: VirtualReplica
     private(set) var loop: ConsulLoop
     private var agent: SelfRegistration
+    private let services: ServerServices
     private let scratch: Scratch
 
     /// - Parameter isPaused: true: nothing is committed at first.
     init(
         isPaused: Bool = false,
+        services: ServerServices = .unavailable,
         configure: (inout ConsulSettings) -> Void = { _ in }
     ) throws {
+        self.services = services
         scratch = try Scratch()
         replica = try VirtualReplica(directory: scratch.path)
         replica.isPaused = isPaused
-        (loop, agent) = try Self.start(on: replica, configure: configure)
+        (loop, agent) = try Self.start(on: replica, services: services, configure: configure)
     }
 
     /// Starts the front end anew on the same state.
     func restart(configure: (inout ConsulSettings) -> Void) throws {
         agent.stop()
         loop.stop()
-        (loop, agent) = try Self.start(on: replica, configure: configure)
+        (loop, agent) = try Self.start(on: replica, services: services, configure: configure)
     }
 
     private static func start(
         on replica: VirtualReplica,
+        services: ServerServices,
         configure: (inout ConsulSettings) -> Void
     ) throws -> (ConsulLoop, SelfRegistration) {
         var settings = ConsulSettings(
@@ -49,6 +53,7 @@ final class TestNode {
             port: replica.port,
             eventLoop: replica.eventLoop,
             settings: settings,
+            services: services,
             logger: Logger(label: "test"),
             random: {
                 word &+= 0x9e37_79b9_7f4a_7c15

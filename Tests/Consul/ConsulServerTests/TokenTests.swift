@@ -16,8 +16,9 @@ import VirtualReplica
         tokens.isEnabled = true
         tokens.allowsByDefault = false
         tokens.initialManagement = initialManagement
-        tokens.bootstrapReset = { reset }
-        return try TestNode(isPaused: isPaused) { $0.tokens = tokens }
+        var services = ServerServices.unavailable
+        services.bootstrapReset = { reset }
+        return try TestNode(isPaused: isPaused, services: services) { $0.tokens = tokens }
     }
 
     @Test("a refused bootstrap writes no log entry", arguments: [0, 1, 1_000_000])

@@ -14,9 +14,9 @@ import VirtualReplica
 
 @testable import LoginRules
 
-private func securedNode(_ configure: (inout ConsulSettings) -> Void = { _ in }) throws -> TestNode
+private func securedNode(services: ServerServices = .unavailable, _ configure: (inout ConsulSettings) -> Void = { _ in }) throws -> TestNode
 {
-    try TestNode {
+    try TestNode(services: services) {
         $0.tokens.isEnabled = true
         $0.tokens.allowsByDefault = false
         $0.tokens.initialManagement = "root"
@@ -170,12 +170,12 @@ extension TestNode {
 
     /// A login whose entry is proposed, and not yet applied.
     private func pendingLogin() throws -> TestClient {
-        let node = try securedNode {
-            $0.verify = { _, _, finish in
+        var services = ServerServices.unavailable
+            services.verify = { _, _, finish in
                 let identity = LoginIdentity(values: [], lists: [])
                 self.verified.withLock { $0 = { finish(.identified(identity, by: Self.method)) } }
             }
-        }
+        let node = try securedNode(services: services)
         try node.raiseLevel()
         try node.commit(.setAuthMethod(Self.method, isNew: true))
         let rule = #"{"AuthMethod":"m","BindType":"service","BindName":"web"}"#
@@ -271,11 +271,10 @@ extension TestNode {
     }
 
     @Test func `the secret of a bootstrap is no accessor`() throws {
-        let node = try TestNode {
-            $0.tokens.isEnabled = true
-            // Two entries announce the node.
-            $0.tokens.bootstrapReset = { 3 }
-        }
+        var services = ServerServices.unavailable
+        // Two entries announce the node.
+        services.bootstrapReset = { 3 }
+        let node = try TestNode(services: services) { $0.tokens.isEnabled = true }
         func bootstrap(_ secret: String) throws -> TestAnswer {
             try node.connect().ask("PUT", "/v1/acl/bootstrap", #"{"BootstrapSecret":"\#(secret)"}"#)
         }
@@ -320,16 +319,16 @@ extension TestNode {
     @Test(arguments: [(true, "denied"), (false, "failed")])
     func `a refused credential is audited unlike an outage`(isRefused: Bool, result: String) throws
     {
-        let node = try securedNode {
-            $0.audit = AuditLog(
+        var services = ServerServices.unavailable
+            services.audit = AuditLog(
                 includesReads: false,
                 now: { 7 },
                 write: { line in self.lines.withLock { $0.append(line) } }
             )
-            $0.verify = { _, _, finish in
+            services.verify = { _, _, finish in
                 finish(isRefused ? .refused(DecodeError("no")) : .failed(DecodeError("no")))
             }
-        }
+        let node = try securedNode(services: services)
         try node.raiseLevel()
         try node.commit(.setAuthMethod(AuthMethodDefinition(name: "m", type: "jwt"), isNew: true))
         let client = try node.connect()

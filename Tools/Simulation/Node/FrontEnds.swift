@@ -65,6 +65,7 @@ final class FrontEnds {
             port: port,
             eventLoop: eventLoop,
             settings: consulSettings,
+            services: .unavailable,
             logger: logger,
             random: { words.next() }
         )

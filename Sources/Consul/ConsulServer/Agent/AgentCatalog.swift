@@ -23,7 +23,7 @@ struct AgentCatalog: AgentStore {
     var limits: ConsulLimits { loop.limits }
     var allowsScripts: Bool { loop.settings.allowsScripts }
     var wallTime: Int64 { loop.replica.clock.wall() }
-    var process: ProcessParts { loop.settings.process }
+    var process: ProcessParts { loop.services.process }
 
     func identity() throws(StateError) -> AgentIdentity {
         let (settings, status) = (loop.settings, loop.status)

@@ -70,7 +70,7 @@ struct AgentChanges {
             checks.append(definition(of: named, on: node, old: old, machine: target.storedMachine))
         }
         if node == loop.place.node, checks.contains(where: { $0.probe != nil }) {
-            loop.settings.runChecks()
+            loop.services.runChecks()
         }
         var owners = checks.map { WriteRight.check(node: node, id: $0.id) }
         owners.append(.service(node: node, id: service.id))
@@ -147,7 +147,7 @@ struct AgentChanges {
             var check = old
             (check.status, check.output) = (status, output)
             if let move = try AgentPlacement.rescue(check, on: loop) {
-                if ServiceMove.haveProbes(move.operations) { loop.settings.runChecks() }
+                if ServiceMove.haveProbes(move.operations) { loop.services.runChecks() }
                 return .propose([move.encode(request.definitionHeader(loop))], .agentWrite)
             }
         }
@@ -179,7 +179,7 @@ struct AgentChanges {
     }
 
     private func registration(of check: CheckDefinition) -> [UInt8] {
-        if check.probe != nil, check.node == loop.place.node { loop.settings.runChecks() }
+        if check.probe != nil, check.node == loop.place.node { loop.services.runChecks() }
         var command = Register(node: SelfRegistration.node(loop.settings), skipNodeUpdate: true)
         command.checks = [check]
         var owners = [WriteRight.check(node: check.node, id: check.id)]

@@ -85,7 +85,7 @@ package struct FileDefinitions: Sendable {
             difference.commands.append(command.encode(header))
         }
         if wanted.contains(where: { $0.checks.contains { $0.probe != nil } }) {
-            loop.settings.runChecks()
+            loop.services.runChecks()
         }
         return difference
     }

@@ -33,7 +33,7 @@ final class ProcessStream {
             }
         )
         let bound = NIOLoopBound(self, eventLoop: loop.eventLoop)
-        pump = StreamPump(kind, from: loop.settings.process.streams, to: outlet) {
+        pump = StreamPump(kind, from: loop.services.process.streams, to: outlet) {
             bound.eventLoop.execute { bound.value.pump?.resume() }
         }
         return pump != nil
@@ -45,7 +45,7 @@ final class ProcessStream {
         guard let client else { return true }
         guard loop.beginReading() else { return false }
         defer { loop.replica.end() }
-        let secret = loop.settings.tokens.secret(sent: client.secret)
+        let secret = loop.secret(sent: client.secret)
         let authorizer = try? Authorizer.resolve(secret: secret, on: loop)
         return authorizer?.allows(AccessRight(.agent, .read, on: loop.place.node)) ?? false
     }

@@ -52,7 +52,7 @@ struct ChangeAccess {
 
     private mutating func refusalOfToken(on loop: ConsulLoop) throws(StateError) -> String? {
         guard let secret else { return nil }
-        let sent = loop.settings.tokens.secret(sent: secret)
+        let sent = loop.secret(sent: secret)
         guard var token = try Authorizer.resolve(secret: sent, on: loop) else {
             return ErrorTexts.unknownToken
         }

@@ -160,13 +160,13 @@ final class ConsulConnection: LoopClient {
         request.isFromProvenAgent = policy.isOfProvenAgents
         timing.record(request)
         if loop.watch.isOn { trace.record(request, isLocal: client.isLocal) }
-        if let log = loop.settings.audit {
+        if let log = loop.services.audit {
             audit = .begin(request, from: client.name, log: log, on: loop)
         }
         if let refusal = policy.refusal(of: request, isLocal: client.isLocal) {
             return respond(refusal)
         }
-        if let refusal = loop.settings.rates.refusal(of: request, on: loop) {
+        if let refusal = loop.services.rates.refusal(of: request, on: loop) {
             return respond(refusal)
         }
         perform(Dispatch.step(request, on: loop))
@@ -214,7 +214,7 @@ final class ConsulConnection: LoopClient {
             phase.beginSearch()
             loop.changes.start(search, for: self)
         case .reload: runOffLoop(.none) { $0.reload($1) }
-        case .setToken(let kind, let secret): runOffLoop(.none) { $0.tokens.set(kind, secret, $1) }
+        case .setToken(let kind, let secret): runOffLoop(.none) { $0.setToken(kind, secret, $1) }
         case .collect(let format):
             runOffLoop(format == .json ? .json : .prometheus) { $0.collect(format, $1) }
         }
@@ -223,7 +223,7 @@ final class ConsulConnection: LoopClient {
     /// Starts work whose response, of type `content`, comes from another thread.
     private func runOffLoop(
         _ content: ResponseHead.Content,
-        _ work: (ConsulSettings, @escaping @Sendable (AdminResponse) -> Void) -> Void
+        _ work: (ServerServices, @escaping @Sendable (AdminResponse) -> Void) -> Void
     ) {
         guard transport.isOpen else { return }
         let tag = phase.awaitAdminResponse(content)
@@ -232,7 +232,7 @@ final class ConsulConnection: LoopClient {
         let timeout = loop.eventLoop.scheduleTask(in: limit) {
             connection.value.completed(tag: tag, .failure(500, "leader did not respond"))
         }
-        work(loop.settings) { response in
+        work(loop.services) { response in
             timeout.cancel()
             connection.eventLoop.execute { connection.value.completed(tag: tag, response) }
         }
@@ -271,7 +271,7 @@ final class ConsulConnection: LoopClient {
     private func verify(_ verification: Verification, for request: Request) {
         let tag = phase.awaitAdminResponse(.none)
         let waiting = NIOLoopBound((self, request), eventLoop: loop.eventLoop)
-        loop.settings.verify(verification, loop.replica.clock.wall()) { result in
+        loop.services.verify(verification, loop.replica.clock.wall()) { result in
             waiting.eventLoop.execute {
                 let connection = waiting.value.0
                 guard connection.phase.tag == tag, !connection.phase.isClosing else { return }

@@ -10,13 +10,13 @@ package import Replica
 package enum WaitingConsulConnection {
     /// Call it on the channel's event loop.
     /// - Parameters:
-    ///   - settings: its `inquire` serves the probes, and its `operate` a request to join.
     ///   - wallSeconds: since 1970.
     ///   - servers: those that the node has found, with itself.
     package static func configure(
         _ channel: any Channel,
         _ settings: ConsulSettings,
         _ policy: HTTPPortPolicy,
+        services: WaitingServices,
         wallSeconds: Int64,
         servers: @escaping @Sendable () -> [ReplicaStatus.Server]
     ) throws {
@@ -24,7 +24,7 @@ package enum WaitingConsulConnection {
         let handlers = channel.pipeline.syncOperations
         try handlers.addHandler(ByteToMessageHandler(RequestDecoder(settings.limits)))
         try handlers.addHandler(
-            WaitingHandler(settings, policy, wallSeconds: wallSeconds, servers: servers)
+            WaitingHandler(settings, policy, services: services, wallSeconds: wallSeconds, servers: servers)
         )
         let limit = TimeAmount.milliseconds(settings.limits.waitingMilliseconds)
         let timeout = channel.eventLoop.scheduleTask(in: limit) { channel.close(promise: nil) }
@@ -36,6 +36,7 @@ private final class WaitingHandler: ChannelInboundHandler {
     typealias InboundIn = RequestPart
 
     private let settings: ConsulSettings
+    private let services: WaitingServices
     private let policy: HTTPPortPolicy
     private let servers: @Sendable () -> [ReplicaStatus.Server]
     /// When the connection was accepted.
@@ -46,10 +47,12 @@ private final class WaitingHandler: ChannelInboundHandler {
     init(
         _ settings: ConsulSettings,
         _ policy: HTTPPortPolicy,
+        services: WaitingServices,
         wallSeconds: Int64,
         servers: @escaping @Sendable () -> [ReplicaStatus.Server]
     ) {
         self.settings = settings
+        self.services = services
         self.policy = policy
         self.wallSeconds = wallSeconds
         self.servers = servers
@@ -89,7 +92,7 @@ private final class WaitingHandler: ChannelInboundHandler {
         let parameters = QueryParameters(query.rawSpan)
         let token = parameters.has("token") ? parameters.first("token") : head.token
         if let health = Self.healthQuery(path, parameters) {
-            return send(settings.inquire(.health(health)), .text)
+            return send(services.inquire(.health(health)), .text)
         }
         switch path {
         case "/v1/status/leader": send(.failure(200, "\"\""), .json)
@@ -97,7 +100,7 @@ private final class WaitingHandler: ChannelInboundHandler {
         case "/v1/agent/members":
             let json = AgentMembers.list(isPermitted(token) ? servers() : [], settings)
             send(AdminResponse(status: 200, body: json), .json)
-        case Overview.path where isPermitted(token): settings.overview { send($0, .json) }
+        case Overview.path where isPermitted(token): services.overview { send($0, .json) }
         case _ where path.hasPrefix(Self.join) && head.method == "PUT":
             guard isPermitted(token), policy.allowsWrites(over: channel) else {
                 return send(.failure(403, "Permission denied"), .text)
@@ -106,7 +109,7 @@ private final class WaitingHandler: ChannelInboundHandler {
                 return send(.failure(500, AgentMembership.noOtherDatacenters), .text)
             }
             let address = AgentMembership.peer(String(path.dropFirst(Self.join.count)), settings)
-            settings.operate(AdminRequest(.invite, member: address.text)) { send($0, .text) }
+            services.operate(AdminRequest(.invite, member: address.text)) { send($0, .text) }
         default: send(.failure(500, "No cluster leader"), .text)
         }
     }
@@ -117,7 +120,7 @@ private final class WaitingHandler: ChannelInboundHandler {
     private func isPermitted(_ token: String) -> Bool {
         let tokens = settings.tokens
         guard tokens.isEnabled, !tokens.allowsByDefault else { return true }
-        let given = tokens.secret(sent: ByteString(token)).bytes
+        let given = token.isEmpty ? services.defaultToken.bytes : Array(token.utf8)
         let wanted = Array(tokens.initialManagement.utf8)
         // In a time that does not tell where they differ.
         return !wanted.isEmpty && given.count == wanted.count

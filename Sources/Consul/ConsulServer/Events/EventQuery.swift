@@ -71,7 +71,7 @@ final class ServerEvents: Sendable {
         guard end > known.inbox.index else { return known.inbox }
         let arrived = try StoredEvent.read(
             after: known.inbox.index,
-            since: known.hasBegun ? nil : loop.settings.process.startedAt,
+            since: known.hasBegun ? nil : loop.services.process.startedAt,
             in: view,
             limits: loop.limits
         )

@@ -96,7 +96,7 @@ package final class SelfRegistration: LoopClient {
         let node = try view.node(name)?.definition
         let service = try view.service(node: name, id: AgentHandler.ownService)
         let checks = try view.checks(node: name).map(\.definition)
-        if checks.contains(where: { $0.probe != nil }) { loop.settings.runChecks() }
+        if checks.contains(where: { $0.probe != nil }) { loop.services.runChecks() }
         // Agents that left.
         if let service { command.service?.optional = service.definition.optional }
         let check = checks.first { $0.id == AgentHandler.ownCheck }

@@ -53,12 +53,12 @@ enum NodeHandler {
     ) -> Response {
         let check = String(decoding: request.suffix, as: UTF8.self)
         let inquiry = HealthQuery(kind, check: check, request.parameters)
-        let result = loop.settings.inquire(.health(inquiry))
+        let result = loop.services.inquire(.health(inquiry))
         return .text(result.status, String(decoding: result.body, as: UTF8.self))
     }
 
     static func logLevel(_ request: Request, on loop: ConsulLoop) -> Response {
-        guard request.method == .put else { return respond(loop.settings.inquire(.logLevel)) }
+        guard request.method == .put else { return respond(loop.services.inquire(.logLevel)) }
         let level = request.parameters.first("level")
         guard !level.isEmpty else { return .text(400, "missing ?level=") }
         let duration = request.parameters.first("duration")
@@ -70,7 +70,7 @@ enum NodeHandler {
                 return .text(400, error.text)
             }
         }
-        return respond(loop.settings.inquire(.setLogLevel(level, milliseconds: milliseconds)))
+        return respond(loop.services.inquire(.setLogLevel(level, milliseconds: milliseconds)))
     }
 
     private static func respond(_ result: AdminResponse) -> Response {

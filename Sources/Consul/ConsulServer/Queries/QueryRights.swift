@@ -35,7 +35,7 @@ extension StateQuery {
         guard let client else { return self }
         let found: Authorizer?
         do throws(StateError) {
-            let secret = loop.settings.tokens.secret(sent: client.secret)
+            let secret = loop.secret(sent: client.secret)
             found = try Authorizer.resolve(secret: secret, on: loop)
         } catch {
             throw Response.text(500, "\(error)")

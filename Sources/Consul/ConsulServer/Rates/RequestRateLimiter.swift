@@ -24,7 +24,7 @@ package final class RequestRateLimiter: Sendable {
 
     /// It begins disabled.
     /// - Parameter report: called on the request's event loop.
-    package init(report: @escaping @Sendable (Excess) -> Void = { _ in }) { self.report = report }
+    package init(report: @escaping @Sendable (Excess) -> Void) { self.report = report }
 
     /// The rates are requests a second; negative: no limit.
     package func configure(mode: Mode, readRate: Int, writeRate: Int) {

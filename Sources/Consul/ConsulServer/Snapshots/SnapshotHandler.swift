@@ -25,7 +25,7 @@ enum SnapshotHandler {
     private static func isLocal(_ request: Request, on loop: ConsulLoop) -> Bool {
         if request.isFromAgent { return false }
         let client = request.client
-        return client == .none || client.isLoopback || loop.settings.isOnMachine(client)
+        return client == .none || client.isLoopback || loop.services.isOnMachine(client)
     }
 
     /// The body has not been read yet.

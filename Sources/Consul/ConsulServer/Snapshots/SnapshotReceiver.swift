@@ -48,7 +48,7 @@ final class SnapshotReceiver {
     /// The request is allowed.
     func start(as header: CommandHeader) {
         self.header = header
-        loop.settings.beginUpload(onLoop { $0.opened($1) })
+        loop.services.beginUpload(onLoop { $0.opened($1) })
     }
 
     func append(_ bytes: ByteBuffer) {

@@ -24,7 +24,7 @@ final class SnapshotStreamer {
 
     func start(isStale: Bool) {
         let bound = NIOLoopBound(self, eventLoop: loop.eventLoop)
-        loop.settings.export(isStale) { response in
+        loop.services.export(isStale) { response in
             bound.eventLoop.execute { bound.value.begin(response) }
         }
     }

@@ -152,7 +152,7 @@ final class SurveyQueue {
     private func next(among askers: [Survey: [Survey]], now: Int64, on loop: ConsulLoop) -> Survey?
     {
         let indexes = loop.loggedSummary()?.indexes
-        let hasTime = loop.settings.surveys.hasTime(now: loop.replica.clock.microseconds())
+        let hasTime = loop.services.surveys.hasTime(now: loop.replica.clock.microseconds())
         var first: (survey: Survey, rank: (Int, Int64))?
         for (survey, asked) in askers {
             let index = indexes.map(survey.index(by:)) ?? .max
@@ -184,7 +184,7 @@ final class SurveyQueue {
         let (source, limits) = (loop.replica.stateSource, loop.limits)
         let began = loop.replica.clock.microseconds()
         let bound = NIOLoopBound(loop, eventLoop: loop.eventLoop)
-        loop.settings.surveys.offLoop { [blocks] in
+        loop.services.surveys.offLoop { [blocks] in
             let result = Self.result(of: survey, from: source, limits: limits)
             let hash = XXH64.hash(result.response.body)
             let seen = Seen(survey: survey, index: result.index, hash: hash)
@@ -200,7 +200,7 @@ final class SurveyQueue {
     /// - Parameter began: microseconds.
     private func charge(_ survey: Survey, since began: Int64, on loop: ConsulLoop) {
         let ended = loop.replica.clock.microseconds()
-        loop.settings.surveys.spend(from: began, to: ended)
+        loop.services.surveys.spend(from: began, to: ended)
         let pause = (ended - began) * (ConsulLimits.Surveys.timeShareDivisor - 1) / 1_000
         guard pause > ConsulLimits.Surveys.intervalMilliseconds else { return }
         let now = loop.replica.clock.monotonic()

@@ -33,7 +33,7 @@ struct Authorizer: Equatable {
     /// Looks the request's token up in the open snapshot; nil if it does not exist or has expired.
     static func resolve(_ request: Request, on loop: ConsulLoop) throws(StateError) -> Authorizer? {
         let sent = request.sentSecret
-        let secret = loop.settings.tokens.secret(sent: sent)
+        let secret = loop.secret(sent: sent)
         guard var found = try resolve(secret: secret, on: loop) else { return nil }
         found.isDefault = sent.bytes.isEmpty
         if found.rights.allowsByDefault, request.endpoint.flags.contains(.ignoresDefaultPolicy) {

@@ -19,7 +19,7 @@ enum TokenEvaluation {
         func refusal(_ text: String) -> QueryResult {
             QueryResult(response: .text(403, text), index: table.aclIndex)
         }
-        let secret = loop.settings.tokens.secret(sent: query.secret)
+        let secret = loop.secret(sent: query.secret)
         guard let client = try loop.rights.resolve(.secret(secret), at: now, in: view) else {
             let isOwn = query.subject == .ownToken
             return refusal(isOwn ? ErrorTexts.missingToken : ErrorTexts.unknownToken)

@@ -49,7 +49,7 @@ enum TokenHandler {
     ) throws(StateError) -> HandlerAction {
         let settings = loop.settings.tokens
         let last = try table(loop).bootstrapIndex
-        let resetIndex = last > 0 ? settings.bootstrapReset() : 0
+        let resetIndex = last > 0 ? loop.services.bootstrapReset() : 0
         if last > 0, resetIndex != last {
             let error: TokenError =
                 resetIndex == 0

@@ -1,6 +1,4 @@
-package import Bytes
 package import HTTP
-package import Replica
 
 /// Access control of the HTTP API; `acl` in Consul's configuration.
 package struct TokenSettings: Sendable {
@@ -17,22 +15,8 @@ package struct TokenSettings: Sendable {
     /// `acl.tokens.initial_management`: the secret of a management token that is created with the
     /// cluster; "": none.
     package var initialManagement = ""
-    /// `acl.tokens.default`: the secret used for clients that send none; "": they are anonymous.
-    /// It can change at any time.
-    package var fallback: @Sendable () -> ByteString = { "" }
-    /// Sets the token of a kind, named as in /v1/agent/token/. The handler is called once, on any
-    /// thread.
-    package var set:
-        @Sendable (String, ByteString, @escaping @Sendable (AdminResponse) -> Void) -> Void = {
-            $2(.failure(500, "tokens cannot be set"))
-        }
-    /// The reset index from this node's data directory, which allows one more bootstrap; 0: none.
-    package var bootstrapReset: @Sendable () -> UInt64 = { 0 }
 
     package init() {}
-
-    /// The secret that holds now for a client that sent `sent`.
-    func secret(sent: ByteString) -> ByteString { sent.bytes.isEmpty ? fallback() : sent }
 
     /// As named in the responses; without access control everything is allowed.
     package var defaultPolicy: DefaultPolicy {

@@ -1,4 +1,3 @@
-import Bytes
 package import Settings
 
 extension TokenSettings {
@@ -10,6 +9,5 @@ extension TokenSettings {
         keepsSnapshotsLocal = settings.bool(.snapshotsLocalOnly)
         enablesKeyListPolicy = settings.bool(.aclEnableKeyListPolicy)
         initialManagement = settings.text(.aclInitialManagementToken)
-        fallback = { [secret = ByteString(settings.text(.aclDefaultToken))] in secret }
     }
 }

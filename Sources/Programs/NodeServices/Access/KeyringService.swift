@@ -70,24 +70,27 @@ package final class KeyringService: Service, Sendable {
 
     private var keys: [PeerKey] { isUnshared ? [] : local.policy.keys }
 
-    package func attach(to settings: inout ConsulSettings, guardedBy aclModes: ACLModeWatch) {
-        settings.keyring = { [self] call, respond in
-            switch call {
-            case .poll(let sealed): receive(poll: sealed, respond)
-            case .command(let command):
-                Task {
-                    if let refusal = await aclModes.snapshotRefusal() {
-                        return respond(.failure(403, refusal))
-                    }
-                    respond(await perform(command))
+    package func serve(
+        _ call: KeyringCall,
+        guardedBy aclModes: ACLModeWatch,
+        respond: @escaping ServerServices.Reply<AdminResponse>
+    ) {
+        switch call {
+        case .poll(let sealed): receive(poll: sealed, respond)
+        case .command(let command):
+            Task {
+                if let refusal = await aclModes.snapshotRefusal() {
+                    return respond(.failure(403, refusal))
                 }
+                respond(await perform(command))
             }
         }
-        settings.noteHeartbeat = { [self] agent, isProven in
-            guard !keys.isEmpty else { return }
-            let (usesKey, now) = (isProven && admitsAgentsByKey, bootMilliseconds())
-            state.withLock { $0.relay.receiveHeartbeat(of: agent, usesKey: usesKey, now: now) }
-        }
+    }
+
+    package func noteHeartbeat(of agent: String, isProven: Bool) {
+        guard !keys.isEmpty else { return }
+        let (usesKey, now) = (isProven && admitsAgentsByKey, bootMilliseconds())
+        state.withLock { $0.relay.receiveHeartbeat(of: agent, usesKey: usesKey, now: now) }
     }
 
     package func run(until shutdown: Shutdown) async {

@@ -15,12 +15,14 @@ package final class ConsulLoops: Sendable {
         _ replica: ReplicaHandle,
         on eventLoop: any EventLoop,
         _ settings: ConsulSettings,
+        services: ServerServices,
         _ logger: Logger
     ) {
         let loop = ConsulLoop(
             port: replica,
             eventLoop: eventLoop,
             settings: settings,
+            services: services,
             logger: logger,
             random: { UInt64.random(in: .min ... .max) }
         )

@@ -1,0 +1,128 @@
+package import AgentAPI
+package import Audit
+package import Bytes
+package import LogCommands
+package import LoginRules
+package import MetricTypes
+package import Replica
+
+/// What the HTTP API needs from the rest of the server. Nothing has a default, so an assembly that
+/// forgets a part does not compile. The functions are called on event loops.
+package struct ServerServices: Sendable {
+    /// Called once, on any thread.
+    package typealias Reply<Value> = @Sendable (Value) -> Void
+
+    package var process: ProcessParts
+    /// Which requests to report, and where to.
+    package var requests: RequestWatch
+    /// Nil: off.
+    package var audit: AuditLog?
+    package var rates: RequestRateLimiter
+    package var surveys: SurveyBudget
+    /// `acl.tokens.default`: the secret used for clients that send none; "": they are anonymous.
+    /// It can change at any time.
+    package var defaultToken: @Sendable () -> ByteString
+    /// Sets the token of a kind, named as in /v1/agent/token/.
+    package var setToken: @Sendable (String, ByteString, @escaping Reply<AdminResponse>) -> Void
+    /// The reset index from this node's data directory, which allows one more bootstrap; 0: none.
+    package var bootstrapReset: @Sendable () -> UInt64
+    /// Verifies a login or an auth method at a time in milliseconds since 1970, within the time
+    /// limits of `LoginLimits`.
+    package var verify: @Sendable (Verification, Int64, @escaping Reply<VerificationResult>) -> Void
+    /// Has this server run the checks of its catalog node from now on. Called with each
+    /// registration of one.
+    package var runChecks: @Sendable () -> Void
+    /// Whether a client is on this machine although its address is another, as in a container.
+    package var isOnMachine: @Sendable (ClientAddress) -> Bool
+    /// Responds to queries about this node, without delay.
+    package var inquire: @Sendable (NodeQuery) -> AdminResponse
+    /// Collects the metrics of the whole node.
+    package var collect: @Sendable (MetricsFormat, @escaping Reply<AdminResponse>) -> Void
+    /// Makes the cluster's overview.
+    package var overview: @Sendable (@escaping Reply<AdminResponse>) -> Void
+    /// Reads the configuration's files again.
+    package var reload: @Sendable (@escaping Reply<AdminResponse>) -> Void
+    /// Has the leader carry out an admin request.
+    package var operate: @Sendable (AdminRequest, @escaping Reply<AdminResponse>) -> Void
+    /// Serves a request about the peer keys.
+    package var keyring: @Sendable (KeyringCall, @escaping Reply<AdminResponse>) -> Void
+    /// Told of each agent's heartbeat, and whether it has shown the key or a certificate.
+    package var noteHeartbeat: @Sendable (_ agent: String, _ isProven: Bool) -> Void
+    /// Copies the state for a client; `isStale`: this node's own.
+    package var export: @Sendable (_ isStale: Bool, @escaping Reply<ExportResponse>) -> Void
+    /// Makes room for a client's snapshot.
+    package var beginUpload: @Sendable (@escaping Reply<UploadResponse>) -> Void
+
+    package init(
+        process: ProcessParts,
+        requests: RequestWatch,
+        audit: AuditLog?,
+        rates: RequestRateLimiter,
+        surveys: SurveyBudget,
+        defaultToken: @escaping @Sendable () -> ByteString,
+        setToken: @escaping @Sendable (String, ByteString, @escaping Reply<AdminResponse>) -> Void,
+        bootstrapReset: @escaping @Sendable () -> UInt64,
+        verify: @escaping @Sendable (Verification, Int64, @escaping Reply<VerificationResult>) -> Void,
+        runChecks: @escaping @Sendable () -> Void,
+        isOnMachine: @escaping @Sendable (ClientAddress) -> Bool,
+        inquire: @escaping @Sendable (NodeQuery) -> AdminResponse,
+        collect: @escaping @Sendable (MetricsFormat, @escaping Reply<AdminResponse>) -> Void,
+        overview: @escaping @Sendable (@escaping Reply<AdminResponse>) -> Void,
+        reload: @escaping @Sendable (@escaping Reply<AdminResponse>) -> Void,
+        operate: @escaping @Sendable (AdminRequest, @escaping Reply<AdminResponse>) -> Void,
+        keyring: @escaping @Sendable (KeyringCall, @escaping Reply<AdminResponse>) -> Void,
+        noteHeartbeat: @escaping @Sendable (_ agent: String, _ isProven: Bool) -> Void,
+        export: @escaping @Sendable (_ isStale: Bool, @escaping Reply<ExportResponse>) -> Void,
+        beginUpload: @escaping @Sendable (@escaping Reply<UploadResponse>) -> Void
+    ) {
+        self.process = process
+        self.requests = requests
+        self.audit = audit
+        self.rates = rates
+        self.surveys = surveys
+        self.defaultToken = defaultToken
+        self.setToken = setToken
+        self.bootstrapReset = bootstrapReset
+        self.verify = verify
+        self.runChecks = runChecks
+        self.isOnMachine = isOnMachine
+        self.inquire = inquire
+        self.collect = collect
+        self.overview = overview
+        self.reload = reload
+        self.operate = operate
+        self.keyring = keyring
+        self.noteHeartbeat = noteHeartbeat
+        self.export = export
+        self.beginUpload = beginUpload
+    }
+}
+
+/// The same for a node that is not in a cluster yet.
+package struct WaitingServices: Sendable {
+    /// `acl.tokens.default`.
+    let defaultToken: ByteString
+    /// Serves the probes.
+    let inquire: @Sendable (NodeQuery) -> AdminResponse
+    let overview: @Sendable (@escaping ServerServices.Reply<AdminResponse>) -> Void
+    /// Serves a request to join.
+    let operate: @Sendable (AdminRequest, @escaping ServerServices.Reply<AdminResponse>) -> Void
+
+    package init(
+        defaultToken: ByteString,
+        inquire: @escaping @Sendable (NodeQuery) -> AdminResponse,
+        overview: @escaping @Sendable (@escaping ServerServices.Reply<AdminResponse>) -> Void,
+        operate: @escaping @Sendable (AdminRequest, @escaping ServerServices.Reply<AdminResponse>) -> Void
+    ) {
+        self.defaultToken = defaultToken
+        self.inquire = inquire
+        self.overview = overview
+        self.operate = operate
+    }
+}
+
+/// Output format of /v1/agent/metrics.
+package enum MetricsFormat: Sendable {
+    case json
+    case prometheus
+}

@@ -1,0 +1,70 @@
+import CatalogChecks
+import ConsulServer
+import Dispatch
+import Logging
+import LoginProviders
+import MembershipDriver
+import NodeRuntime
+import NodeServices
+import ProcessConfiguration
+import ProcessOutputs
+import Replica
+import ServerMetrics
+
+extension ServerServices {
+    /// Connects the HTTP API to a running node, which from now on also reports to its peers'
+    /// overviews.
+    /// - Parameter address: where other nodes reach this one.
+    init(
+        of engine: Engine,
+        configuration: ServerConfiguration,
+        shared: FrontEnds.Services,
+        collector: MetricsCollector,
+        address: String,
+        logger: Logger
+    ) {
+        let (tokens, modes, keyring) = (shared.tokens, shared.aclModes, shared.keyring)
+        let networks = ContainerNetworks.current(advertised: address)
+        let overview = OverviewCollector(engine, collector, shared.nodeStatus, aclMode: modes.own)
+        engine.admin.serveOwnReport { [weak overview] in await overview?.ownReport() }
+        self.init(
+            process: HostProcess.parts,
+            requests: shared.requests,
+            audit: shared.controls.audit,
+            rates: shared.controls.rates,
+            surveys: SurveyBudget { DispatchQueue.global().async(execute: $0) },
+            defaultToken: tokens.fallback,
+            setToken: { kind, secret, respond in
+                Task { respond(await tokens.set(kind, to: secret)) }
+            },
+            bootstrapReset: BootstrapReset(in: configuration.dataDirectory, logger: logger).index,
+            verify: { [verifier = LoginVerifier()] verification, now, respond in
+                Task { respond(await verifier.verify(verification, now: now)) }
+            },
+            runChecks: { [checks = shared.checks] in checks.run() },
+            isOnMachine: { networks.contains($0) },
+            inquire: { [nodeStatus = shared.nodeStatus] in nodeStatus.respond($0) },
+            collect: { format, respond in Task { respond(await collector.text(format)) } },
+            overview: { respond in Task { respond(await overview.response()) } },
+            reload: { [reload = shared.reload] respond in
+                Task {
+                    do {
+                        try await reload.perform()?.awaitRegistration()
+                        respond(AdminResponse(status: 200, body: []))
+                    } catch { respond(.failure(500, "\(error)")) }
+                }
+            },
+            operate: { [admin = engine.admin] request, respond in
+                Task { respond(await admin.perform(request)) }
+            },
+            keyring: { keyring.serve($0, guardedBy: modes, respond: $1) },
+            noteHeartbeat: { keyring.noteHeartbeat(of: $0, isProven: $1) },
+            export: { [exporter = shared.exporter] isStale, respond in
+                Task { respond(await modes.snapshot(from: exporter, isStale: isStale)) }
+            },
+            beginUpload: { [restorer = shared.restorer] respond in
+                Task { respond(await modes.beginUpload(to: restorer)) }
+            }
+        )
+    }
+}

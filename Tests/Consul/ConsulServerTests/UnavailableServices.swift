@@ -1,0 +1,36 @@
+import AgentAPI
+import Bytes
+import ConsulServer
+import GoFormats
+import LoginRules
+import MetricTypes
+import Replica
+
+extension ServerServices {
+    /// Of a node that has only its replica. Surveys run on the event loop.
+    static var unavailable: ServerServices {
+        let refusal = AdminResponse.failure(500, "not available")
+        return ServerServices(
+            process: ProcessParts(),
+            requests: RequestWatch(),
+            audit: nil,
+            rates: RequestRateLimiter { _ in },
+            surveys: SurveyBudget { $0() },
+            defaultToken: { "" },
+            setToken: { $2(refusal) },
+            bootstrapReset: { 0 },
+            verify: { $2(.failed(DecodeError("logins are not available"))) },
+            runChecks: {},
+            isOnMachine: { _ in false },
+            inquire: { _ in refusal },
+            collect: { $1(refusal) },
+            overview: { $0(refusal) },
+            reload: { $0(AdminResponse(status: 200, body: [])) },
+            operate: { $1(refusal) },
+            keyring: { $1(refusal) },
+            noteHeartbeat: { _, _ in },
+            export: { $1(.failure(refusal)) },
+            beginUpload: { $0(.failure(refusal)) }
+        )
+    }
+}
