@@ -99,7 +99,6 @@ package final class ConsulLoop {
         isRetiring = true
         for handler in connections.handlers { handler.retire() }
         queries.respondToAll(on: self)
-        changes.endAll(because: "the server is shutting down", on: self)
         for connection in connections.all { connection.retire() }
     }
 

@@ -119,7 +119,7 @@ enum AgentHandler {
     ) throws(StateError) -> HandlerAction {
         switch operation {
         case .metrics(let asPrometheus): .collect(asPrometheus ? .prometheus : .json)
-        case .stream(let kind): .report(ProcessStream(kind, for: request))
+        case .stream(let kind): .stream(ProcessStream(kind, for: request))
         case .events(let name, let options):
             EventRoutes.list(named: name, options: options, for: request)
         case .reload: .reload

@@ -5,31 +5,40 @@ import NIOCore
 import Replica
 
 /// The log or the metrics of this server, on their way to one client.
-final class ProcessStream {
-    let kind: AgentStream
+final class ProcessStream: StreamSource {
+    private let kind: AgentStream
     /// Nil if ACLs are disabled.
     private let client: QueryClient?
-    private(set) var pump: StreamPump?
+    private var pump: StreamPump?
 
     init(_ kind: AgentStream, for request: Request) {
         self.kind = kind
         client = QueryClient(request)
     }
 
+    var awaitsEvents: Bool { pump?.isBusy == false }
+
+    func start(_ output: ResponseStream) {
+        guard open(output) else { return output.refuse(with: Response(StreamPump.tooMany)) }
+        output.begin(with: kind.head(isChunked: output.isChunked, isVersion10: output.isVersion10))
+    }
+
+    func end(because reason: String) { pump?.end(because: reason) }
+
     /// Nothing is sent before the loop's next turn.
     /// - Returns: false if there are too many.
-    func open(on connection: ConsulConnection) -> Bool {
-        let loop = connection.loop
+    private func open(_ output: ResponseStream) -> Bool {
+        let loop = output.loop
         let outlet = StreamPump.Outlet(
             authorize: { [self] done in done(isAllowed(on: loop)) },
             send: { bytes, written in
                 let promise = loop.eventLoop.makePromise(of: Void.self)
                 promise.futureResult.assumeIsolated().whenSuccess { written() }
-                connection.send(events: ByteBuffer(bytes: bytes), written: promise)
+                output.send(events: ByteBuffer(bytes: bytes), written: promise)
             },
             end: { [kind] reason in
                 let last = kind.remark(reason, at: loop.replica.clock.wall())
-                connection.closeStream(with: ByteBuffer(bytes: last))
+                output.end(with: ByteBuffer(bytes: last))
             }
         )
         let bound = NIOLoopBound(self, eventLoop: loop.eventLoop)

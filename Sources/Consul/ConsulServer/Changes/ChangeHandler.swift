@@ -27,12 +27,12 @@ enum ChangeHandler {
         if start.completeIndex < applied,
             case .tooOld(let oldest) = loop.replica.history.obstacle(after: start.completeIndex)
         {
-            loop.counts.changes.tooOld += 1
+            loop.changes.counts.tooOld += 1
             var response = Response.text(410, StreamEnd.tooOld(oldest: oldest).message)
             response.head.fields = [HeaderField("X-Roost-Oldest-Index", "\(oldest)")]
             return .respond(response)
         }
-        return .follow(ChangeStream(access, after: start, applied: applied))
+        return .stream(ChangeStream(access, after: start, applied: applied, in: loop.changes))
     }
 
     private static func beyond(_ applied: UInt64) -> Response {
@@ -55,7 +55,8 @@ enum ChangeHandler {
         guard loop.changes.searchCount < loop.limits.historySearchesMax else {
             return .respond(.text(429, "too many requests for history; try again later"))
         }
-        return .search(try HistorySearch(wanted, access, on: loop))
+        let search = try HistorySearch(wanted, access, on: loop)
+        return .respondLater { loop.changes.start(search, for: $0, on: loop) }
     }
 
     private static func admit(

@@ -1,6 +1,7 @@
 import Bytes
 import ChangeRecords
 import ConsulProtocol
+import HTTP
 import HistoryStore
 import NIOCore
 import Replica
@@ -9,7 +10,7 @@ import Replica
 ///
 /// It holds a cursor, not a queue: the next piece is made when the socket has taken the last one.
 /// A piece comes from `LiveFeed`, or from the files while the stream is behind that.
-final class ChangeStream: Hashable {
+final class ChangeStream: Hashable, StreamSource {
     /// What a stream waits for after a step.
     enum Next {
         /// Its next step.
@@ -21,7 +22,9 @@ final class ChangeStream: Hashable {
     }
 
     /// Nil before it opens, and after its end.
-    private(set) var connection: ConsulConnection?
+    private(set) var output: ResponseStream?
+    /// The loop keeps them, and `output` keeps the loop.
+    private unowned let streams: ChangeStreams
     private var topic: StreamTopic?
     private var access: ChangeAccess
     private var cursor: StreamCursor
@@ -33,13 +36,14 @@ final class ChangeStream: Hashable {
     private var stop: StreamEnd?
     /// Monotonic milliseconds.
     private var sentAt: Int64 = 0
-    private(set) var isWriting = false
+    private var isWriting = false
     private var isIdle = false
     /// Whether `ChangeStreams` has it in a queue.
     var isQueued = false
 
     /// - Parameter applied: the index of the snapshot in which it opens.
-    init(_ access: ChangeAccess, after position: StreamPosition, applied: UInt64) {
+    init(_ access: ChangeAccess, after position: StreamPosition, applied: UInt64, in streams: ChangeStreams) {
+        self.streams = streams
         self.access = access
         cursor = StreamCursor(selector: access.selection.selector, after: position)
         unwatchedThrough = applied
@@ -61,29 +65,51 @@ final class ChangeStream: Hashable {
 
     // MARK: Beginning and end
 
-    func open(on connection: ConsulConnection, feed: LiveFeed) {
-        self.connection = connection
-        topic = feed.topics.subscribe(to: cursor.selector)
+    private func head(for output: ResponseStream) -> ResponseHead {
+        var head = ResponseHead(content: .eventStream)
+        head.metadata = ResponseMetadata(index: position.completeIndex)
+        head.metadata?.tellsLeader = false
+        // The second keeps nginx from holding events back.
+        head.fields = [
+            HeaderField("Cache-Control", "no-store"), HeaderField("X-Accel-Buffering", "no"),
+        ]
+        head.framing = output.isChunked ? .chunked : .unstated
+        head.connection = .close
+        head.isVersion10 = output.isVersion10
+        return head
+    }
+
+    func start(_ output: ResponseStream) {
+        output.begin(with: head(for: output))
+        guard output.isOpen else { return }
+        self.output = output
+        streams.insert(self, on: output.loop)
+        topic = streams.feed.topics.subscribe(to: cursor.selector)
         if position.completeIndex >= dueThrough { becomeIdle() }
         var out = ByteBuffer(string: "retry: \(ConsulLimits.changeRetryMilliseconds)\n")
         writePosition(as: "start", to: &out)
         send(out)
     }
 
-    func close(feed: LiveFeed) {
+    func close() {
         guard let topic = topic.take() else { return }
         topic.idle.remove(self)
-        feed.topics.unsubscribe(from: cursor.selector)
-        (connection, rest) = (nil, nil)
+        streams.remove(self)
+        streams.feed.topics.unsubscribe(from: cursor.selector)
+        (output, rest) = (nil, nil)
     }
 
     /// Ends it at its next step; at once if its client does not read.
-    func end(_ reason: StreamEnd) {
-        stop = stop ?? reason
-        if isWriting || rest != nil { connection?.abort() }
+    func end(because reason: String) {
+        guard let output else { return }
+        stop = stop ?? .unavailable(reason)
+        if isWriting || rest != nil { output.abort() }
+        streams.enqueue(self, on: output.loop)
     }
 
     // MARK: Waiting
+
+    var awaitsEvents: Bool { output != nil && !isWriting }
 
     private func becomeIdle() {
         isIdle = true
@@ -112,14 +138,15 @@ final class ChangeStream: Hashable {
 
     /// Sends at most one piece. Needs an open snapshot.
     func step(on loop: ConsulLoop) -> Next {
-        guard let connection, !isWriting else { return .event }
+        guard let output, !isWriting else { return .event }
         var out = ByteBuffer()
         var next = Next.turn
         if rest == nil {
             do throws(StreamEnd) { next = try gather(into: &out, on: loop) } catch {
                 out.writeBytes(error.event)
-                loop.counts.changes.count(error)
-                connection.endStream(with: out)
+                streams.counts.count(error)
+                close()
+                output.end(with: out)
                 return .event
             }
         }
@@ -136,7 +163,7 @@ final class ChangeStream: Hashable {
     }
 
     private func gather(into out: inout ByteBuffer, on loop: ConsulLoop) throws(StreamEnd) -> Next {
-        let feed = loop.changes.feed
+        let feed = streams.feed
         try access.check(on: loop)
         if isIdle { cursor.skip(through: feed.scanned) }
         if let stop {
@@ -160,7 +187,6 @@ final class ChangeStream: Hashable {
         _ out: inout ByteBuffer,
         on loop: ConsulLoop
     ) throws(StreamEnd) -> Next {
-        let streams = loop.changes
         let through = max(unwatchedThrough, streams.feed.keptAfter)
         let (after, history) = (position.completeIndex, loop.replica.history)
         switch streams.slices.read(after: after, through: through, in: history) {
@@ -175,7 +201,7 @@ final class ChangeStream: Hashable {
     private func readFeed(_ out: inout ByteBuffer, on loop: ConsulLoop) throws(StreamEnd) -> Next {
         var bytes = 0
         while bytes < loop.limits.changePieceBytesMax, position.completeIndex < dueThrough {
-            guard let match = loop.changes.feed.match(after: position.completeIndex) else {
+            guard let match = streams.feed.match(after: position.completeIndex) else {
                 cursor.skip(through: dueThrough)
                 break
             }
@@ -236,8 +262,8 @@ final class ChangeStream: Hashable {
         on loop: ConsulLoop
     ) throws(RecordError) -> Bool {
         let showsValues = access.selection.showsValues
-        let data = try loop.changes.events.data(of: change, showsValues: showsValues)
-        loop.counts.changes.events += 1
+        let data = try streams.events.data(of: change, showsValues: showsValues)
+        streams.counts.events += 1
         let hasRoom = out.readableBytes + data.readableBytes < loop.limits.changePieceBytesMax
         out.reserveCapacity(minimumWritableBytes: hasRoom ? data.readableBytes + 64 : 64)
         out.writeStaticString("event: change\nid: ")
@@ -253,15 +279,15 @@ final class ChangeStream: Hashable {
     }
 
     private func send(_ piece: ByteBuffer) {
-        guard let connection else { return }
-        let loop = connection.loop
+        guard let output else { return }
+        let loop = output.loop
         (isWriting, sentAt) = (true, loop.replica.clock.monotonic())
         let written = loop.eventLoop.makePromise(of: Void.self)
         written.futureResult.assumeIsolated().whenSuccess { [self] in
             isWriting = false
-            if !isIdle || rest != nil || stop != nil { loop.changes.enqueue(self, on: loop) }
+            if !isIdle || rest != nil || stop != nil { streams.enqueue(self, on: loop) }
         }
-        connection.send(events: piece, written: written)
+        output.send(events: piece, written: written)
     }
 }
 
@@ -274,11 +300,13 @@ package struct ChangeCounts: Sendable {
     /// Streams that were refused or ended because their changes were not kept.
     package var tooOld: UInt64 = 0
 
+    package init() {}
+
     fileprivate mutating func count(_ end: StreamEnd) {
         if case .tooOld = end { tooOld += 1 }
     }
 
-    mutating func merge(_ other: ChangeCounts) {
+    package mutating func merge(_ other: ChangeCounts) {
         streams += other.streams
         events &+= other.events
         tooOld &+= other.tooOld

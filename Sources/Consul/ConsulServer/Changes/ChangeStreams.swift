@@ -21,6 +21,7 @@ final class ChangeStreams {
     let feed: LiveFeed
     var slices: SliceCache
     var events: EventCache
+    var counts = ChangeCounts()
     private(set) var searchCount = 0
     private var all: Set<ChangeStream> = []
     private var live = Deque<ChangeStream>()
@@ -44,23 +45,19 @@ final class ChangeStreams {
     // MARK: Clients
 
     /// Call it in the snapshot in which the stream was made.
-    func open(_ stream: ChangeStream, on connection: ConsulConnection) {
-        let loop = connection.loop
+    func insert(_ stream: ChangeStream, on loop: ConsulLoop) {
         if all.isEmpty { listen(after: stream.dueThrough, on: loop) }
         all.insert(stream)
-        loop.counts.changes.streams = all.count
-        stream.open(on: connection, feed: feed)
+        counts.streams = all.count
     }
 
-    func close(_ stream: ChangeStream, on loop: ConsulLoop) {
+    func remove(_ stream: ChangeStream) {
         all.remove(stream)
-        loop.counts.changes.streams = all.count
-        stream.close(feed: feed)
+        counts.streams = all.count
     }
 
-    func start(_ search: HistorySearch, for connection: ConsulConnection) {
-        let loop = connection.loop
-        search.connection = connection
+    func start(_ search: HistorySearch, for response: DeferredResponse, on loop: ConsulLoop) {
+        search.response = response
         searchCount += 1
         isActive = true
         readers.append(.search(search))
@@ -68,18 +65,10 @@ final class ChangeStreams {
     }
 
     func enqueue(_ stream: ChangeStream, on loop: ConsulLoop) {
-        guard !stream.isQueued, stream.connection != nil else { return }
+        guard !stream.isQueued, stream.output != nil else { return }
         stream.isQueued = true
         if stream.isBehind(feed) { readers.append(.stream(stream)) } else { live.append(stream) }
         scheduleTurn(on: loop)
-    }
-
-    /// Tells all clients to go on at another server.
-    func endAll(because reason: String, on loop: ConsulLoop) {
-        for stream in all {
-            stream.end(.unavailable(reason))
-            enqueue(stream, on: loop)
-        }
     }
 
     private func listen(after index: UInt64, on loop: ConsulLoop) {
@@ -99,8 +88,8 @@ final class ChangeStreams {
     private func scheduleTurn(on loop: ConsulLoop) {
         guard !isTurnDue else { return }
         isTurnDue = true
-        loop.eventLoop.assumeIsolated().execute { [weak loop] in
-            if let loop { loop.changes.turn(on: loop) }
+        loop.eventLoop.assumeIsolated().execute { [weak self, weak loop] in
+            if let loop { self?.turn(on: loop) }
         }
     }
 
@@ -109,9 +98,9 @@ final class ChangeStreams {
     private func scheduleTurnAfterSockets(on loop: ConsulLoop) {
         let eventLoop = loop.eventLoop.assumeIsolated()
         let pause = TimeAmount.microseconds(ConsulLimits.changePauseMicroseconds)
-        eventLoop.execute { [weak loop] in
-            eventLoop.scheduleTask(in: pause) { [weak loop] in
-                if let loop { loop.changes.turn(on: loop) }
+        eventLoop.execute { [weak self, weak loop] in
+            eventLoop.scheduleTask(in: pause) { [weak self, weak loop] in
+                if let loop { self?.turn(on: loop) }
             }
         }
     }
@@ -171,7 +160,7 @@ final class ChangeStreams {
                 awaitHistory(reader, on: loop)
             }
         case .search(let search):
-            switch search.step(on: loop) {
+            switch search.step(in: self, on: loop) {
             case .turn: readers.append(reader)
             case .end: searchCount -= 1
             case .history: awaitHistory(reader, on: loop)
@@ -206,7 +195,7 @@ final class ChangeStreams {
             isActive = searchCount > 0
             if !isActive { slices.removeAll() }
         } else if let reason = reasonToEnd(on: loop) {
-            endAll(because: reason, on: loop)
+            for stream in all { stream.end(because: reason) }
         } else {
             enqueueDue(on: loop)
         }

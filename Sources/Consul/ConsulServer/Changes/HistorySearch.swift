@@ -18,7 +18,7 @@ final class HistorySearch {
     }
 
     /// Gets the page.
-    var connection: ConsulConnection?
+    var response: DeferredResponse?
     private var access: ChangeAccess
     /// The changes from here on have been looked at. It has an ordinal.
     private var before: StreamPosition
@@ -62,14 +62,14 @@ final class HistorySearch {
     private var nextIndex: UInt64 { before.ordinal == 0 ? before.completeIndex : before.index }
 
     /// Needs an open snapshot.
-    func step(on loop: ConsulLoop) -> Next {
-        guard let connection, !connection.phase.isClosing else { return .end }
+    func step(in streams: ChangeStreams, on loop: ConsulLoop) -> Next {
+        guard let response, response.isWanted else { return .end }
         var next = Next.end
         do throws(StreamEnd) {
             try access.check(on: loop)
-            next = try read(on: loop)
+            next = try read(from: &streams.slices, on: loop)
         } catch {
-            connection.end(with: error.response)
+            response.send(error.response)
             return .end
         }
         // A page that ended within a pass would have the next one begin it again.
@@ -77,7 +77,7 @@ final class HistorySearch {
             current?.isComplete != false
             && (loop.replica.clock.monotonic() >= deadline || loop.isRetiring)
         guard next == .end || isLate || isFull(loop.limits) else { return next }
-        connection.end(with: page(on: loop))
+        response.send(page(on: loop))
         return .end
     }
 
@@ -85,10 +85,10 @@ final class HistorySearch {
         itemsLeft == 0 || json.bytes.count >= limits.historyPageBytesMax
     }
 
-    private func read(on loop: ConsulLoop) throws(StreamEnd) -> Next {
+    private func read(from slices: inout SliceCache, on loop: ConsulLoop) throws(StreamEnd) -> Next {
         if let matches = current.take() { return try read(matches, on: loop) }
         guard nextIndex > 0 else { return finish(oldest: 0) }
-        switch loop.changes.slices.read(backFrom: nextIndex, in: loop.replica.history) {
+        switch slices.read(backFrom: nextIndex, in: loop.replica.history) {
         case .end: return finish(oldest: 0)
         case .tooOld(let oldest): return finish(oldest: oldest)
         case .fetching: return .history

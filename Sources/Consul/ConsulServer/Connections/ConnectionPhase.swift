@@ -14,7 +14,7 @@ import Replica
 ///     barrier       --passed-->             passed --resume--> idle, and the read is handled
 ///     blocked       --change or timeout-->  idle
 ///     export        --last piece-->         idle
-///     search        --page-->               ready  --resume--> idle
+///     deferred      --response-->           ready  --resume--> idle
 ///     stream        --last event-->         closing
 ///
 /// Any of them can turn to `closing`, which is final.
@@ -33,9 +33,9 @@ struct ConnectionPhase {
         case adminRequest(ResponseHead.Content)
         /// A snapshot is being sent.
         case export
-        /// A `HistorySearch` makes its page.
-        case search
-        /// A `ChangeStream` sends its events.
+        /// A survey or the holder of a `DeferredResponse` makes the response.
+        case deferred
+        /// A `StreamSource` sends its events.
         case stream
         /// A blocking query waits in `BlockingQueries`.
         case blocked
@@ -113,7 +113,7 @@ struct ConnectionPhase {
 
     mutating func beginExport() { state = .export }
 
-    mutating func beginSearch() { state = .search }
+    mutating func deferResponse() { state = .deferred }
 
     mutating func beginStream() { state = .stream }
 

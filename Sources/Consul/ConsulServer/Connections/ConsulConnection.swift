@@ -1,11 +1,8 @@
-import AgentAPI
 import Audit
-import ChangeRecords
 import ConsulAudit
 import ConsulProtocol
 import HTTP
 import LogCommands
-import LoginRules
 import MetricTypes
 import NIOCore
 import Replica
@@ -15,7 +12,8 @@ import Watches
 ///
 /// `ConnectionPhase` decides what an event means, and this class does it; its `Transport` brings
 /// requests and takes responses. Completions of the replica come by `completed` and are handled in
-/// `flush`; a blocking query is answered by `BlockingQueries`.
+/// `flush`; a blocking query is answered by `BlockingQueries`. Other requests that take time have
+/// a type each: see `RequestInWork`.
 final class ConsulConnection: LoopClient {
     /// Strong: at shutdown the server releases the loop before its connections are closed.
     let loop: ConsulLoop
@@ -26,17 +24,14 @@ final class ConsulConnection: LoopClient {
     var client = HTTPClientOrigin()
     var phase = ConnectionPhase()
     private(set) var slot: ClientSlot?
-    private var transport = Transport.closed
+    private(set) var transport = Transport.closed
     private let policy: HTTPPortPolicy
     /// Of the request in work.
-    private var options = ResponseOptions()
-    private var timing = RequestTiming()
+    var options = ResponseOptions()
+    var timing = RequestTiming()
     private var trace = RequestTraceInfo()
-    private var audit: RequestAudit?
-    private var changes: ChangeStream?
-    /// Takes the body of the request in work, if that is a restore.
-    private(set) var upload: SnapshotReceiver?
-    private var report: ProcessStream?
+    private(set) var audit: RequestAudit?
+    var work = RequestInWork.none
     /// Whether a snapshot of the state is open.
     private var isReading = false
 
@@ -55,11 +50,10 @@ final class ConsulConnection: LoopClient {
     func release() {
         guard let slot = slot.take() else { return }
         audit.take()?.finish(status: nil, index: timing.index)
-        upload = nil
         endReading()
         loop.queries.remove(self, on: loop)
-        if let stream = changes.take() { loop.changes.close(stream, on: loop) }
-        report.take()?.close()
+        if case .stream(let source) = work { source.close() }
+        work = .none
         loop.replica.detach(slot)
         loop.connections.remove(self, isStream: transport.isStream)
         transport = .closed
@@ -117,7 +111,7 @@ final class ConsulConnection: LoopClient {
         }
     }
 
-    private func sendContinue() {
+    func sendContinue() {
         let interim = ByteBuffer(string: "HTTP/1.1 100 Continue\r\n\r\n")
         transport.send(encoded: interim, isComplete: false)
         transport.flush()
@@ -189,129 +183,34 @@ final class ConsulConnection: LoopClient {
             let wait = loop.wait(for: options.consistency)
             if case .nothing = wait { return evaluate(query, options) }
             awaitBarrier(wait, .query(query, options))
-        case .survey(let survey, let read): awaitSurvey(survey, read)
-        case .overview: runOffLoop(.json) { $0.overview($1) }
+        case .survey(let survey, let read): PendingSurvey(read).start(survey, on: self)
+        case .overview: callService(.json) { $0.overview($1) }
         case .wait(let request, let consistency):
             timing.kind = .read
             awaitBarrier(loop.wait(for: consistency), .request(request, consistency))
-        case .verify(let request, let verification): verify(verification, for: request)
+        case .verify(let request, let verification): PendingLogin(request).start(verification, on: self)
         case .operate(let request):
             audit?.isSubmitted = true
-            runOffLoop(.json) { $0.operate(request, $1) }
+            callService(.json) { $0.operate(request, $1) }
         case .keyring(let call):
             audit?.isSubmitted = call.isChange
-            runOffLoop(call.content) { $0.keyring(call, $1) }
-        case .export(let isStale): export(isStale: isStale)
-        case .restore(let header):
-            _ = phase.awaitAdminResponse(.none)
-            upload?.start(as: header)
-        case .follow(let stream): follow(stream)
-        case .report(let stream): follow(stream)
-        case .search(let search):
-            timing.kind = .read
-            // Compressing a page would hold the loop for longer than making it.
-            options.acceptsGzip = false
-            phase.beginSearch()
-            loop.changes.start(search, for: self)
-        case .reload: runOffLoop(.none) { $0.reload($1) }
-        case .setToken(let kind, let secret): runOffLoop(.none) { $0.setToken(kind, secret, $1) }
+            callService(call.content) { $0.keyring(call, $1) }
+        case .export(let isStale): SnapshotStreamer(for: self).start(isStale: isStale)
+        case .restore(let header): upload?.start(as: header)
+        case .stream(let source): ResponseStream(on: self).start(source)
+        case .respondLater(let start): start(DeferredResponse(on: self))
+        case .reload: callService(.none) { $0.reload($1) }
+        case .setToken(let kind, let secret): callService(.none) { $0.setToken(kind, secret, $1) }
         case .collect(let format):
-            runOffLoop(format == .json ? .json : .prometheus) { $0.collect(format, $1) }
+            callService(format == .json ? .json : .prometheus) { $0.collect(format, $1) }
         }
     }
 
-    /// Starts work whose response, of type `content`, comes from another thread.
-    private func runOffLoop(
-        _ content: ResponseHead.Content,
-        _ work: (ServerServices, @escaping @Sendable (AdminResponse) -> Void) -> Void
-    ) {
-        guard transport.isOpen else { return }
-        let tag = phase.awaitAdminResponse(content)
-        let connection = NIOLoopBound(self, eventLoop: loop.eventLoop)
-        let limit = TimeAmount.milliseconds(loop.limits.operationMillisecondsMax)
-        let timeout = loop.eventLoop.scheduleTask(in: limit) {
-            connection.value.completed(tag: tag, .failure(500, "leader did not respond"))
-        }
-        work(loop.services) { response in
-            timeout.cancel()
-            connection.eventLoop.execute { connection.value.completed(tag: tag, response) }
-        }
+    private func callService(_ content: ResponseHead.Content, _ service: ServiceCall.Call) {
+        ServiceCall().start(on: self, content: content, service)
     }
 
-    private func completed(tag: UInt32, _ response: AdminResponse) {
-        let time = loop.replica.clock.microseconds()
-        guard phase.completed(tag: tag, response, at: time) else { return }
-        // Not measured: the time is that of other threads.
-        timing = RequestTiming()
-        flush()
-    }
-
-    private func awaitSurvey(_ asked: Survey, _ read: ReadOptions) {
-        var survey = asked
-        (survey.acceptsGzip, survey.isIndented) = (options.acceptsGzip, options.isIndented)
-        (options.acceptsGzip, options.isIndented) = (false, false)
-        let blocks = read.index > 0
-        loop.counts.queries += 1
-        timing.kind = blocks ? .waiting : .read
-        // Only a client that blocks is given up when it closes its side.
-        if blocks { phase.block() } else { _ = phase.awaitAdminResponse(.json) }
-        let waiter = SurveyQueue.Waiter(
-            minIndex: read.index,
-            deadline: loop.replica.clock.monotonic() + (blocks ? read.waitMilliseconds : 0),
-            isWanted: { [weak self] in self?.phase.isClosing == false },
-            respond: { [weak self] shared in
-                guard let self, !phase.isClosing else { return }
-                guard blocks else { return end(with: shared.response) }
-                unblock(shared, at: loop.replica.clock.microseconds())
-            }
-        )
-        loop.surveys.add(waiter, for: survey, on: loop)
-    }
-
-    private func verify(_ verification: Verification, for request: Request) {
-        let tag = phase.awaitAdminResponse(.none)
-        let waiting = NIOLoopBound((self, request), eventLoop: loop.eventLoop)
-        loop.services.verify(verification, loop.replica.clock.wall()) { result in
-            waiting.eventLoop.execute {
-                let connection = waiting.value.0
-                guard connection.phase.tag == tag, !connection.phase.isClosing else { return }
-                var request = waiting.value.1
-                request.verification = result
-                connection.awaitBarrier(.barrier, .request(request, .leader))
-            }
-        }
-    }
-
-    private func export(isStale: Bool) {
-        phase.beginExport()
-        SnapshotStreamer(on: loop) { [weak self] event in
-            guard let self, phase.isExporting else { return false }
-            handle(event)
-            return true
-        }.start(isStale: isStale)
-    }
-
-    private func handle(_ event: SnapshotStreamer.Event) {
-        switch event {
-        case .refused(let response): end(with: response)
-        case .begins(var head):
-            finishAudit(with: head)
-            options.apply(to: &head)
-            send(head)
-            transport.flush()
-        case .piece(let bytes, let written): transport.send(piece: bytes, promise: written)
-        // The Content-Length was sent, so only this shows that the body is incomplete.
-        case .failed: transport.abort()
-        case .ended:
-            phase.endExport()
-            if case .stream(let stream) = transport {
-                stream.send(piece: ByteBuffer(), isLast: true, promise: nil)
-            }
-            if loop.isRetiring || options.connection == .close { close() } else { flush() }
-        }
-    }
-
-    private func awaitBarrier(_ wait: ConsulLoop.Wait, _ read: PendingRead) {
+    func awaitBarrier(_ wait: ConsulLoop.Wait, _ read: PendingRead) {
         guard let slot else { return }
         let ledTerm = loop.status.isLeader ? loop.status.term : nil
         let now = loop.replica.clock.monotonic()
@@ -364,10 +263,11 @@ final class ConsulConnection: LoopClient {
     // MARK: Responses
 
     /// - Parameter time: when the response was there, in microseconds; nil: in this burst.
-    private func respond(_ response: Response, at time: Int64? = nil) {
+    func respond(_ response: Response, at time: Int64? = nil) {
         finishAudit(with: response)
         var response = response
-        let isCutShort = upload.take()?.isComplete == false
+        let isCutShort = lacksRestOfUpload
+        work = .none
         if loop.isRetiring || isCutShort { options.connection = .close }
         options.apply(to: &response)
         if response.head.status >= 500 { loop.counts.errors += 1 }
@@ -378,12 +278,19 @@ final class ConsulConnection: LoopClient {
         if response.head.connection == .close { close(whileSending: isCutShort) }
     }
 
-    private func finishAudit(with response: Response) {
+    func finishAudit(with response: Response) {
         audit.take()?.finish(
             status: response.head.status,
             response: response.body,
             index: timing.index
         )
+    }
+
+    /// Counts the request as a read that ends now, though its response goes on.
+    func finishMeasuring() {
+        timing.kind = .read
+        loop.measure(timing, trace, at: loop.replica.clock.microseconds())
+        trace = RequestTraceInfo()
     }
 
     /// Responds to the blocking query, whose result was there at `time` (microseconds).
@@ -411,7 +318,7 @@ final class ConsulConnection: LoopClient {
         flush()
     }
 
-    private func send(_ response: Response) {
+    func send(_ response: Response) {
         transport.send(response, on: loop, headers: policy.responseHeaders)
     }
 
@@ -423,91 +330,21 @@ final class ConsulConnection: LoopClient {
     /// - Parameter whileSending: the client may not have sent all of its request.
     func close(whileSending: Bool = false) {
         phase.close()
-        upload = nil
+        if case .upload = work { work = .none }
         if case .socket(let socket) = transport { socket.close(whileSending: whileSending) }
     }
 
     // MARK: Restores
 
+    /// Takes the body of the request in work, if that is a restore.
+    var upload: SnapshotReceiver? { if case .upload(let upload) = work { upload } else { nil } }
+
     var lacksRestOfUpload: Bool { upload?.isComplete == false }
 
     private func beginUpload(of incoming: IncomingRequest) {
-        upload = SnapshotReceiver(on: loop, wantsContinue: incoming.wantsContinue) {
-            [weak self] event in self?.handle(upload: event)
-        }
+        work = .upload(SnapshotReceiver(for: self, wantsContinue: incoming.wantsContinue))
         if let request = phase.endRequest() { dispatch(request) }
         endReading()
-    }
-
-    private func handle(upload event: SnapshotReceiver.Event) {
-        switch event {
-        case .opened: if upload?.wantsContinue == true { sendContinue() }
-        case .hasRoom:
-            if case .stream(let stream) = transport { stream.acknowledge(bytes: 0) }
-            flush()
-        case .submitted: audit?.isSubmitted = true
-        case .ended(let response, let index):
-            // Not measured: the time is the client's, and that of other threads.
-            timing = RequestTiming()
-            timing.index = index
-            end(with: response)
-        }
-    }
-
-    // MARK: Change streams
-
-    private var framing: StreamFraming {
-        StreamFraming(isChunked: !transport.isStream && !options.isVersion10)
-    }
-
-    private func follow(_ stream: ChangeStream) {
-        guard !loop.isRetiring else { return respond(OutcomeResponse.respond(Refusal.stopping)) }
-        guard transport.isOpen else { return }
-        let index = stream.position.completeIndex
-        beginStream(with: framing.response(index: index, isVersion10: options.isVersion10))
-        guard transport.isOpen else { return }
-        changes = stream
-        loop.changes.open(stream, on: self)
-    }
-
-    private func follow(_ stream: ProcessStream) {
-        guard !loop.isRetiring else { return respond(OutcomeResponse.respond(Refusal.stopping)) }
-        guard transport.isOpen else { return }
-        guard stream.open(on: self) else { return respond(Response(StreamPump.tooMany)) }
-        report = stream
-        let head = stream.kind.head(isChunked: framing.isChunked, isVersion10: options.isVersion10)
-        beginStream(with: Response(head: head, followingBytes: 0))
-    }
-
-    /// The request is measured and audited up to here.
-    private func beginStream(with head: Response) {
-        finishAudit(with: head)
-        timing.kind = .read
-        loop.measure(timing, trace, at: loop.replica.clock.microseconds())
-        trace = RequestTraceInfo()
-        phase.beginStream()
-        transport.limitUnsentBytes(to: loop.limits.changePieceBytesMax)
-        send(head)
-        transport.flush()
-    }
-
-    func send(events: ByteBuffer, written: EventLoopPromise<Void>) {
-        transport.send(piece: framing.framed(events, isLast: false), promise: written)
-    }
-
-    func endStream(with events: ByteBuffer) {
-        guard let ended = changes.take() else { return }
-        loop.changes.close(ended, on: loop)
-        closeStream(with: events)
-    }
-
-    func closeStream(with events: ByteBuffer) {
-        if case .stream(let stream) = transport {
-            stream.send(piece: events, isLast: true, promise: nil)
-        } else {
-            transport.send(encoded: framing.framed(events, isLast: true))
-        }
-        close()
     }
 
     // MARK: Replica
@@ -570,8 +407,7 @@ final class ConsulConnection: LoopClient {
             timing = RequestTiming()
             return end(with: .text(500, "rpc error: leader timed out"))
         }
-        // A stream of changes may have nothing to send.
-        if changes?.isWriting == false || report?.pump?.isBusy == false { return }
+        if case .stream(let source) = work, source.awaitsEvents { return }
         if transport.stalledMilliseconds(now: now) > loop.limits.stalledWriteMillisecondsMax {
             drop(.notReading)
         }
@@ -590,7 +426,7 @@ final class ConsulConnection: LoopClient {
 
     /// Closes a connection that is idle; otherwise it closes after its response.
     func retire() {
-        report?.pump?.end(because: "the server is shutting down")
+        if case .stream(let source) = work { source.end(because: "the server is shutting down") }
         guard case .socket(let socket) = transport else { return }
         if phase.isIdle, !socket.hasQueuedRequests { close() }
     }

@@ -199,11 +199,9 @@ enum HandlerAction {
     /// Receive a snapshot, and restore it by commands with this header.
     indirect case restore(CommandHeader)
     /// Respond with events, until the stream ends.
-    case follow(ChangeStream)
-    /// Respond with the log or the metrics, until the client leaves.
-    case report(ProcessStream)
-    /// Respond with a page of history, which takes several turns of the loop.
-    case search(HistorySearch)
+    case stream(any StreamSource)
+    /// The function starts work that responds after some turns of the loop.
+    case respondLater((DeferredResponse) -> Void)
 }
 
 /// How the outcome of a command becomes a response.

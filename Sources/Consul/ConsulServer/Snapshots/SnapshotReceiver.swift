@@ -1,4 +1,6 @@
+import ConsulAudit
 import ConsulProtocol
+import HTTP
 import LogCommands
 import NIOCore
 import Replica
@@ -7,22 +9,11 @@ import Replica
 /// read only as fast as the disk writes, and until the request is allowed nothing is stored. Use it
 /// on the loop's thread; releasing it before the body is complete deletes what was stored.
 final class SnapshotReceiver {
-    enum Event {
-        /// The client may send its body.
-        case opened
-        /// `takesBody` may have become true.
-        case hasRoom
-        /// From now on the restore may take effect.
-        case submitted
-        /// `index`: of the restore; 0: it has failed.
-        case ended(Response, index: UInt64)
-    }
-
-    let wantsContinue: Bool
+    private let wantsContinue: Bool
     /// Whether the whole body has arrived.
     private(set) var isComplete = false
     private let loop: ConsulLoop
-    private let onEvent: (Event) -> Void
+    private weak var connection: ConsulConnection?
     private var header = CommandHeader()
     /// Nil until it is open, and once it is submitted.
     private var upload: SnapshotUpload?
@@ -31,10 +22,10 @@ final class SnapshotReceiver {
     /// When the client last sent something, or had to wait; monotonic milliseconds.
     private var progressedAt: Int64
 
-    init(on loop: ConsulLoop, wantsContinue: Bool, onEvent: @escaping (Event) -> Void) {
-        self.loop = loop
+    init(for connection: ConsulConnection, wantsContinue: Bool) {
+        self.connection = connection
         self.wantsContinue = wantsContinue
-        self.onEvent = onEvent
+        loop = connection.loop
         progressedAt = loop.replica.clock.monotonic()
     }
 
@@ -48,7 +39,8 @@ final class SnapshotReceiver {
     /// The request is allowed.
     func start(as header: CommandHeader) {
         self.header = header
-        loop.services.beginUpload(onLoop { $0.opened($1) })
+        _ = connection?.phase.awaitAdminResponse(.none)
+        loop.services.beginUpload(loop.reply(to: self) { $0.opened($1) })
     }
 
     func append(_ bytes: ByteBuffer) {
@@ -66,9 +58,9 @@ final class SnapshotReceiver {
         case .failure(let failure): fail(failure)
         case .open(let opened):
             upload = opened
-            onEvent(.opened)
+            if wantsContinue { connection?.sendContinue() }
             advance()
-            onEvent(.hasRoom)
+            resumeReading()
         }
     }
 
@@ -77,11 +69,11 @@ final class SnapshotReceiver {
         guard let upload, !isWriting else { return }
         if isComplete, held.isEmpty {
             self.upload = nil
-            onEvent(.submitted)
-            upload.restore(header, onLoop { $0.restored($1) })
+            connection?.audit?.isSubmitted = true
+            upload.restore(header, loop.reply(to: self) { $0.restored($1) })
         } else if isComplete || held.count >= ConsulLimits.uploadPieceBytes {
             isWriting = true
-            upload.append(held, onLoop { $0.written($1) })
+            upload.append(held, loop.reply(to: self) { $0.written($1) })
             held = []
         }
     }
@@ -90,28 +82,30 @@ final class SnapshotReceiver {
         if let failure { return fail(failure) }
         isWriting = false
         advance()
-        onEvent(.hasRoom)
+        resumeReading()
     }
 
     private func restored(_ response: RestoreResponse) {
         var index: UInt64 = 0
         if case .ended(.restored(let restored), _) = response { index = restored }
-        onEvent(.ended(SnapshotHandler.respond(response, loop), index: index))
+        finish(with: SnapshotHandler.respond(response, loop), index: index)
     }
 
     private func fail(_ failure: AdminResponse) {
-        onEvent(.ended(SnapshotHandler.respond(failure), index: 0))
+        finish(with: SnapshotHandler.respond(failure), index: 0)
     }
 
-    /// A handler for other threads, which does nothing once the client has gone.
-    private func onLoop<Value: Sendable>(
-        _ body: @escaping @Sendable (SnapshotReceiver, Value) -> Void
-    ) -> @Sendable (Value) -> Void {
-        let reference = NIOLoopBound({ [weak self] in self }, eventLoop: loop.eventLoop)
-        return { value in
-            reference.eventLoop.execute {
-                if let receiver = reference.value() { body(receiver, value) }
-            }
-        }
+    /// `takesBody` may have become true.
+    private func resumeReading() {
+        guard let connection else { return }
+        if case .stream(let stream) = connection.transport { stream.acknowledge(bytes: 0) }
+        connection.flush()
+    }
+
+    /// - Parameter index: of the restore; 0: it has failed.
+    private func finish(with response: Response, index: UInt64) {
+        // Not measured: the time is the client's, and that of other threads.
+        connection?.timing = RequestTiming(index: index)
+        connection?.end(with: response)
     }
 }

@@ -1,28 +1,24 @@
+import HTTP
 import Logging
 import NIOCore
 
 /// Sends a copy of the state in pieces. The next piece is read when the last one has been written,
 /// so a slow client costs no memory. Use it on the loop's thread.
 final class SnapshotStreamer {
-    enum Event {
-        case refused(Response)
-        /// The head of the response.
-        case begins(Response)
-        case piece(ByteBuffer, written: EventLoopPromise<Void>)
-        case failed
-        case ended
-    }
-
     private let loop: ConsulLoop
-    private let onEvent: (Event) -> Bool
+    private weak var owner: ConsulConnection?
 
-    /// - Parameter onEvent: returns false, and has done nothing, if the client has gone.
-    init(on loop: ConsulLoop, onEvent: @escaping (Event) -> Bool) {
-        self.loop = loop
-        self.onEvent = onEvent
+    init(for connection: ConsulConnection) {
+        loop = connection.loop
+        owner = connection
     }
+
+    /// Nil once the client has gone.
+    private var connection: ConsulConnection? { owner?.phase.isExporting == true ? owner : nil }
 
     func start(isStale: Bool) {
+        owner?.work = .export(self)
+        owner?.phase.beginExport()
         let bound = NIOLoopBound(self, eventLoop: loop.eventLoop)
         loop.services.export(isStale) { response in
             bound.eventLoop.execute { bound.value.begin(response) }
@@ -30,11 +26,16 @@ final class SnapshotStreamer {
     }
 
     private func begin(_ response: ExportResponse) {
+        guard let connection else { return }
         guard case .exported(let exported) = response else {
-            _ = onEvent(.refused(SnapshotHandler.failure(response)))
-            return
+            return connection.end(with: SnapshotHandler.failure(response))
         }
-        if onEvent(.begins(SnapshotHandler.respond(exported, loop))) { sendNextPiece(of: exported) }
+        var head = SnapshotHandler.respond(exported, loop)
+        connection.finishAudit(with: head)
+        connection.options.apply(to: &head)
+        connection.send(head)
+        connection.transport.flush()
+        sendNextPiece(of: exported)
     }
 
     private func sendNextPiece(of exported: Exported) {
@@ -47,14 +48,26 @@ final class SnapshotStreamer {
     private func send(_ result: Result<[UInt8]?, any Error>, of exported: Exported) {
         switch result {
         case .success(let piece?):
+            guard let connection else { return }
             let written = loop.eventLoop.makePromise(of: Void.self)
             written.futureResult.assumeIsolated().whenSuccess { self.sendNextPiece(of: exported) }
-            let isTaken = onEvent(.piece(ByteBuffer(bytes: piece), written: written))
-            if !isTaken { written.fail(ChannelError.ioOnClosedChannel) }
-        case .success(nil): _ = onEvent(.ended)
+            connection.transport.send(piece: ByteBuffer(bytes: piece), promise: written)
+        case .success(nil): finish()
         case .failure(let error):
             loop.logger.error("failed to read snapshot", metadata: ["reason": "\(error)"])
-            _ = onEvent(.failed)
+            // The Content-Length was sent, so only this shows that the body is incomplete.
+            connection?.abort()
         }
+    }
+
+    private func finish() {
+        guard let connection else { return }
+        connection.work = .none
+        connection.phase.endExport()
+        if case .stream(let stream) = connection.transport {
+            stream.send(piece: ByteBuffer(), isLast: true, promise: nil)
+        }
+        let closes = loop.isRetiring || connection.options.connection == .close
+        if closes { connection.close() } else { connection.flush() }
     }
 }

@@ -1,0 +1,83 @@
+import ConsulProtocol
+package import HTTP
+package import NIOCore
+import Replica
+
+/// Makes the events of a `ResponseStream`.
+package protocol StreamSource: AnyObject {
+    /// Whether it is open and has nothing to send, so that its client is not taken for stalled.
+    var awaitsEvents: Bool { get }
+
+    /// Begins or refuses the response. The snapshot in which the request was handled is open.
+    func start(_ output: ResponseStream)
+
+    /// Tells the client why the stream ends, and ends it.
+    func end(because reason: String)
+
+    /// The client has gone. The source must release its output.
+    func close()
+}
+
+/// A response whose body goes on until either side ends it. The connection ends with it.
+package struct ResponseStream {
+    private let connection: ConsulConnection
+    /// HTTP/1.0 has no chunks, and HTTP/2 has frames. Without chunks some libraries of HTTP/1.1
+    /// would wait until their buffer is full.
+    package let isChunked: Bool
+
+    init(on connection: ConsulConnection) {
+        self.connection = connection
+        isChunked = !connection.transport.isStream && !connection.options.isVersion10
+    }
+
+    package var loop: ConsulLoop { connection.loop }
+    package var isOpen: Bool { connection.transport.isOpen }
+    package var isVersion10: Bool { connection.options.isVersion10 }
+
+    func start(_ source: any StreamSource) {
+        if loop.isRetiring { return refuse(with: OutcomeResponse.respond(Refusal.stopping)) }
+        guard isOpen else { return }
+        connection.work = .stream(source)
+        source.start(self)
+    }
+
+    func refuse(with response: Response) { connection.respond(response) }
+
+    /// The request is measured and audited up to here.
+    package func begin(with head: ResponseHead) {
+        let response = Response(head: head, followingBytes: 0)
+        connection.finishAudit(with: response)
+        connection.finishMeasuring()
+        connection.phase.beginStream()
+        connection.transport.limitUnsentBytes(to: loop.limits.changePieceBytesMax)
+        connection.send(response)
+        connection.transport.flush()
+    }
+
+    package func send(events: ByteBuffer, written: EventLoopPromise<Void>) {
+        connection.transport.send(piece: framed(events, isLast: false), promise: written)
+    }
+
+    package func end(with events: ByteBuffer) {
+        if case .stream(let stream) = connection.transport {
+            stream.send(piece: events, isLast: true, promise: nil)
+        } else {
+            connection.transport.send(encoded: framed(events, isLast: true))
+        }
+        connection.close()
+    }
+
+    /// Ends without a last event.
+    package func abort() { connection.abort() }
+
+    /// - Parameter piece: not empty.
+    private func framed(_ piece: ByteBuffer, isLast: Bool) -> ByteBuffer {
+        guard isChunked else { return piece }
+        var chunk = ByteBufferAllocator().buffer(capacity: piece.readableBytes + 24)
+        chunk.writeString(String(piece.readableBytes, radix: 16))
+        chunk.writeStaticString("\r\n")
+        chunk.writeImmutableBuffer(piece)
+        chunk.writeString(isLast ? "\r\n0\r\n\r\n" : "\r\n")
+        return chunk
+    }
+}
