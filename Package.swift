@@ -123,10 +123,10 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         Bytes ConsulACL Filters GoFormats HTTP JSON LogCommands MetricTypes Settings
         """,
         "ConsulServer": """
-        AgentAPI Audit Bytes ChangeRecords ClusterOverview ConsulACL ConsulAudit ConsulProtocol
-        Crypto DNSProtocol DequeModule Discovery Filters GoFormats HTTP HistoryStore JSON
-        LogCommands Logging LoginRules MetricTypes Multiplexing NIOCore NIOHPACK NIOHTTP2
-        PolicyLanguage Replica Settings StateMachine Watches WebConsole ZnodeAccess
+        AgentAPI Audit Bytes ClusterOverview ConsulACL ConsulAudit ConsulProtocol Crypto DNSProtocol
+        DequeModule Discovery Filters GoFormats HTTP JSON LogCommands Logging LoginRules MetricTypes
+        Multiplexing NIOCore NIOHPACK NIOHTTP2 PolicyLanguage Replica Settings StateMachine Watches
+        WebConsole
         """,
         "DNSProtocol": "Bytes",
         "DNSServer": """
@@ -147,10 +147,15 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "LoginRules": "Bytes ConsulACL ConsulProtocol Filters GoFormats JSON LogCommands",
         "PolicyLanguage": "Bytes ConsulACL HCL",
         "ProcessOutputs": "AgentAPI Audit Bytes Daemon Logging Platform Settings",
+        "RoostAPI": """
+        Bytes ChangeRecords ConsulACL ConsulAudit ConsulProtocol ConsulServer DequeModule GoFormats
+        HTTP HistoryStore JSON LogCommands Logging NIOCore Replica Settings StateMachine WebConsole
+        ZnodeAccess
+        """,
         "WebConsole": "Bytes CWebConsole HTTP JSON LogCommands",
         "ConsulConfigurationTests": "SeededRandom",
         "ConsulProtocolTests": "",
-        "ConsulServerTests": "NIOEmbedded Raft SeededRandom VirtualReplica",
+        "ConsulServerTests": "HistoryStore NIOEmbedded Raft RoostAPI SeededRandom VirtualReplica",
         "DNSProtocolTests": "",
         "DNSServerTests": "NIOEmbedded VirtualReplica",
         "FiltersTests": "",
@@ -214,8 +219,9 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         Bytes CatalogChecks ConsulConfiguration ConsulProtocol ConsulServer DNSServer Daemon
         KeyRotation Logging LoginProviders Membership MembershipDriver MetricTypes NIOCore
         NodeRuntime NodeServices PeerProtocol Platform ProcessConfiguration ProcessOutputs Raft
-        RaftStore Replica RequestTracing ServerBackups ServerMetrics ServerPorts Settings Tracing
-        TransportSecurity WebConsole ZnodeAccess ZooKeeperAuth ZooKeeperProtocol ZooKeeperServer
+        RaftStore Replica RequestTracing RoostAPI ServerBackups ServerMetrics ServerPorts Settings
+        Tracing TransportSecurity WebConsole ZnodeAccess ZooKeeperAuth ZooKeeperProtocol
+        ZooKeeperServer
         """,
         "ServerBackups": """
         Backup ByteStreams Bytes ConsulServer Daemon Import LMDB LogCommands Logging
@@ -224,15 +230,15 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         """,
         "ServerMetrics": """
         AgentAPI ClusterOverview ConsulServer CoreMetrics DNSServer Daemon HistoryStore LogCommands
-        Logging MetricTypes Platform Raft RaftStore Replica RequestTracing StateMachine
+        Logging MetricTypes Platform Raft RaftStore Replica RequestTracing RoostAPI StateMachine
         ZooKeeperProtocol ZooKeeperServer
         """,
         "ServerPorts": """
         Bytes ClusterOverview ConsulServer CoreMetrics DNSServer Daemon HTTP KeyRotation Listeners
         Logging Membership MembershipDriver NIOConcurrencyHelpers NIOCore NIOPosix NodeRuntime
         NodeServices PeerProtocol PeerTransport Platform ProcessConfiguration Raft RaftStore Replica
-        ServerBackups ServerMetrics Settings StateMachine TransportSecurity Watches ZooKeeperAdmin
-        ZooKeeperProtocol ZooKeeperServer
+        RoostAPI ServerBackups ServerMetrics Settings StateMachine TransportSecurity Watches
+        ZooKeeperAdmin ZooKeeperProtocol ZooKeeperServer
         """,
         "roost": """
         AgentState ArgumentParser AsyncHTTPClient Audit Backup ByteStreams Bytes ClientFormats
@@ -260,9 +266,10 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         """,
         "SeededRandom": "",
         "Simulation": """
-        AgentState Bytes ChangeRecords ConsulProtocol ConsulServer GoFormats HeapModule HistoryStore
-        LMDB LogCommands Logging Membership NIOCore NIOEmbedded PeerProtocol Platform Raft RaftStore
-        Replica SeededRandom StateMachine Watches ZooKeeperProtocol ZooKeeperServer
+        AgentAPI AgentState Bytes ChangeRecords ConsulProtocol ConsulServer GoFormats HeapModule
+        HistoryStore LMDB LogCommands Logging LoginRules Membership MetricTypes NIOCore NIOEmbedded
+        PeerProtocol Platform Raft RaftStore Replica RoostAPI SeededRandom StateMachine Watches
+        ZooKeeperProtocol ZooKeeperServer
         """,
         "roost-bench": "ArgumentParser Bytes HTTP NIOCore NIOPosix Platform",
         "roost-churn": "ArgumentParser Platform Raft RaftStore SeededRandom",

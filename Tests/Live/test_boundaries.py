@@ -45,12 +45,12 @@ SECONDS = 30
 
 
 def test_every_route_gets_values():
-    rows = source("ConsulServer/**/*Routes.swift", "AgentAPI/AgentRoute.swift")
+    rows = source("ConsulServer/**/*Routes.swift", "RoostAPI/RoostRoutes.swift", "AgentAPI/AgentRoute.swift")
     assert set(re.findall(r'"(/[^"]*)"', rows)) - {"/v1/agent/"} == {route[1] for route in boundary_http.ROUTES}
 
 
 def test_every_parameter_and_header_gets_values():
-    code = source("Consul[SP]*/**/*.swift", "LocalAgent/**/*.swift", "AgentAPI/**/*.swift")
+    code = source("Consul[SP]*/**/*.swift", "RoostAPI/**/*.swift", "LocalAgent/**/*.swift", "AgentAPI/**/*.swift")
     sent = set(" ".join([boundary_http.ANY, *(route[3] for route in boundary_http.ROUTES)]).split())
     read = set(re.findall(r'\.(?:first|has|all)\("([a-z-]+)"\)', code))
     assert len(read) > 30 and read - sent == set()

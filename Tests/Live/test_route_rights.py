@@ -162,7 +162,7 @@ PROBES = {"/", "/livez", "/livez/", "/readyz", "/readyz/"}
 
 
 def test_every_route_has_its_rights_here():
-    rows = source("ConsulServer/**/*Routes.swift")
+    rows = source("ConsulServer/**/*Routes.swift", "RoostAPI/RoostRoutes.swift")
     paths = set(re.findall(r'"(/[^"]*)"', rows)) - PROBES
     assert len(paths) > 70
 

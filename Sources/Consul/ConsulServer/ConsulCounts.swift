@@ -12,7 +12,6 @@ package struct ConsulCounts: Sendable {
     package var queries: UInt64 = 0
     /// Blocking queries that were evaluated again because of a change.
     package var evaluations: UInt64 = 0
-    package var changes = ChangeCounts()
     /// Without blocking queries.
     package private(set) var times = RequestTimes()
     /// Time from a consistent read's arrival until its barrier was passed.
@@ -21,9 +20,15 @@ package struct ConsulCounts: Sendable {
     private var byRoute: [Distribution]
     /// Time until commands were applied here, by endpoint.
     private var byEndpoint: [Distribution]
+    /// By endpoint; the same for all event loops.
+    private var labels: [(paths: [String], metric: Route.Metric?)]
 
-    package init() {
-        let count = Routes.all.count
+    /// Of no event loop; others are merged into it.
+    package init() { (labels, byRoute, byEndpoint) = ([], [], []) }
+
+    init(of table: RouteTable) {
+        labels = table.rows.map { ($0.paths, $0.metric) }
+        let count = labels.count
         byRoute = Array(repeating: Distribution(), count: count * RequestTiming.methodCount)
         byEndpoint = Array(repeating: Distribution(), count: count)
     }
@@ -35,7 +40,7 @@ package struct ConsulCounts: Sendable {
         case .read: times.reads.add(took)
         case .write:
             times.writes.add(took)
-            byEndpoint[timing.endpoint.index].add(took)
+            byEndpoint[timing.row].add(took)
         case .waiting, .other: break
         }
     }
@@ -45,9 +50,13 @@ package struct ConsulCounts: Sendable {
         errors &+= other.errors
         queries &+= other.queries
         evaluations &+= other.evaluations
-        changes.merge(other.changes)
         times.merge(other.times)
         consistentTimes.merge(other.consistentTimes)
+        if other.labels.isEmpty { return }
+        if labels.isEmpty {
+            (labels, byRoute, byEndpoint) = (other.labels, other.byRoute, other.byEndpoint)
+            return
+        }
         for place in byRoute.indices { byRoute[place].merge(other.byRoute[place]) }
         for place in byEndpoint.indices { byEndpoint[place].merge(other.byEndpoint[place]) }
     }
@@ -68,7 +77,10 @@ package struct ConsulCounts: Sendable {
             let (endpoint, method) = place.quotientAndRemainder(
                 dividingBy: RequestTiming.methodCount
             )
-            guard let path = RouteTable.metricNames[endpoint] else { continue }
+            let paths = labels[endpoint].paths
+            guard paths.count == 1 else { continue }
+            let parts = paths[0].split(separator: "/", omittingEmptySubsequences: false)
+            let path = parts.dropFirst().map { $0.isEmpty ? "_" : $0 }.joined(separator: ".")
             routes.append(("\(RequestTiming.methods[method]).\(path)", times))
         }
         return routes
@@ -83,7 +95,7 @@ package struct ConsulCounts: Sendable {
 
     private func times(of metric: Route.Metric) -> Distribution {
         var all = Distribution()
-        for (index, route) in Routes.all.enumerated() where route.metric == metric {
+        for (index, route) in labels.enumerated() where route.metric == metric {
             // A renewal is not a command, so all of its PUTs count.
             let puts = byRoute[index * RequestTiming.methodCount + 1]
             all.merge(metric == .sessionRenewals ? puts : byEndpoint[index])
@@ -108,7 +120,8 @@ struct RequestTiming {
     /// When its head arrived, in microseconds.
     var began: Int64 = 0
     var kind = Kind.other
-    var endpoint = Endpoint.root
+    /// `Endpoint.index`; the root's until the request is routed.
+    var row = 0
     /// Index in `methods`; 255: another method.
     var method: UInt8 = 255
     var isTraced = false
@@ -118,7 +131,7 @@ struct RequestTiming {
     var connection = 0
 
     mutating func record(_ request: Request) {
-        endpoint = request.endpoint
+        row = request.endpoint.index
         switch request.method {
         case .get: method = 0
         case .put: method = 1
@@ -129,10 +142,12 @@ struct RequestTiming {
     }
 
     /// "PUT /v1/kv/".
-    var route: String { "\(method == 255 ? "?" : Self.methods[Int(method)]) \(endpoint.path)" }
+    func route(in table: RouteTable) -> String {
+        "\(method == 255 ? "?" : Self.methods[Int(method)]) \(table.rows[row].name)"
+    }
 
     var place: Int? {
-        method == 255 ? nil : endpoint.index * Self.methodCount + Int(method)
+        method == 255 ? nil : row * Self.methodCount + Int(method)
     }
 }
 
@@ -165,7 +180,9 @@ extension ConsulLoop {
     private func logAnswered(_ timing: RequestTiming, at time: Int64) {
         logger.debug(
             "answered a request",
-            metadata: ["route": "\(timing.route)", "microseconds": "\(time - timing.began)"]
+            metadata: [
+                "route": "\(timing.route(in: routes))", "microseconds": "\(time - timing.began)",
+            ]
         )
     }
 

@@ -1,29 +1,30 @@
-import Bytes
-import ConsulProtocol
-import HTTP
-import LogCommands
+package import Bytes
+package import ConsulProtocol
+package import HTTP
+package import LogCommands
 package import Logging
 import MetricTypes
 package import NIOCore
 package import Replica
-import StateMachine
+package import StateMachine
 
 /// State shared by the connections of one event loop. Use it on that loop only.
 package final class ConsulLoop {
     package let replica: ReplicaHandle
-    let settings: ConsulSettings
+    package let settings: ConsulSettings
     let services: ServerServices
-    let limits: ConsulLimits
-    let eventLoop: any EventLoop
-    let logger: Logger
+    package let limits: ConsulLimits
+    package let eventLoop: any EventLoop
+    package let logger: Logger
     /// This server, as a place for services.
     let place: ServerPlace
     /// Random numbers for identifiers and jitter.
     let random: () -> UInt64
     let queries: BlockingQueries
     let surveys = SurveyQueue()
-    let changes: ChangeStreams
-    let rights: RightsCache
+    let apiExtension: APIExtension
+    let routes: RouteTable
+    package let rights: RightsCache
     /// Receives reports of slow and traced requests.
     let watch: RequestWatch
     var sampler: Sampler
@@ -32,17 +33,17 @@ package final class ConsulLoop {
     var refusedConnections = 0
     /// Of logins that bind nothing.
     var loginLines = LogLineLimiter()
-    var counts = ConsulCounts()
+    var counts: ConsulCounts
     /// Requests answered from the open snapshot, which are measured together.
     var unmeasured: [RequestTiming] = []
     /// The cluster's status when the newest snapshot was opened.
-    private(set) var status: ReplicaStatus
+    package private(set) var status: ReplicaStatus
     /// Of the newest snapshot.
     private var stateLevel = ClusterLevel.oldest
     private var startWait = StartWait()
     /// The term in which this leader is known to have applied all earlier entries.
     var servingTerm: UInt64?
-    private(set) var isRetiring = false
+    package private(set) var isRetiring = false
     private var dateSecond: Int64 = -1
     private var dateText: [UInt8] = []
     private var sweep: Scheduled<Void>?
@@ -55,6 +56,7 @@ package final class ConsulLoop {
         eventLoop: any EventLoop,
         settings: ConsulSettings,
         services: ServerServices,
+        extendedBy apiExtension: APIExtension,
         logger: Logger,
         random: @escaping () -> UInt64
     ) {
@@ -70,7 +72,9 @@ package final class ConsulLoop {
         status = port.status
         place = ServerPlace(node: settings.nodeName, host: settings.address)
         queries = BlockingQueries()
-        changes = ChangeStreams(settings.limits)
+        self.apiExtension = apiExtension
+        routes = RouteTable(Routes.all + apiExtension.routes)
+        counts = ConsulCounts(of: routes)
         rights = RightsCache(
             scope: RightsScope(
                 datacenter: ByteString(settings.datacenter),
@@ -88,7 +92,7 @@ package final class ConsulLoop {
         let interval = TimeAmount.milliseconds(ConsulLimits.sweepMilliseconds)
         sweep = eventLoop.assumeIsolated().scheduleTask(in: interval) { [weak self] in
             self?.dropStalled()
-            if let self { changes.sweep(on: self) }
+            if let self { apiExtension.sweep(self) }
             self?.start()
         }
     }
@@ -113,7 +117,7 @@ package final class ConsulLoop {
     }
 
     /// Opens a snapshot of the state. Close it with `replica.end`.
-    func beginReading() -> Bool {
+    package func beginReading() -> Bool {
         do {
             try replica.begin()
             try refreshLevel()
@@ -126,7 +130,7 @@ package final class ConsulLoop {
     }
 
     /// The summary of the open snapshot, for work that has no client to tell of an error.
-    func loggedSummary() -> StateSummary? {
+    package func loggedSummary() -> StateSummary? {
         do throws(StateError) {
             return try replica.read { view throws(StateError) in try view.summary }
         } catch {
@@ -148,7 +152,7 @@ package final class ConsulLoop {
 
     /// The cluster's level, and never less than that of the open snapshot. The status alone lags
     /// behind the state, so a request could be decided by tokens of level 3 and rules of level 2.
-    var level: ClusterLevel {
+    package var level: ClusterLevel {
         stateLevel == .newest ? stateLevel : max(stateLevel, replica.status.level)
     }
 
@@ -173,8 +177,11 @@ package final class ConsulLoop {
         return client.machine ?? place.machine
     }
 
+    /// The path that names the request's endpoint in logs.
+    package func path(of request: Request) -> String { routes.path(of: request.endpoint) }
+
     /// The secret that holds now for a client that sent `sent`.
-    func secret(sent: ByteString) -> ByteString {
+    package func secret(sent: ByteString) -> ByteString {
         sent.bytes.isEmpty ? services.defaultToken() : sent
     }
 
@@ -188,7 +195,7 @@ package final class ConsulLoop {
         return dateText
     }
 
-    func metadata(index: UInt64?, effective: Consistency? = nil) -> ResponseMetadata {
+    package func metadata(index: UInt64?, effective: Consistency? = nil) -> ResponseMetadata {
         ResponseMetadata(
             index: index.map { max($0, replica.restores.index) },
             knowsLeader: status.knowsLeader,

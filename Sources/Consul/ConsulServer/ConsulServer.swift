@@ -13,14 +13,14 @@ package import LogCommands
 /// It must never decide what the log decides (preconditions, expiry), read a clock other than the
 /// replica handle's, or touch a connection of another event loop.
 ///
-/// Map: `Connections` (channel handlers, limits and timeouts), `Routing` (one row per endpoint),
-/// `Tokens` (access control and /v1/acl), `Login` (auth methods), `Handlers` (one file per family
-/// of endpoints), `Queries` (reads, and the clients that wait for them), `SelfRegistration` (this node's
-/// own registration), `Rates` (rate limits), `Browsing` (pages, and znodes),
-/// `Overview` (reads of the whole catalog, off the loop), `Changes` (change streams and history),
-/// `Events` (events, and the streams of log and metrics),
-/// `Objects` (stored objects, and the routes of `PreparedQueries`, `ConfigEntries`, `Coordinates`
-/// and `Mesh`).
+/// Map: `ServerServices` (what the rest of the server provides), `Connections` (channel handlers,
+/// limits and timeouts), `Routing` (one row per endpoint, and the rows of modules above), `Rates`
+/// (rate limits), `Queries` (reads, and the clients that wait for them), `Surveys` (reads of the
+/// whole catalog, off the loop). By feature: `Keys`, `Sessions`, `Catalog`, `Agent` (/v1/agent/ at
+/// a server), `Members` (the catalog nodes of agents and of this server), `Tokens` (access control
+/// and /v1/acl), `Login` (auth methods), `Operator` (status, admin requests, keyring), `Snapshots`,
+/// `Events`, `Objects` (stored objects, and the routes of `PreparedQueries`, `ConfigEntries`,
+/// `Coordinates` and `Mesh`).
 package enum ConsulFrontEnd {}
 
 /// This node's name, addresses and limits.
@@ -47,7 +47,6 @@ package struct ConsulSettings: Sendable {
     package var version = ConsulVersion.reported
     package var limits = ConsulLimits()
     package var tokens = TokenSettings()
-    package var znodes = ZnodeSettings()
     package var coordinates = CoordinateTable()
     /// False for `disable_coordinates`.
     package var hasCoordinates = true

@@ -1,6 +1,5 @@
 import ConsulProtocol
 package import Settings
-import ZnodeAccess
 
 extension ConsulSettings {
     package init(
@@ -25,7 +24,6 @@ extension ConsulSettings {
         datacenter = settings.text(.datacenter)
         limits = ConsulLimits(settings)
         tokens = TokenSettings(settings)
-        znodes.writes = WritePolicy(settings)
         hasCoordinates = settings.bool(.coordinatesEnabled)
         allowsScripts = settings.bool(.enableScriptChecks)
     }

@@ -62,7 +62,8 @@ package struct ServerServices: Sendable {
         defaultToken: @escaping @Sendable () -> ByteString,
         setToken: @escaping @Sendable (String, ByteString, @escaping Reply<AdminResponse>) -> Void,
         bootstrapReset: @escaping @Sendable () -> UInt64,
-        verify: @escaping @Sendable (Verification, Int64, @escaping Reply<VerificationResult>) -> Void,
+        verify:
+            @escaping @Sendable (Verification, Int64, @escaping Reply<VerificationResult>) -> Void,
         runChecks: @escaping @Sendable () -> Void,
         isOnMachine: @escaping @Sendable (ClientAddress) -> Bool,
         inquire: @escaping @Sendable (NodeQuery) -> AdminResponse,
@@ -112,7 +113,9 @@ package struct WaitingServices: Sendable {
         defaultToken: ByteString,
         inquire: @escaping @Sendable (NodeQuery) -> AdminResponse,
         overview: @escaping @Sendable (@escaping ServerServices.Reply<AdminResponse>) -> Void,
-        operate: @escaping @Sendable (AdminRequest, @escaping ServerServices.Reply<AdminResponse>) -> Void
+        operate:
+            @escaping @Sendable (AdminRequest, @escaping ServerServices.Reply<AdminResponse>) ->
+            Void
     ) {
         self.defaultToken = defaultToken
         self.inquire = inquire

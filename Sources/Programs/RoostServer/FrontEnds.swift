@@ -13,6 +13,7 @@ import ProcessConfiguration
 import ProcessOutputs
 import Raft
 import Replica
+import RoostAPI
 import ServerBackups
 import ServerMetrics
 import ServerPorts
@@ -67,7 +68,12 @@ struct FrontEnds {
             on: engine.loops,
             logger: logger
         )
-        let consulLoops = ConsulLoops()
+        let znodes = ZnodeSettings(
+            configuration.settings,
+            authentication: configuration.authentication,
+            needsCertificate: configuration.needsZooKeeperCertificate
+        )
+        let consulLoops = ConsulLoops(znodes: znodes)
         let (consulListener, agents) =
             try await ports.bindConsul(consulLoops, of: engine, logger: logger)
         let dnsLoops = DNSLoops()
@@ -157,8 +163,6 @@ struct FrontEnds {
             httpPort: listener.port("http") ?? -1
         )
         settings.httpsPort = listener.port("https") ?? -1
-        settings.znodes.authentication = configuration.authentication
-        settings.znodes.needsCertificate = configuration.needsZooKeeperCertificate
         return settings
     }
 }

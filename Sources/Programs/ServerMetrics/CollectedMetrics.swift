@@ -6,6 +6,7 @@ package import Platform
 package import Raft
 package import RaftStore
 package import Replica
+package import RoostAPI
 package import StateMachine
 import Synchronization
 package import ZooKeeperServer
@@ -120,6 +121,7 @@ package struct LoopMetrics: Sendable {
     package var replica = LoopCounts()
     package var watchCount = 0
     package var consul = ConsulCounts()
+    package var changes = ChangeCounts()
     package var consulConnections = 0
     package var blockedQueries = 0
     package var queries = 0
@@ -131,6 +133,7 @@ package struct LoopMetrics: Sendable {
         replica.merge(other.replica)
         watchCount += other.watchCount
         consul.merge(other.consul)
+        changes.merge(other.changes)
         consulConnections += other.consulConnections
         blockedQueries += other.blockedQueries
         queries += other.queries

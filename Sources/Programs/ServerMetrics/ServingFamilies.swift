@@ -3,6 +3,7 @@ import DNSServer
 import MetricTypes
 import Platform
 import Replica
+import RoostAPI
 import StateMachine
 import ZooKeeperProtocol
 import ZooKeeperServer
@@ -191,17 +192,17 @@ enum ServingFamilies {
             ),
             .gauge(
                 "roost.consul.change_streams",
-                UInt64(loops.consul.changes.streams),
+                UInt64(loops.changes.streams),
                 "Open change streams."
             ),
             .counter(
                 "roost.consul.change_events_total",
-                loops.consul.changes.events,
+                loops.changes.events,
                 "Changes sent to streams."
             ),
             .counter(
                 "roost.consul.change_streams_too_old_total",
-                loops.consul.changes.tooOld,
+                loops.changes.tooOld,
                 "Streams refused or ended because their changes were no longer kept."
             ),
             .counter("roost.consul.requests_total", loops.consul.requests, "HTTP requests."),

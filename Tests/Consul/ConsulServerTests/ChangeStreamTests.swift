@@ -5,6 +5,7 @@ import NIOEmbedded
 import NIOHPACK
 import NIOHTTP2
 import Replica
+import RoostAPI
 import SeededRandom
 import Testing
 import VirtualReplica
@@ -139,7 +140,7 @@ import VirtualReplica
             written.filter { $0.index > one.after && one.matches($0.key) }.map(\.key)
         }
         let total = UInt64(expected.joined().count)
-        for _ in 0..<20_000 where server.node.loop.counts.changes.events < total {
+        for _ in 0..<20_000 where server.node.roost.changeCounts.events < total {
             try server.run(turns: 1)
         }
         // The last events may have further pieces.
@@ -152,16 +153,16 @@ import VirtualReplica
         let others = try (0..<20).map { try server.follow("key=other\($0)") }
         let followers = try (0..<10).map { _ in try server.follow("key=a") }
         try server.write("kv/a")
-        var counts = [server.node.loop.counts.changes.events]
+        var counts = [server.node.roost.changeCounts.events]
         for _ in 0..<2 {
             try server.run(turns: 1)
-            counts.append(server.node.loop.counts.changes.events)
+            counts.append(server.node.roost.changeCounts.events)
         }
         #expect(counts.first == 4 && counts.last == 10)
         #expect(try followers.allSatisfy { try $0.changed() == ["a"] })
         for follower in others + followers { follower.client.channel.close(promise: nil) }
         try server.node.replica.advance(milliseconds: 1_000)
-        #expect(server.node.loop.counts.changes.streams == 0)
+        #expect(server.node.roost.changeCounts.streams == 0)
         #expect(server.node.replica.port.onRecords == nil)
     }
 

@@ -11,6 +11,7 @@ import Testing
 @Suite("What a connection does about each event")
 struct ConnectionPhaseTests {
     private var phase = ConnectionPhase()
+    private let routes = RouteTable(Routes.all)
     private let limits = ConsulLimits()
 
     /// A request with a body of one byte, and its parts as the decoder emits them.
@@ -25,7 +26,11 @@ struct ConnectionPhaseTests {
         switch part {
         case .head(let head):
             guard phase.isIdle,
-                case .proceed(let request) = IncomingRequest.begin(head, limits: limits)
+                case .proceed(let request) = IncomingRequest.begin(
+                    head,
+                    routes: routes,
+                    limits: limits
+                )
             else { return nil }
             phase.begin(request, at: 0)
         case .body(let bytes): _ = phase.append(bytes)

@@ -2,6 +2,7 @@ import ConsulServer
 import Logging
 import NIOCore
 import NIOEmbedded
+import RoostAPI
 import Testing
 import VirtualReplica
 
@@ -26,11 +27,17 @@ struct LifetimeTests {
             peerPort: 8300,
             httpPort: 8500
         )
+        let roost = RoostLoop(
+            eventLoop: replica.eventLoop,
+            limits: settings.limits,
+            znodes: ZnodeSettings()
+        )
         let loop = ConsulLoop(
             port: replica.port,
             eventLoop: replica.eventLoop,
             settings: settings,
             services: .unavailable,
+            extendedBy: roost.api,
             logger: Logger(label: "test"),
             random: { 1 }
         )

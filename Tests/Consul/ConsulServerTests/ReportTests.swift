@@ -16,9 +16,9 @@ import VirtualReplica
 
     private func node(_ told: Told) throws -> TestNode {
         var services = ServerServices.unavailable
-            services.requests.isTracing = true
-            services.requests.traceOneIn = 1
-            services.requests.deliver = { report in told.reports.withLock { $0.append(report) } }
+        services.requests.isTracing = true
+        services.requests.traceOneIn = 1
+        services.requests.deliver = { report in told.reports.withLock { $0.append(report) } }
         return try TestNode(services: services)
     }
 

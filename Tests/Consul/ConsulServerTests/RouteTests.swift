@@ -77,12 +77,14 @@ private final class Calls: Sendable {
     ]
 
     /// A valid request for each path and method of the table.
-    private func requests(session: String) -> [(method: String, path: String, body: String)] {
+    private func requests(to node: TestNode, session: String) -> [(
+        method: String, path: String, body: String
+    )] {
         let methods: [(Methods, String)] = [
             (.get, "GET"), (.put, "PUT"), (.delete, "DELETE"), (.post, "POST"),
         ]
         var requests: [(method: String, path: String, body: String)] = []
-        for route in Routes.all {
+        for route in node.loop.routes.rows {
             for path in route.paths {
                 let namesSession = path.hasPrefix("/v1/session/") && path != "/v1/session/node/"
                 let name = Self.suffixes[path] ?? "x"
@@ -117,7 +119,7 @@ private final class Calls: Sendable {
     func `no request of a client without rights acts, or shows data`(token: String) throws {
         let (node, session) = try populatedNode()
         let index = node.replica.index
-        let all = requests(session: session).filter { !Self.open.contains($0.path) }
+        let all = requests(to: node, session: session).filter { !Self.open.contains($0.path) }
         #expect(all.count > 100)
         for (method, path, body) in all {
             let target =
@@ -139,7 +141,7 @@ private final class Calls: Sendable {
 
     @Test func `the default policy grants all but ACLs and Roost's admin requests`() throws {
         let (node, session) = try populatedNode(allowsByDefault: true)
-        for (method, path, body) in requests(session: session) {
+        for (method, path, body) in requests(to: node, session: session) {
             let response = try node.connect().ask(method, "\(path)?path=/&enable=true", body)
             let others = [
                 "agents/", "keys", "sessions", "locks", "openapi", "changes", "history", "services",
@@ -186,12 +188,15 @@ private final class Calls: Sendable {
         #expect(missing.status == 409)
     }
 
-    @Test func `each path leads to its row`() {
-        #expect(Endpoint.root.path == "/")
-        for (index, route) in Routes.all.enumerated() {
+    @Test func `each path leads to its row`() throws {
+        let table = try TestNode().loop.routes
+        #expect(table.path(of: .root) == "/")
+        for (index, route) in table.rows.enumerated() {
             for path in route.paths {
-                let match = RouteTable.match(Array(path.utf8))
-                #expect(match == .found(Endpoint(index: index), suffixStart: path.utf8.count))
+                let match = table.match(Array(path.utf8))
+                #expect(
+                    match == .found(Endpoint(route, index: index), suffixStart: path.utf8.count)
+                )
             }
         }
     }
@@ -212,6 +217,17 @@ private final class Calls: Sendable {
         #expect(counts.sessionRenewals.count == 1)
         #expect(counts.registrations.count == 1)
         #expect(counts.deregistrations.count == 0)
+    }
+
+    @Test func `the counts of all loops add up, those of added routes too`() throws {
+        var sum = ConsulCounts()
+        for node in [try TestNode(), try TestNode()] {
+            _ = try node.connect().ask("GET", "/v1/roost/keys")
+            sum.merge(node.loop.collectCounts(beginsInterval: false))
+            sum.merge(ConsulCounts())
+        }
+        #expect(sum.routes.map(\.name) == ["GET.v1.roost.keys"])
+        #expect(sum.routes.first?.times.count == 2)
     }
 
     @Test(arguments: ["id", "name"])

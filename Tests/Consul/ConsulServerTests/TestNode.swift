@@ -5,12 +5,14 @@ import Logging
 import NIOCore
 import NIOEmbedded
 import Replica
+import RoostAPI
 import VirtualReplica
 
 /// The real handlers on a virtual replica, with expiries controlled by the test.
 final class TestNode {
     let replica: VirtualReplica
     private(set) var loop: ConsulLoop
+    private(set) var roost: RoostLoop
     private var agent: SelfRegistration
     private let services: ServerServices
     private let scratch: Scratch
@@ -25,21 +27,21 @@ final class TestNode {
         scratch = try Scratch()
         replica = try VirtualReplica(directory: scratch.path)
         replica.isPaused = isPaused
-        (loop, agent) = try Self.start(on: replica, services: services, configure: configure)
+        (loop, roost, agent) = try Self.start(on: replica, services: services, configure: configure)
     }
 
     /// Starts the front end anew on the same state.
     func restart(configure: (inout ConsulSettings) -> Void) throws {
         agent.stop()
         loop.stop()
-        (loop, agent) = try Self.start(on: replica, services: services, configure: configure)
+        (loop, roost, agent) = try Self.start(on: replica, services: services, configure: configure)
     }
 
     private static func start(
         on replica: VirtualReplica,
         services: ServerServices,
         configure: (inout ConsulSettings) -> Void
-    ) throws -> (ConsulLoop, SelfRegistration) {
+    ) throws -> (ConsulLoop, RoostLoop, SelfRegistration) {
         var settings = ConsulSettings(
             nodeName: "n1",
             nodeID: "17c0d398-f9be-3eb2-0ba7-b29640325fe8",
@@ -49,11 +51,17 @@ final class TestNode {
         )
         configure(&settings)
         var word: UInt64 = 0
+        let roost = RoostLoop(
+            eventLoop: replica.eventLoop,
+            limits: settings.limits,
+            znodes: ZnodeSettings()
+        )
         let loop = ConsulLoop(
             port: replica.port,
             eventLoop: replica.eventLoop,
             settings: settings,
             services: services,
+            extendedBy: roost.api,
             logger: Logger(label: "test"),
             random: {
                 word &+= 0x9e37_79b9_7f4a_7c15
@@ -64,7 +72,7 @@ final class TestNode {
         let agent = SelfRegistration(loop: loop)
         agent.announce()
         try replica.settle()
-        return (loop, agent)
+        return (loop, roost, agent)
     }
 
     /// Raises the cluster's level, as a leader does when all members can follow.

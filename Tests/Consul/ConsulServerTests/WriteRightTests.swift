@@ -14,8 +14,10 @@ import VirtualReplica
 
 @testable import LoginRules
 
-private func securedNode(services: ServerServices = .unavailable, _ configure: (inout ConsulSettings) -> Void = { _ in }) throws -> TestNode
-{
+private func securedNode(
+    services: ServerServices = .unavailable,
+    _ configure: (inout ConsulSettings) -> Void = { _ in }
+) throws -> TestNode {
     try TestNode(services: services) {
         $0.tokens.isEnabled = true
         $0.tokens.allowsByDefault = false
@@ -171,10 +173,10 @@ extension TestNode {
     /// A login whose entry is proposed, and not yet applied.
     private func pendingLogin() throws -> TestClient {
         var services = ServerServices.unavailable
-            services.verify = { _, _, finish in
-                let identity = LoginIdentity(values: [], lists: [])
-                self.verified.withLock { $0 = { finish(.identified(identity, by: Self.method)) } }
-            }
+        services.verify = { _, _, finish in
+            let identity = LoginIdentity(values: [], lists: [])
+            self.verified.withLock { $0 = { finish(.identified(identity, by: Self.method)) } }
+        }
         let node = try securedNode(services: services)
         try node.raiseLevel()
         try node.commit(.setAuthMethod(Self.method, isNew: true))
@@ -320,14 +322,14 @@ extension TestNode {
     func `a refused credential is audited unlike an outage`(isRefused: Bool, result: String) throws
     {
         var services = ServerServices.unavailable
-            services.audit = AuditLog(
-                includesReads: false,
-                now: { 7 },
-                write: { line in self.lines.withLock { $0.append(line) } }
-            )
-            services.verify = { _, _, finish in
-                finish(isRefused ? .refused(DecodeError("no")) : .failed(DecodeError("no")))
-            }
+        services.audit = AuditLog(
+            includesReads: false,
+            now: { 7 },
+            write: { line in self.lines.withLock { $0.append(line) } }
+        )
+        services.verify = { _, _, finish in
+            finish(isRefused ? .refused(DecodeError("no")) : .failed(DecodeError("no")))
+        }
         let node = try securedNode(services: services)
         try node.raiseLevel()
         try node.commit(.setAuthMethod(AuthMethodDefinition(name: "m", type: "jwt"), isNew: true))

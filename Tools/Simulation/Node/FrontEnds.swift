@@ -6,6 +6,7 @@ import NIOCore
 import NIOEmbedded
 import Raft
 import Replica
+import RoostAPI
 import SeededRandom
 import StateMachine
 import Synchronization
@@ -61,11 +62,17 @@ final class FrontEnds {
             consulSettings.tokens.isEnabled = true
             consulSettings.tokens.initialManagement = Revocations.management
         }
+        let roost = RoostLoop(
+            eventLoop: eventLoop,
+            limits: consulSettings.limits,
+            znodes: ZnodeSettings()
+        )
         consul = ConsulLoop(
             port: port,
             eventLoop: eventLoop,
             settings: consulSettings,
             services: .unavailable,
+            extendedBy: roost.api,
             logger: logger,
             random: { words.next() }
         )

@@ -253,7 +253,7 @@ extension ClientAddress {
     }
 
     /// 127.0.0.1 or ::1, from which programs of the same machine come unless they choose another.
-    var isLoopback: Bool {
+    package var isLoopback: Bool {
         switch family {
         case .none: false
         case .ipv4: low == 0x7f00_0001

@@ -1,11 +1,11 @@
 import Bytes
 import ConsulProtocol
-import JSON
+package import JSON
 import LogCommands
-import StateMachine
+package import StateMachine
 
 /// Reads of /v1/health.
-enum HealthEvaluation {
+package enum HealthEvaluation {
     static func node(
         _ name: ByteString,
         for query: StateQuery,
@@ -69,13 +69,13 @@ enum HealthEvaluation {
         checks.allSatisfy { $0.definition.status == .passing }
     }
 
-    static func write(_ instance: ServiceInstance, to json: inout JSONWriter) {
+    package static func write(_ instance: ServiceInstance, to json: inout JSONWriter) {
         json.beginObject()
         writeMembers(of: instance, to: &json)
         json.endObject()
     }
 
-    static func writeMembers(of instance: ServiceInstance, to json: inout JSONWriter) {
+    package static func writeMembers(of instance: ServiceInstance, to json: inout JSONWriter) {
         json.name("Node")
         json.node(instance.node)
         json.name("Service")

@@ -14,13 +14,15 @@ package struct AgentAccess: Sendable {
     ]
     private static let memberChanges = OperatorRoutes.all.flatMap(\.paths)
         .filter { $0.hasPrefix("/v1/operator/raft/") || $0.hasSuffix("/configuration") }
-    private static let browsingPaths = BrowsingRoutes.all.flatMap(\.paths)
+    private static let browsingPaths = [
+        "/v1/roost/keys", "/v1/roost/znode", "/v1/roost/znode/children", "/v1/roost/sessions",
+        "/v1/roost/sessions/held", "/v1/roost/locks", "/v1/roost/openapi.json",
+    ]
     private static let snapshotPath = "/v1/snapshot"
     /// The root responds to paths that are not served.
     private static let paths = ["/", "/v1/agent/members", "/v1/roost/members", snapshotPath]
 
-    /// By the endpoint's index.
-    private static let isServed: [Bool] = Routes.all.map { route in
+    static func serves(_ route: Route) -> Bool {
         route.paths.allSatisfy { path in
             paths.contains(path) || memberChanges.contains(path)
                 || path.hasPrefix("/v1/operator/autopilot/") || browsingPaths.contains(path)
@@ -33,15 +35,15 @@ package struct AgentAccess: Sendable {
     /// - Parameter servesSnapshots: a snapshot has the znodes too, whatever their ACLs say.
     package init(servesSnapshots: Bool) { self.servesSnapshots = servesSnapshots }
 
-    func refusal(of endpoint: Endpoint) -> Response? {
-        guard Self.isServed[endpoint.index] else {
+    func refusal(of endpoint: Endpoint, in routes: RouteTable) -> Response? {
+        guard routes.isServedToAgents[endpoint.index] else {
             return .text(403, "not served to agents; send it to a server's HTTP port")
         }
-        if !servesSnapshots, Self.memberChanges.contains(endpoint.path) {
+        if !servesSnapshots, Self.memberChanges.contains(routes.path(of: endpoint)) {
             let reason = "without ACLs, changes of members are not served to agents"
             return .text(403, "\(reason); ask a server's HTTP port")
         }
-        guard !servesSnapshots, endpoint.path == Self.snapshotPath else { return nil }
+        guard !servesSnapshots, routes.path(of: endpoint) == Self.snapshotPath else { return nil }
         return .text(
             403,
             "without ACLs, snapshots are not served to agents; ask a server's HTTP port"

@@ -97,7 +97,7 @@ final class ConsulConnection: LoopClient {
         loop.counts.requests += 1
         timing = RequestTiming(began: loop.replica.clock.microseconds())
         if loop.watch.isTracing { trace.begin(head, &timing, on: loop) }
-        switch IncomingRequest.begin(head, limits: loop.limits) {
+        switch IncomingRequest.begin(head, routes: loop.routes, limits: loop.limits) {
         case .proceed(let request):
             if let response = policy.siteResponse(to: head, isStream: transport.isStream) {
                 request.respond(with: response)
@@ -157,7 +157,7 @@ final class ConsulConnection: LoopClient {
         if let log = loop.services.audit {
             audit = .begin(request, from: client.name, log: log, on: loop)
         }
-        if let refusal = policy.refusal(of: request, isLocal: client.isLocal) {
+        if let refusal = policy.refusal(of: request, in: loop.routes, isLocal: client.isLocal) {
             return respond(refusal)
         }
         if let refusal = loop.services.rates.refusal(of: request, on: loop) {
@@ -188,7 +188,8 @@ final class ConsulConnection: LoopClient {
         case .wait(let request, let consistency):
             timing.kind = .read
             awaitBarrier(loop.wait(for: consistency), .request(request, consistency))
-        case .verify(let request, let verification): PendingLogin(request).start(verification, on: self)
+        case .verify(let request, let verification):
+            PendingLogin(request).start(verification, on: self)
         case .operate(let request):
             audit?.isSubmitted = true
             callService(.json) { $0.operate(request, $1) }

@@ -111,8 +111,8 @@ package final class HTTPPortPolicy: Sendable {
     /// Refuses what the port does not serve, and a write from an address that may not write. As in
     /// Consul, a malformed query and a method that the endpoint lacks have their own reasons.
     /// - Parameter isLocal: whether the client uses the Unix socket, whose permissions decide.
-    func refusal(of request: Request, isLocal: Bool) -> Response? {
-        if let refusal = agents?.refusal(of: request.endpoint) { return refusal }
+    func refusal(of request: Request, in routes: RouteTable, isLocal: Bool) -> Response? {
+        if let refusal = agents?.refusal(of: request.endpoint, in: routes) { return refusal }
         if request.isFromAgent, !isSecure, !isOfProvenAgents,
             request.endpoint.index == KeyringRoutes.commandIndex
         {

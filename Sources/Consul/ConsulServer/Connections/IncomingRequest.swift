@@ -53,14 +53,14 @@ final class IncomingRequest {
         self.method = method
     }
 
-    static func begin(_ head: RequestHead, limits: ConsulLimits) -> Beginning {
+    static func begin(_ head: RequestHead, routes: RouteTable, limits: ConsulLimits) -> Beginning {
         let incoming = IncomingRequest(Request.Method(head.method))
         incoming.options.isVersion10 = head.isVersion10
         incoming.options.connection =
             !head.isKeptAlive ? .close : head.isVersion10 ? .keepSaid : .keep
         incoming.options.acceptsGzip = head.acceptsGzip
         incoming.options.omitsBody = incoming.method == .head
-        if let refusal = incoming.route(head) { return refusal }
+        if let refusal = incoming.route(head, in: routes) { return refusal }
         incoming.bodyLimit = BodyLimit(of: incoming.request?.endpoint, limits: limits)
         if case .length(let length) = head.body, !incoming.hasSnapshot,
             let refusal = incoming.bodyLimit.refusal(bytes: length)
@@ -87,7 +87,7 @@ final class IncomingRequest {
     func respond(with response: Response) { (request, self.response) = (nil, response) }
 
     /// Finds the endpoint. Returns a response where Go's server itself responds and closes.
-    private func route(_ head: RequestHead) -> Beginning? {
+    private func route(_ head: RequestHead, in routes: RouteTable) -> Beginning? {
         // CONNECT names a host, without a path.
         if head.method == "CONNECT", head.target.first != UInt8(ascii: "/") {
             response = .text(404, "404 page not found\n")
@@ -102,13 +102,18 @@ final class IncomingRequest {
             }
             response = Self.unrouted(200)
         case .moved(let location): response = moved(location)
-        case .path(let path, let query): route(path, query, head)
+        case .path(let path, let query): route(path, query, head, in: routes)
         }
         return nil
     }
 
-    private func route(_ path: [UInt8], _ query: [UInt8], _ head: RequestHead) {
-        switch RouteTable.match(path) {
+    private func route(
+        _ path: [UInt8],
+        _ query: [UInt8],
+        _ head: RequestHead,
+        in routes: RouteTable
+    ) {
+        switch routes.match(path) {
         case .none: response = Self.unrouted(404)
         case .needsSlash:
             let slashed = path + [UInt8(ascii: "/")]

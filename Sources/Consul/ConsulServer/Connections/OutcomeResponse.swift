@@ -1,14 +1,14 @@
 import Bytes
 import ConsulProtocol
 import JSON
-import LogCommands
-import Replica
+package import LogCommands
+package import Replica
 
 /// Turns results of the replica into responses. Chooses the HTTP status of every state error.
-enum OutcomeResponse {
-    static func respond(_ outcome: Outcome, _ kind: ResponseKind) -> Response {
-        if case .znode(let found) = outcome, case .znode(let path) = kind {
-            return ZnodeResponses.respond(found, at: path)
+package enum OutcomeResponse {
+    package static func respond(_ outcome: Outcome, _ kind: ResponseKind) -> Response {
+        if case .znode(let found) = outcome, case .znode(let respond) = kind {
+            return respond(found)
         }
         guard case .consul(let consul) = outcome else { return .text(500, "unexpected outcome") }
         switch (consul, kind) {
@@ -44,7 +44,7 @@ enum OutcomeResponse {
         }
     }
 
-    static func respond(_ refusal: Refusal) -> Response {
+    package static func respond(_ refusal: Refusal) -> Response {
         switch refusal {
         case .noLeader: .text(500, "No cluster leader")
         case .diskFull(let detail): .text(500, "disk full: \(detail)")

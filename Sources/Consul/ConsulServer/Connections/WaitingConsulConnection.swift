@@ -24,7 +24,13 @@ package enum WaitingConsulConnection {
         let handlers = channel.pipeline.syncOperations
         try handlers.addHandler(ByteToMessageHandler(RequestDecoder(settings.limits)))
         try handlers.addHandler(
-            WaitingHandler(settings, policy, services: services, wallSeconds: wallSeconds, servers: servers)
+            WaitingHandler(
+                settings,
+                policy,
+                services: services,
+                wallSeconds: wallSeconds,
+                servers: servers
+            )
         )
         let limit = TimeAmount.milliseconds(settings.limits.waitingMilliseconds)
         let timeout = channel.eventLoop.scheduleTask(in: limit) { channel.close(promise: nil) }

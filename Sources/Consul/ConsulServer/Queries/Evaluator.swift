@@ -40,7 +40,7 @@ enum Evaluator {
         case .tree(let prefix): try KeyEvaluation.tree(prefix, for: query, in: view)
         case .keys(let prefix, let separator):
             try KeyEvaluation.keys(prefix, separator: separator, for: query, in: view)
-        case .keyPage(let page): try page.evaluate(for: query, in: view)
+        case .keyPage(_, let page): try page.result(for: query, in: view)
         case .session(let id): try SessionEvaluation.session(id, for: query, in: view)
         case .nodeSessions(let node):
             try SessionEvaluation.sessions(ofNode: node, for: query, in: view)

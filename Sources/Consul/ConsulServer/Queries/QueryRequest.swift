@@ -1,12 +1,13 @@
-import Bytes
-import ConsulProtocol
+package import Bytes
+package import ConsulACL
+package import ConsulProtocol
 import Discovery
 import Filters
 import GoFormats
 import HTTP
 
 /// A decoded read: what it asks of the state, and how fresh the result must be.
-struct QueryRequest {
+package struct QueryRequest {
     var query: StateQuery
     var options: ReadOptions
 
@@ -42,7 +43,23 @@ struct QueryRequest {
         return QueryRequest(query: query, options: options)
     }
 
-    static func decodeOptions(
+    /// Decodes the read of a page of the keys below `prefix`.
+    package static func decode(
+        _ request: Request,
+        on loop: ConsulLoop,
+        page: some PageQuery,
+        prefix: ByteString
+    ) throws(Response) -> QueryRequest {
+        let subject = StateQuery.Subject.keyPage(prefix, AnyPageQuery(page: page))
+        return try decode(request, on: loop, subject: subject, namesConsistency: false)
+    }
+
+    /// The right without which a client gets 403, not fewer rows.
+    package func requiredRight(on loop: ConsulLoop) -> AccessRight? {
+        query.subject.requiredRight(loop.settings.tokens)
+    }
+
+    package static func decodeOptions(
         _ request: Request,
         on loop: ConsulLoop
     ) throws(Response) -> ReadOptions {

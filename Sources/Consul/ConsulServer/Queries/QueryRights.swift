@@ -58,9 +58,8 @@ extension StateQuery.Subject {
     func requiredRight(_ settings: TokenSettings) -> AccessRight? {
         switch self {
         case .key(let key, _): AccessRight(.key, .read, on: key)
-        case .tree(let prefix), .keys(let prefix, _):
+        case .tree(let prefix), .keys(let prefix, _), .keyPage(let prefix, _):
             settings.enablesKeyListPolicy ? AccessRight(.key, .list, on: prefix) : nil
-        case .keyPage(let page): Self.tree(page.prefix).requiredRight(settings)
         case .usage: AccessRight(.operator, .read)
         case .session, .nodeSessions, .sessions, .nodes, .services, .serviceInstances, .node,
             .nodeServices, .address, .nodeHealth, .serviceChecks, .serviceHealth, .state:
@@ -75,9 +74,8 @@ extension StateQuery.Subject {
             rights.coverage(.read, resource) == .all
         }
         switch self {
-        case .tree(let prefix), .keys(let prefix, _):
+        case .tree(let prefix), .keys(let prefix, _), .keyPage(let prefix, _):
             return rights.allows(AccessRight(.key, .read, below: prefix))
-        case .keyPage(let page): return Self.tree(page.prefix).isWhollyReadable(by: rights)
         case .session, .nodeSessions, .sessions: return covers(.session)
         case .nodes: return covers(.node)
         case .services, .serviceInstances, .node, .nodeServices, .address, .nodeHealth,

@@ -10,14 +10,15 @@ import Watches
 
 /// A read of the state. Equal queries have equal results at one index, whoever sends them, so any
 /// number of blocked clients costs one evaluation.
-struct StateQuery: Hashable {
+package struct StateQuery: Hashable {
     enum Subject: Hashable {
         case key(ByteString, raw: Bool)
         /// All entries under a prefix.
         case tree(ByteString)
         /// The keys under a prefix, cut after the first `separator` behind it.
         case keys(ByteString, separator: ByteString)
-        case keyPage(KeyPage)
+        /// Indirect, so that it does not enlarge every query.
+        indirect case keyPage(ByteString, AnyPageQuery)
         case session(ByteString)
         case nodeSessions(ByteString)
         case sessions
@@ -84,8 +85,7 @@ struct StateQuery: Hashable {
     var topics: [Topic] {
         switch subject {
         case .key(let key, _): [.key(key)]
-        case .tree(let prefix), .keys(let prefix, _): [.keyPrefix(prefix)]
-        case .keyPage(let page): [.keyPrefix(page.prefix)]
+        case .tree(let prefix), .keys(let prefix, _), .keyPage(let prefix, _): [.keyPrefix(prefix)]
         case .session(let id): [.session(id)]
         case .nodeSessions(let node): [.nodeSessions(node)]
         case .sessions: [.sessions]
@@ -109,15 +109,27 @@ struct StateQuery: Hashable {
 }
 
 /// The result of a query at one index.
-struct QueryResult {
+package struct QueryResult {
     var response: Response
     var index: UInt64
     /// Nothing was found. A blocking query waits while that stays so.
-    var isMissing = false
+    var isMissing: Bool
     /// The client's rights left rows out.
-    var hasHiddenRows = false
+    var hasHiddenRows: Bool
     /// A blocking query also waits while the body stays the same.
     var isComparedByBody = false
+
+    package init(
+        response: Response,
+        index: UInt64,
+        isMissing: Bool = false,
+        hasHiddenRows: Bool = false
+    ) {
+        self.response = response
+        self.index = index
+        self.isMissing = isMissing
+        self.hasHiddenRows = hasHiddenRows
+    }
 
     /// What is compared with a later result.
     enum Content: Equatable {

@@ -13,7 +13,7 @@ struct LimitedOperation: Equatable {
 }
 
 extension LimitedOperation {
-    private typealias Names = (prefix: String, read: String, write: String?, delete: String?)
+    typealias Names = (prefix: String, read: String, write: String?, delete: String?)
 
     // swift-format-ignore
     /// The first row whose prefix fits counts. Without a name for writes all methods read.
@@ -77,9 +77,9 @@ extension LimitedOperation {
         ("/v1/acl/", "ACL.TokenRead", "ACL.TokenSet", "ACL.TokenDelete"),
     ]
 
-    /// By the endpoint's index.
-    private static let names: [Names?] = Routes.all.indices.map { index in
-        let path = Endpoint(index: index).path
+    /// Nil if the route is exempt.
+    static func names(of route: Route) -> Names? {
+        let path = route.name
         // `roost tree` reads its pages without a pause.
         if path == "/v1/roost/znodes" { return nil }
         return rows.first { path.hasPrefix($0.prefix) }
@@ -87,7 +87,7 @@ extension LimitedOperation {
 
     /// Nil if the request is exempt.
     init?(_ request: Request, on loop: ConsulLoop) {
-        guard let names = Self.names[request.endpoint.index] else { return nil }
+        guard let names = loop.routes.limitedNames[request.endpoint.index] else { return nil }
         guard let write = names.write, request.method.isOne(of: [.put, .post, .delete]),
             !Self.isReadingTransaction(request, on: loop)
         else {

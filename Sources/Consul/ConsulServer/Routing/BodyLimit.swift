@@ -1,9 +1,9 @@
 import ConsulProtocol
 
 /// How long a request's body may be.
-struct BodyLimit {
+package struct BodyLimit {
     /// Which limit an endpoint has.
-    enum Kind {
+    package enum Kind {
         case keyValue
         case transaction
         case znode

@@ -17,7 +17,7 @@ enum Dispatch {
             return .respond(.text(401, "ACL support disabled"))
         }
         do throws(StateError) {
-            return try Routes.all[request.endpoint.index].serve(request, loop)
+            return try loop.routes.rows[request.endpoint.index].serve(request, on: loop)
         } catch {
             return .respond(.text(500, "\(error)"))
         }
@@ -25,7 +25,7 @@ enum Dispatch {
 
     /// Checks the method, the query's syntax, namespaces and datacenters.
     private static func refusal(_ request: Request, on loop: ConsulLoop) -> Response? {
-        if request.endpoint == .root { return nil }
+        if request.endpoint.isRoot { return nil }
         if let methods = request.endpoint.methods {
             if request.method == .options {
                 var response = Response.empty(200)

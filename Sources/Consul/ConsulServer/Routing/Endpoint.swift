@@ -1,32 +1,40 @@
-/// An endpoint of the HTTP API: the position of its row in `Routes.all`, and so trivial to copy.
+/// An endpoint of the HTTP API: the position of its row in a `RouteTable`, with the columns that
+/// each request needs. It fits a word, and is trivial to copy.
 struct Endpoint: Equatable {
-    let index: Int
+    private let position: UInt16
+    let flags: Route.Flags
+    /// Allowed methods; nil: any.
+    let methods: Methods?
+    let bodyKind: BodyLimit.Kind
 
     /// Also every path that is not served.
-    static let root = Endpoint(index: 0)
+    static let root = Endpoint(Routes.all[0], index: 0)
 
-    /// Allowed methods; nil: any.
-    var methods: Methods? { Routes.all[index].methods }
+    init(_ route: Route, index: Int) {
+        position = UInt16(index)
+        flags = route.flags
+        methods = route.methods
+        bodyKind = route.body
+    }
 
-    var flags: Route.Flags { Routes.all[index].flags }
+    var index: Int { Int(position) }
 
-    var bodyKind: BodyLimit.Kind { Routes.all[index].body }
-
-    /// The path that names it in logs and traces.
-    var path: String { Routes.all[index].paths.min() ?? "" }
+    var isRoot: Bool { position == 0 }
 
     /// Whether the rest of the path may be a secret.
     var hasSecretSuffix: Bool { flags.contains(.acl) }
 }
 
 /// A set of HTTP methods.
-struct Methods: OptionSet {
-    let rawValue: UInt8
+package struct Methods: OptionSet, Sendable {
+    package let rawValue: UInt8
 
-    static let get = Methods(rawValue: 1)
-    static let put = Methods(rawValue: 2)
-    static let delete = Methods(rawValue: 4)
-    static let post = Methods(rawValue: 8)
+    package init(rawValue: UInt8) { self.rawValue = rawValue }
+
+    package static let get = Methods(rawValue: 1)
+    package static let put = Methods(rawValue: 2)
+    package static let delete = Methods(rawValue: 4)
+    package static let post = Methods(rawValue: 8)
 
     /// The value of the Allow header. OPTIONS is always allowed.
     var allowed: String {

@@ -1,16 +1,16 @@
-import Bytes
-import ConsulProtocol
-import GoFormats
-import HTTP
-import JSON
-import LogCommands
-import LoginRules
-import NIOCore
-import Replica
+package import Bytes
+package import ConsulProtocol
+package import GoFormats
+package import HTTP
+package import JSON
+package import LogCommands
+package import LoginRules
+package import NIOCore
+package import Replica
 
 /// A complete request.
-struct Request {
-    enum Method: Equatable {
+package struct Request {
+    package enum Method: Equatable {
         case get
         case put
         case delete
@@ -19,7 +19,7 @@ struct Request {
         case head
         case other(String)
 
-        var name: String {
+        package var name: String {
             switch self {
             case .get: "GET"
             case .put: "PUT"
@@ -43,13 +43,13 @@ struct Request {
     }
 
     var endpoint: Endpoint
-    var method: Method
+    package var method: Method
     /// The path after the endpoint's prefix: a key, a name, an identifier.
     var suffix: [UInt8]
-    var parameters: QueryParameters
+    package var parameters: QueryParameters
     var cacheControl = ""
-    var body: ByteBuffer?
-    var client = ClientAddress.none
+    package var body: ByteBuffer?
+    package var client = ClientAddress.none
     /// Whether the peer port has admitted the client, as an agent.
     var isFromPeerPort = false
     /// Whether it has shown the key or a certificate there.
@@ -62,20 +62,20 @@ struct Request {
     var headerToken = ""
     var accept = AcceptedFormats()
     /// The headers X-Roost-Znode-Auth.
-    var znodeAuth: [String] = []
-    var certificate: ClientCertificate?
+    package var znodeAuth: [String] = []
+    package var certificate: ClientCertificate?
     /// The header Last-Event-ID; "": none.
-    var lastEventID = ""
+    package var lastEventID = ""
     /// The header X-Forwarded-For, which only sorts; "": none.
     var forwardedFor = ""
     /// Set by `TokenGate`; nil if ACLs are disabled, or the endpoint needs no right.
-    var authorizer: Authorizer?
+    package var authorizer: Authorizer?
     /// Whether the wait of `HandlerAction.wait` is over.
     var hasWaited = false
     /// The result of `HandlerAction.verify`.
     var verification: VerificationResult?
     /// Of its commands with `ResponseKind.handleAgain`, in order.
-    var outcomes: [Outcome] = []
+    package var outcomes: [Outcome] = []
     /// The CreateIndex of the auth method by which a login was decided.
     var authMethodIndex: UInt64 = 0
 
@@ -88,29 +88,32 @@ struct Request {
         return suffixName
     }
 
+    package func parsedBody(on loop: ConsulLoop) throws(DecodeError) -> JSONValue {
+        guard let body else { throw DecodeError("EOF") }
+        return try JSONParser.parse(body.readableBytesSpan, depthMax: loop.limits.jsonDepthMax)
+    }
+
     /// Decodes a JSON body. Errors are a 400, worded as in Go after `errorPrefix`.
-    func decodeBody<Body>(
+    package func decodeBody<Body>(
         on loop: ConsulLoop,
         errorPrefix: String = "Request decode failed",
         with decode: (JSONValue) throws(DecodeError) -> Body
     ) throws(Response) -> Body {
         do throws(DecodeError) {
-            guard let body else { throw DecodeError("EOF") }
-            let depthMax = loop.limits.jsonDepthMax
-            return try decode(try JSONParser.parse(body.readableBytesSpan, depthMax: depthMax))
+            return try decode(try parsedBody(on: loop))
         } catch {
             throw Response.text(400, "\(errorPrefix): \(error.text)")
         }
     }
 
     /// The wait that the request needs before the state is this fresh; nil: none.
-    func wait(for consistency: Consistency, on loop: ConsulLoop) -> HandlerAction? {
+    package func wait(for consistency: Consistency, on loop: ConsulLoop) -> HandlerAction? {
         if hasWaited { return nil }
         if case .nothing = loop.wait(for: consistency) { return nil }
         return .wait(self, consistency)
     }
 
-    var commandHeader: CommandHeader {
+    package var commandHeader: CommandHeader {
         let token = authorizer?.accessor.flatMap { UUIDValue($0.bytes) }
         let who = relayedClient ?? client
         return CommandHeader(client: who, token: token, permit: authorizer?.permit)
@@ -125,15 +128,15 @@ struct Request {
 }
 
 /// A complete response. A decoder throws the one to an invalid request.
-struct Response: Error {
-    var head: ResponseHead
+package struct Response: Error {
+    package var head: ResponseHead
     var body: [UInt8] = []
     /// HEAD: Content-Length is sent, the body is not.
     var omitsBody = false
     /// Length of a body that is sent separately.
     var followingBytes: Int?
 
-    static func json(_ body: [UInt8], metadata: ResponseMetadata? = nil, status: Int = 200)
+    package static func json(_ body: [UInt8], metadata: ResponseMetadata? = nil, status: Int = 200)
         -> Response
     {
         var head = ResponseHead(status: status, content: .json)
@@ -142,7 +145,7 @@ struct Response: Error {
     }
 
     /// An error, or other plain text whose content type Go guesses.
-    static func text(_ status: Int, _ text: String) -> Response {
+    package static func text(_ status: Int, _ text: String) -> Response {
         Response(head: ResponseHead(status: status, content: .guessedText), body: Array(text.utf8))
     }
 
@@ -167,12 +170,12 @@ struct Response: Error {
         body = json.bytes
     }
 
-    static let yes = Response.json(Array("true".utf8))
+    package static let yes = Response.json(Array("true".utf8))
     static let no = Response.json(Array("false".utf8))
 }
 
 /// What a handler decided, for the connection to perform.
-enum HandlerAction {
+package enum HandlerAction {
     case respond(Response)
     /// Propose these commands in order, and respond with the last one's outcome.
     case propose([[UInt8]], ResponseKind)
@@ -205,7 +208,7 @@ enum HandlerAction {
 }
 
 /// How the outcome of a command becomes a response.
-enum ResponseKind {
+package enum ResponseKind {
     /// true or false.
     case keyWrite
     /// 200 with "true".
@@ -219,8 +222,8 @@ enum ResponseKind {
     case token(hasID: Bool)
     /// None yet: the request is handled again, with the outcome of its one command.
     indirect case handleAgain(Request)
-    /// The stat, or ZooKeeper's error.
-    case znode(path: ByteString)
+    /// What the function makes of the outcome of a znode's write.
+    case znode(@Sendable (ZnodeOutcome) -> Response)
     /// What the function makes of whether a stored object's condition held.
     case object(@Sendable (_ isDone: Bool) -> Response)
 }

@@ -1,11 +1,11 @@
-import StateMachine
+package import StateMachine
 
-/// All that is known of an endpoint: one row of `Routes`.
+/// All that is known of an endpoint: one row of a `RouteTable`.
 ///
 /// A request is decoded, authorized, and then handled (`TokenGate`). A decoder sees only the
 /// request and the settings, and throws the response to an invalid request. Only the handler may
 /// act, and it does not run for a client that is denied.
-struct Route: Sendable {
+package struct Route: Sendable {
     /// A path that ends in a slash also matches all below it.
     let paths: [String]
     /// nil: any.
@@ -13,49 +13,54 @@ struct Route: Sendable {
     let flags: Flags
     let body: BodyLimit.Kind
     let metric: Metric?
-    let serve: Handler
+    private let gatedHandler: Handler
 
-    typealias Handler = @Sendable (Request, ConsulLoop) throws(StateError) -> HandlerAction
-    typealias Decoder<Input> = @Sendable (Request, ConsulLoop) throws(Response) -> Input
+    /// The path that names it in logs and traces.
+    var name: String { paths.min() ?? "" }
 
-    struct Flags: OptionSet {
-        let rawValue: UInt16
+    package typealias Handler = @Sendable (Request, ConsulLoop) throws(StateError) -> HandlerAction
+    package typealias Decoder<Input> = @Sendable (Request, ConsulLoop) throws(Response) -> Input
+
+    package struct Flags: OptionSet, Sendable {
+        package let rawValue: UInt16
+
+        package init(rawValue: UInt16) { self.rawValue = rawValue }
 
         /// Errors in its read options come before those of other parameters.
-        static let readOptions = Flags(rawValue: 1 << 0)
+        package static let readOptions = Flags(rawValue: 1 << 0)
         /// An error, a 403 too, has the index headers.
-        static let indexOnError = Flags(rawValue: 1 << 1)
+        package static let indexOnError = Flags(rawValue: 1 << 1)
         /// The 403 of a GET has the index headers.
-        static let indexOnDenial = Flags(rawValue: 1 << 2)
+        package static let indexOnDenial = Flags(rawValue: 1 << 2)
         /// Refuses `?peer=` and `?sg=`, which newer versions of Consul serve.
-        static let refusesPeers = Flags(rawValue: 1 << 3)
+        package static let refusesPeers = Flags(rawValue: 1 << 3)
         /// Refuses `?filter=`: a list that Consul returns unfiltered.
-        static let refusesFilter = Flags(rawValue: 1 << 4)
+        package static let refusesFilter = Flags(rawValue: 1 << 4)
         /// A PUT is handled before its body, which goes to a `SnapshotReceiver`.
-        static let takesSnapshot = Flags(rawValue: 1 << 5)
-        static let ignoresNamespace = Flags(rawValue: 1 << 6)
-        static let ignoresDatacenter = Flags(rawValue: 1 << 7)
+        package static let takesSnapshot = Flags(rawValue: 1 << 5)
+        package static let ignoresNamespace = Flags(rawValue: 1 << 6)
+        package static let ignoresDatacenter = Flags(rawValue: 1 << 7)
         /// Works without the replicated state, and so also on a node whose state is corrupt.
-        static let stateless = Flags(rawValue: 1 << 8)
+        package static let stateless = Flags(rawValue: 1 << 8)
         /// Writes definitions, which have no optional fields at the cluster's first level.
-        static let writesDefinitions = Flags(rawValue: 1 << 9)
+        package static let writesDefinitions = Flags(rawValue: 1 << 9)
         /// Responds 401 while ACLs are disabled. The rest of its path is kept out of logs.
-        static let acl = Flags(rawValue: 1 << 10)
+        package static let acl = Flags(rawValue: 1 << 10)
         /// The default policy does not grant its right.
-        static let ignoresDefaultPolicy = Flags(rawValue: 1 << 11)
+        package static let ignoresDefaultPolicy = Flags(rawValue: 1 << 11)
         /// Every error of its decoder is reported before an unknown token, not only 400 and 413.
-        static let errorsBeforeToken = Flags(rawValue: 1 << 12)
+        package static let errorsBeforeToken = Flags(rawValue: 1 << 12)
 
-        static let stateRead: Flags = [.readOptions, .indexOnError]
-        static let catalogRead: Flags = [.stateRead, .refusesPeers]
+        package static let stateRead: Flags = [.readOptions, .indexOnError]
+        package static let catalogRead: Flags = [.stateRead, .refusesPeers]
         /// About this server or its catalog node, whatever the parameters name.
-        static let local: Flags = [.ignoresNamespace, .ignoresDatacenter]
+        package static let local: Flags = [.ignoresNamespace, .ignoresDatacenter]
         /// An admin request that Consul lacks.
-        static let admin: Flags = [.stateless, .ignoresDefaultPolicy]
+        package static let admin: Flags = [.stateless, .ignoresDefaultPolicy]
     }
 
     /// A metric of Consul's that sums up the requests of several endpoints.
-    enum Metric {
+    package enum Metric {
         case keyWrites
         case transactions
         case sessionWrites
@@ -65,7 +70,7 @@ struct Route: Sendable {
     }
 
     /// An endpoint whose requests are validated before rights are checked.
-    init<Input>(
+    package init<Input>(
         _ paths: [String],
         methods: Methods?,
         needs need: Need<Input>,
@@ -81,13 +86,13 @@ struct Route: Sendable {
         self.flags = flags
         self.body = body
         self.metric = metric
-        serve = { (request: Request, loop: ConsulLoop) throws(StateError) -> HandlerAction in
+        gatedHandler = { (request: Request, loop: ConsulLoop) throws(StateError) -> HandlerAction in
             try TokenGate.serve(request, on: loop, needs: need, decode: decode, handler: handler)
         }
     }
 
     /// An endpoint with nothing to validate before rights are checked.
-    init(
+    package init(
         _ paths: [String],
         methods: Methods?,
         needs need: Need<Void>,
@@ -109,7 +114,7 @@ struct Route: Sendable {
     }
 
     /// The same for a handler that always responds at once.
-    init(
+    package init(
         _ paths: [String],
         methods: Methods?,
         needs need: Need<Void>,
@@ -123,7 +128,7 @@ struct Route: Sendable {
     }
 
     /// A GET that is a query of the state, and may block.
-    init(
+    package init(
         _ paths: [String],
         needs need: Need<QueryRequest>,
         flags: Flags,
@@ -139,5 +144,11 @@ struct Route: Sendable {
                 query.action(for: request)
             }
         )
+    }
+
+    /// Decodes, authorizes and handles a request.
+    package func serve(_ request: Request, on loop: ConsulLoop) throws(StateError) -> HandlerAction
+    {
+        try gatedHandler(request, loop)
     }
 }

@@ -1,8 +1,8 @@
 import Bytes
 
 /// Finds the endpoint of a path as Go's ServeMux does: by the exact path, or by the longest prefix
-/// that ends in a slash.
-enum RouteTable {
+/// that ends in a slash. Each event loop has its own.
+final class RouteTable {
     enum Match: Equatable {
         /// `suffixStart`: where the rest of the path begins.
         case found(Endpoint, suffixStart: Int)
@@ -12,7 +12,30 @@ enum RouteTable {
         case none
     }
 
-    static func match(_ path: [UInt8]) -> Match {
+    let rows: [Route]
+    /// By the endpoint's index.
+    private(set) lazy var limitedNames = rows.map(LimitedOperation.names(of:))
+    private(set) lazy var isServedToAgents = rows.map(AgentAccess.serves)
+    private let endpoints: [ByteString: Endpoint]
+    private let keyPrefix = Array("/v1/kv/".utf8)
+    private let keys: Endpoint
+
+    /// - Parameter rows: they begin with `Routes.all`.
+    init(_ rows: [Route]) {
+        var endpoints: [ByteString: Endpoint] = [:]
+        for (index, route) in rows.enumerated() {
+            let endpoint = Endpoint(route, index: index)
+            for path in route.paths {
+                let other = endpoints.updateValue(endpoint, forKey: ByteString(path))
+                precondition(other == nil, "two rows have the path \(path)")
+            }
+        }
+        self.rows = rows
+        self.endpoints = endpoints
+        keys = endpoints[ByteString(keyPrefix)] ?? .root
+    }
+
+    func match(_ path: [UInt8]) -> Match {
         // The most frequent path, without hashing.
         if path.count >= keyPrefix.count, path[..<keyPrefix.count].elementsEqual(keyPrefix) {
             return .found(keys, suffixStart: keyPrefix.count)
@@ -32,25 +55,5 @@ enum RouteTable {
         return .found(.root, suffixStart: 1)
     }
 
-    /// Paths as in Consul's metrics ("v1.kv._"), by the endpoint's index; nil if several paths
-    /// share an endpoint.
-    static let metricNames: [String?] = Routes.all.map { route in
-        guard route.paths.count == 1 else { return nil }
-        let parts = route.paths[0].split(separator: "/", omittingEmptySubsequences: false)
-        return parts.dropFirst().map { $0.isEmpty ? "_" : String($0) }.joined(separator: ".")
-    }
-
-    private static let keyPrefix = Array("/v1/kv/".utf8)
-    private static let keys = endpoints[ByteString(keyPrefix)] ?? .root
-
-    private static let endpoints: [ByteString: Endpoint] = {
-        var endpoints: [ByteString: Endpoint] = [:]
-        for (index, route) in Routes.all.enumerated() {
-            for path in route.paths {
-                let other = endpoints.updateValue(Endpoint(index: index), forKey: ByteString(path))
-                precondition(other == nil, "two rows have the path \(path)")
-            }
-        }
-        return endpoints
-    }()
+    func path(of endpoint: Endpoint) -> String { rows[endpoint.index].name }
 }

@@ -9,7 +9,7 @@ enum Routes {
     static let all: [Route] = [
         root, keys, sessions, catalog, health, AgentHandler.routes, membership,
         status, admin, tokens, policies, LoginRoutes.all,
-        BrowsingRoutes.all, OverviewRoutes.all, DiscoveryRoutes.all,
+        SurveyRoutes.all, DiscoveryRoutes.all,
         OperatorRoutes.all, EventRoutes.all, KeyringRoutes.all,
     ].flatMap { $0 }
 
@@ -132,12 +132,6 @@ enum Routes {
             flags: .stateless, respond: NodeHandler.readiness),
         Route(["/v1/roost/log-level"], methods: [.get, .put], needs: .readOrWrite(.operator),
             flags: .admin, respond: NodeHandler.logLevel),
-        Route(["/v1/roost/znodes"], methods: .get, needs: .read(.operator),
-            flags: .ignoresDefaultPolicy, respond: ZnodeHandler.page),
-        Route(["/v1/roost/changes"], methods: .get, needs: .rows(of: .key),
-            decode: StreamRequest.init, handler: ChangeHandler.follow),
-        Route(["/v1/roost/history"], methods: .get, needs: .rows(of: .key),
-            decode: HistoryRequest.init, handler: ChangeHandler.search),
         // A snapshot contains the tokens.
         Route(["/v1/snapshot"], methods: [.get, .put], needs: .write(.acl),
             flags: .takesSnapshot, handler: SnapshotHandler.handle),

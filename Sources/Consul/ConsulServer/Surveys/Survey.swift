@@ -6,9 +6,9 @@ import StateMachine
 
 /// A read that passes over the whole catalog. Unless that is small, it is evaluated on another
 /// thread (`SurveyQueue`), so that it holds no event loop.
-struct Survey: Hashable, Sendable {
+package struct Survey: Hashable, Sendable {
     enum Subject: Hashable, Sendable {
-        case page(CatalogPage)
+        case page(AnyPageQuery)
         /// /v1/catalog/services, restricted by a filter or by nodes' metadata.
         case serviceNames(StateQuery.Selection)
         case serviceSummaries
@@ -63,7 +63,7 @@ struct Survey: Hashable, Sendable {
 
     private func rows(in view: borrowing StateView) throws(StateError) -> QueryResult {
         switch subject {
-        case .page(let page): try PageEvaluation(page, rights: query.rows).result(in: view)
+        case .page(let page): try page.result(for: query, in: view)
         case .serviceNames(let selection):
             try CatalogEvaluation.services(selection, for: query, in: view)
         case .serviceSummaries: try ServiceSummaries.result(for: query, in: view)

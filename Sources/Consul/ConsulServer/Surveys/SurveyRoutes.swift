@@ -4,19 +4,12 @@ import ConsulProtocol
 import Filters
 import HTTP
 import Replica
-import StateMachine
+package import StateMachine
 
-/// The cluster's overview, the catalog by pages, and the routes of Consul's own page.
-enum OverviewRoutes {
+/// The routes of Consul's own page.
+enum SurveyRoutes {
     // swift-format-ignore
     static let all: [Route] = [
-        Route(["/v1/roost/overview"], methods: .get, needs: .read(.operator),
-            flags: .admin,
-            handler: { (_: Request, _: ConsulLoop) throws(StateError) in .overview }),
-        page("/v1/roost/services", of: .services),
-        page("/v1/roost/nodes", of: .nodes),
-        page("/v1/roost/instances", of: .instances),
-        page("/v1/roost/checks", of: .checks),
         Route(["/v1/internal/ui/services"], methods: .get, needs: .rows(of: .service),
             flags: .catalogRead, decode: SurveyRequest.serviceSummaries,
             handler: SurveyRequest.handle),
@@ -28,28 +21,14 @@ enum OverviewRoutes {
             flags: .readOptions, decode: SurveyRequest.healthSummaries,
             handler: SurveyRequest.handle),
     ]
-
-    private static func page(_ path: String, of rows: CatalogPage.Rows) -> Route {
-        Route(
-            [path],
-            methods: .get,
-            needs: .rows(of: rows == .services ? .service : .node),
-            flags: [.catalogRead, .refusesFilter],
-            decode: { (request: Request, loop: ConsulLoop) throws(Response) in
-                let page = try CatalogPage(rows, request.parameters)
-                return try SurveyRequest(.page(page), request, on: loop)
-            },
-            handler: SurveyRequest.handle
-        )
-    }
 }
 
 /// A decoded request for a survey.
-struct SurveyRequest {
+package struct SurveyRequest {
     private let subject: Survey.Subject
     private var read: QueryRequest
 
-    fileprivate init(
+    private init(
         _ subject: Survey.Subject,
         _ request: Request,
         on loop: ConsulLoop,
@@ -69,6 +48,12 @@ struct SurveyRequest {
     private init(_ subject: Survey.Subject, read: QueryRequest) {
         self.subject = subject
         self.read = read
+    }
+
+    package static func page(_ page: some PageQuery, for request: Request, on loop: ConsulLoop)
+        throws(Response) -> Self
+    {
+        try Self(.page(AnyPageQuery(page: page)), request, on: loop)
     }
 
     static func serviceSummaries(_ request: Request, on loop: ConsulLoop) throws(Response) -> Self {
@@ -101,7 +86,7 @@ struct SurveyRequest {
         return decoded
     }
 
-    static func handle(
+    package static func handle(
         _ decoded: SurveyRequest,
         for request: Request,
         on loop: ConsulLoop

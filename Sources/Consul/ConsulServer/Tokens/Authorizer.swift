@@ -1,30 +1,30 @@
-import Bytes
-import ConsulACL
+package import Bytes
+package import ConsulACL
 import HTTP
-import LogCommands
+package import LogCommands
 import Replica
-import StateMachine
+package import StateMachine
 
 /// What a client's token allows.
-struct Authorizer: Equatable {
+package struct Authorizer: Equatable {
     /// The token's accessor ID.
-    var accessor: ByteString?
+    package var accessor: ByteString?
     /// As the client sent it; empty for an anonymous one.
-    var secret: ByteString
+    package var secret: ByteString
     /// Milliseconds since 1970.
-    var expiresAt: Int64?
-    var rights: Rights
+    package var expiresAt: Int64?
+    package var rights: Rights
     /// Goes into the request's commands; nil for a read, and below level 3.
     var permit: WritePermit?
     /// Whether the client sent no token, and so has the server's default.
-    var isDefault = false
+    package var isDefault = false
 
     private static let management = Rights(AccessRule.management, allowsByDefault: false)
 
     /// Whether it has the management policy, and no other rule that might restrict that.
-    var isManagement: Bool { rights == Self.management || rights == .all }
+    package var isManagement: Bool { rights == Self.management || rights == .all }
 
-    func allows(_ right: AccessRight) -> Bool { rights.allows(right) }
+    package func allows(_ right: AccessRight) -> Bool { rights.allows(right) }
 
     /// Whether the client is told that rows were hidden from it. An anonymous one is not, since it
     /// would learn that there are any (Server.maskResultsFilteredByACLs).
@@ -42,7 +42,9 @@ struct Authorizer: Equatable {
         return found
     }
 
-    static func resolve(secret: ByteString, on loop: ConsulLoop) throws(StateError) -> Authorizer? {
+    package static func resolve(secret: ByteString, on loop: ConsulLoop) throws(StateError)
+        -> Authorizer?
+    {
         let now = loop.replica.clock.wall()
         let token = try loop.replica.read { view throws(StateError) in
             try loop.rights.resolve(.secret(secret), at: now, in: view)
@@ -75,7 +77,7 @@ extension Request {
     }
 
     /// The request, whose commands are applied only if its token also has these rights then.
-    func needing(_ rights: [WriteRight]) -> Request {
+    package func needing(_ rights: [WriteRight]) -> Request {
         var request = self
         request.authorizer?.permit = authorizer?.permit?.adding(rights)
         return request

@@ -1,10 +1,10 @@
 import Bytes
-import ConsulACL
-import LogCommands
-import StateMachine
+package import ConsulACL
+package import LogCommands
+package import StateMachine
 
 /// The right that an endpoint's row asks for. `Input` is the decoded request.
-enum Need<Input>: Sendable {
+package enum Need<Input>: Sendable {
     /// Everybody is served, also with a token that does not exist.
     case nothing
     case read(AccessRight.Resource, on: RightName = .all)
@@ -24,7 +24,7 @@ enum Need<Input>: Sendable {
         waiver: @Sendable (Input, Request, ConsulLoop) throws(StateError) -> [WriteRight]?
     )
 
-    func requirement(
+    package func requirement(
         of input: Input,
         for request: Request,
         on loop: ConsulLoop
@@ -46,7 +46,7 @@ enum Need<Input>: Sendable {
 }
 
 /// What a row's right is for.
-enum RightName {
+package enum RightName {
     /// The whole resource.
     case all
     /// The rest of the path.
@@ -64,7 +64,7 @@ enum RightName {
 }
 
 /// What one request needs, and what a client without it gets.
-enum Requirement {
+package enum Requirement {
     case nothing
     /// 403 without the right.
     case right(AccessRight)

@@ -18,7 +18,7 @@ extension RequestAudit {
         let audit = RequestAudit(
             log: log,
             method: request.method.name,
-            route: request.endpoint.path,
+            route: loop.path(of: request),
             suffix: request.suffix,
             parameters: request.parameters,
             client: client,
@@ -26,7 +26,7 @@ extension RequestAudit {
         )
         audit.origin = request.relayedClient?.endpoint
         audit.identify(request, on: loop)
-        audit.describeZnode(of: request, on: loop)
+        loop.apiExtension.annotate(audit, request, loop)
         return audit
     }
 
@@ -37,7 +37,7 @@ extension RequestAudit {
         guard loop.settings.tokens.isEnabled else { return }
         if case .refused? = request.verification { isCredentialRefused = true }
         if accessor == nil { accessor = (try? Authorizer.resolve(request, on: loop))?.accessor }
-        guard request.endpoint.path == "/v1/acl/token/" else { return }
+        guard loop.path(of: request) == "/v1/acl/token/" else { return }
         // What is no token's accessor may be a secret.
         let named = ByteString(Array(request.suffix.prefix { $0 != UInt8(ascii: "/") }))
         let isAccessor = try? loop.replica.read { view throws(StateError) in

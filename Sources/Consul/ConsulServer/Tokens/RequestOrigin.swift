@@ -1,5 +1,5 @@
 import ConsulProtocol
-import LogCommands
+package import LogCommands
 
 /// Who is behind a request that an agent passes on.
 extension Request {
@@ -13,5 +13,5 @@ extension Request {
     }
 
     /// The address of the program that made the request, and never an agent's; `none`: not known.
-    var origin: ClientAddress { isFromAgent ? relayedClient ?? .none : client }
+    package var origin: ClientAddress { isFromAgent ? relayedClient ?? .none : client }
 }

@@ -1,6 +1,7 @@
 import Bytes
 import ConsulACL
 import ConsulProtocol
+import ConsulServer
 import JSON
 import LogCommands
 import StateMachine

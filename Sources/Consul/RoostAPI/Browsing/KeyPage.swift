@@ -1,12 +1,13 @@
 import Bytes
 import ConsulACL
 import ConsulProtocol
+import ConsulServer
 import HTTP
 import JSON
 import StateMachine
 
 /// /v1/roost/keys: the keys that begin with a prefix, cut behind the next slash.
-struct KeyPage: Hashable {
+struct KeyPage: PageQuery {
     let prefix: ByteString
     /// `?recurse`: no key is cut.
     private let isFlat: Bool
@@ -19,12 +20,7 @@ struct KeyPage: Hashable {
             isFlat: request.parameters.has("recurse"),
             range: try PageRange(request.parameters)
         )
-        return try QueryRequest.decode(
-            request,
-            on: loop,
-            subject: .keyPage(page),
-            namesConsistency: false
-        )
+        return try QueryRequest.decode(request, on: loop, page: page, prefix: page.prefix)
     }
 
     static func requirement(
@@ -32,18 +28,18 @@ struct KeyPage: Hashable {
         for request: Request,
         on loop: ConsulLoop
     ) -> Requirement {
-        read.query.subject.requiredRight(loop.settings.tokens).map { .right($0) } ?? .rows(of: .key)
+        read.requiredRight(on: loop).map { .right($0) } ?? .rows(of: .key)
     }
 
     /// The index is that of all keys: the prefix's own would take a scan of all below it.
-    func evaluate(for query: StateQuery, in view: borrowing StateView) throws(StateError)
+    func result(readableWith rights: Rights, in view: borrowing StateView) throws(StateError)
         -> QueryResult
     {
         var page = Page(range)
         var last: [UInt8] = []
         var next: [UInt8]?
         let hasHiddenRows = try view.forEachKey(
-            readableWith: query.rights ?? .all,
+            readableWith: rights,
             prefix: prefix.bytes,
             from: prefix.bytes + range.start
         ) { entry throws(StateError) in

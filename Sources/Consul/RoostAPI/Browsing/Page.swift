@@ -1,5 +1,6 @@
 import Bytes
 import ConsulProtocol
+import ConsulServer
 import HTTP
 import JSON
 import Replica

@@ -1,6 +1,7 @@
 import Bytes
 import ConsulACL
 import ConsulProtocol
+import ConsulServer
 import HTTP
 import JSON
 import LogCommands
@@ -15,8 +16,10 @@ struct SessionPages {
     private let id: ByteString?
     /// Of the locks' paths.
     private let prefix: [UInt8]
+    private let settings: ZnodeSettings
 
-    init(_ request: Request, on loop: ConsulLoop) throws(Response) {
+    init(_ request: Request, settings: ZnodeSettings, on loop: ConsulLoop) throws(Response) {
+        self.settings = settings
         let parameters = request.parameters
         consistency = try QueryRequest.decodeOptions(request, on: loop).consistency
         range = try PageRange(parameters)
@@ -43,7 +46,7 @@ struct SessionPages {
     /// /v1/roost/sessions
     func sessions(for request: Request, on loop: ConsulLoop) throws(StateError) -> HandlerAction {
         if isOfZooKeeper {
-            return try request.readZnodes(consistency, on: loop) {
+            return try request.readZnodes(consistency, settings: settings, on: loop) {
                 client,
                 view throws(StateError) in
                 try zooKeeperSessions(for: client, in: view)
@@ -59,7 +62,7 @@ struct SessionPages {
         guard let id else { return .respond(.text(400, "missing ?id=: name the session")) }
         var page = Page(range)
         if let session = zooKeeperID, isOfZooKeeper {
-            return try request.readZnodes(consistency, on: loop) {
+            return try request.readZnodes(consistency, settings: settings, on: loop) {
                 client,
                 view throws(StateError) in
                 let next = try view.scanEphemerals(of: session, from: range.start) {
@@ -85,7 +88,7 @@ struct SessionPages {
     /// /v1/roost/locks
     func locks(for request: Request, on loop: ConsulLoop) throws(StateError) -> HandlerAction {
         if isOfZooKeeper {
-            return try request.readZnodes(consistency, on: loop) {
+            return try request.readZnodes(consistency, settings: settings, on: loop) {
                 client,
                 view throws(StateError) in
                 try ZooKeeperLocks(client: client, prefix: prefix).page(range, in: view)

@@ -1,5 +1,6 @@
 import Bytes
 import ConsulACL
+import ConsulServer
 import StateMachine
 
 /// The keys that a client may find in lists of sessions and locks.

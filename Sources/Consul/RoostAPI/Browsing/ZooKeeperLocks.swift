@@ -1,5 +1,6 @@
 import Bytes
 import ConsulProtocol
+import ConsulServer
 import LogCommands
 import StateMachine
 

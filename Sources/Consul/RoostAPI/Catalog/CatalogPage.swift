@@ -1,10 +1,13 @@
 import Bytes
+import ConsulACL
 import ConsulProtocol
+import ConsulServer
 import HTTP
 import JSON
+import StateMachine
 
 /// The request for a page of the catalog.
-struct CatalogPage: Hashable, Sendable {
+struct CatalogPage: PageQuery {
     enum Rows: Sendable {
         case services, nodes, instances, checks
     }
@@ -42,6 +45,12 @@ struct CatalogPage: Hashable, Sendable {
         limit = try Self.limit(parameters.first("limit"))
         after = try Self.cursor(parameters.first("after"))
         healths = try Self.healths(parameters.all("health"))
+    }
+
+    func result(readableWith rights: Rights, in view: borrowing StateView) throws(StateError)
+        -> QueryResult
+    {
+        try PageEvaluation(self, rights: RowRights(rights)).result(in: view)
     }
 
     func isOf(service name: ByteString) -> Bool { service?.equalsIgnoringCase(name) ?? true }

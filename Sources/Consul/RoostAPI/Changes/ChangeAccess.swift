@@ -2,6 +2,7 @@ import Bytes
 import ChangeRecords
 import ConsulACL
 import ConsulProtocol
+import ConsulServer
 import LogCommands
 import Replica
 import StateMachine
@@ -24,13 +25,18 @@ struct ChangeAccess {
 
     private static let slash = UInt8(ascii: "/")
 
-    init(_ request: Request, _ selection: ChangeSelection, on loop: ConsulLoop) throws(Response) {
+    init(
+        _ request: Request,
+        _ selection: ChangeSelection,
+        settings: ZnodeSettings,
+        on loop: ConsulLoop
+    ) throws(Response) {
         self.selection = selection
         secret = request.authorizer.map { $0.isDefault ? "" : $0.secret }
         if selection.selector.kind == .znode {
             var request = request
             request.authorizer = request.authorizer.map(Self.withoutDefaultPolicy)
-            znodes = try ZnodeClient(request, on: loop)
+            znodes = try ZnodeClient(request, settings: settings, on: loop)
         }
     }
 

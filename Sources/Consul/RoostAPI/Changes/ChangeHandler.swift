@@ -1,6 +1,7 @@
 import Bytes
 import ChangeRecords
 import ConsulProtocol
+import ConsulServer
 import HTTP
 import HistoryStore
 import Replica
@@ -8,8 +9,11 @@ import StateMachine
 
 /// /v1/roost/changes and /v1/roost/history, up to the point where a `ChangeStream` or a
 /// `HistorySearch` takes over.
-enum ChangeHandler {
-    static func follow(
+struct ChangeHandler {
+    let streams: ChangeStreams
+    let settings: ZnodeSettings
+
+    func follow(
         _ wanted: StreamRequest,
         _ request: Request,
         on loop: ConsulLoop
@@ -27,22 +31,22 @@ enum ChangeHandler {
         if start.completeIndex < applied,
             case .tooOld(let oldest) = loop.replica.history.obstacle(after: start.completeIndex)
         {
-            loop.changes.counts.tooOld += 1
+            streams.counts.tooOld += 1
             var response = Response.text(410, StreamEnd.tooOld(oldest: oldest).message)
             response.head.fields = [HeaderField("X-Roost-Oldest-Index", "\(oldest)")]
             return .respond(response)
         }
-        return .stream(ChangeStream(access, after: start, applied: applied, in: loop.changes))
+        return .stream(ChangeStream(access, after: start, applied: applied, in: streams))
     }
 
-    private static func beyond(_ applied: UInt64) -> Response {
+    private func beyond(_ applied: UInt64) -> Response {
         let text =
             "the index is beyond this cluster's newest, \(applied): it is of another cluster, or "
             + "this one was restored from a backup; read the state again, and follow from now"
         return .text(409, text)
     }
 
-    static func search(
+    func search(
         _ wanted: HistoryRequest,
         _ request: Request,
         on loop: ConsulLoop
@@ -52,19 +56,19 @@ enum ChangeHandler {
         do throws(Response) { access = try admit(request, to: wanted.selection, on: loop) } catch {
             return .respond(error)
         }
-        guard loop.changes.searchCount < loop.limits.historySearchesMax else {
+        guard streams.searchCount < loop.limits.historySearchesMax else {
             return .respond(.text(429, "too many requests for history; try again later"))
         }
         let search = try HistorySearch(wanted, access, on: loop)
-        return .respondLater { loop.changes.start(search, for: $0, on: loop) }
+        return .respondLater { streams.start(search, for: $0, on: loop) }
     }
 
-    private static func admit(
+    private func admit(
         _ request: Request,
         to selection: ChangeSelection,
         on loop: ConsulLoop
     ) throws(Response) -> ChangeAccess {
-        var access = try ChangeAccess(request, selection, on: loop)
+        var access = try ChangeAccess(request, selection, settings: settings, on: loop)
         do throws(StreamEnd) { try access.check(on: loop) } catch { throw error.response }
         guard loop.replica.history.isOn else {
             let advice = "set --history-megabytes and --history-seconds above 0"

@@ -1,6 +1,7 @@
 import Bytes
 import ChangeRecords
 import ConsulProtocol
+import ConsulServer
 import GoFormats
 import HTTP
 

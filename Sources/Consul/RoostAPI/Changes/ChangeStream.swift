@@ -1,6 +1,7 @@
 import Bytes
 import ChangeRecords
 import ConsulProtocol
+import ConsulServer
 import HTTP
 import HistoryStore
 import NIOCore
@@ -42,7 +43,12 @@ final class ChangeStream: Hashable, StreamSource {
     var isQueued = false
 
     /// - Parameter applied: the index of the snapshot in which it opens.
-    init(_ access: ChangeAccess, after position: StreamPosition, applied: UInt64, in streams: ChangeStreams) {
+    init(
+        _ access: ChangeAccess,
+        after position: StreamPosition,
+        applied: UInt64,
+        in streams: ChangeStreams
+    ) {
         self.streams = streams
         self.access = access
         cursor = StreamCursor(selector: access.selection.selector, after: position)

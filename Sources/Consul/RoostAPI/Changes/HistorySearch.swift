@@ -1,6 +1,7 @@
 import Bytes
 import ChangeRecords
 import ConsulProtocol
+import ConsulServer
 import HistoryStore
 import JSON
 import LogCommands
@@ -85,7 +86,8 @@ final class HistorySearch {
         itemsLeft == 0 || json.bytes.count >= limits.historyPageBytesMax
     }
 
-    private func read(from slices: inout SliceCache, on loop: ConsulLoop) throws(StreamEnd) -> Next {
+    private func read(from slices: inout SliceCache, on loop: ConsulLoop) throws(StreamEnd) -> Next
+    {
         if let matches = current.take() { return try read(matches, on: loop) }
         guard nextIndex > 0 else { return finish(oldest: 0) }
         switch slices.read(backFrom: nextIndex, in: loop.replica.history) {

@@ -1,6 +1,7 @@
 import Bytes
 import ChangeRecords
 import ConsulProtocol
+import ConsulServer
 
 /// Why a stream or a search of history ends.
 enum StreamEnd: Error {

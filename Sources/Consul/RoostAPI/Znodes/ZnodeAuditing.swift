@@ -1,22 +1,24 @@
 import Bytes
 import ConsulAudit
+import ConsulServer
 import HTTP
 import LogCommands
 import ZnodeAccess
 
 extension RequestAudit {
     /// Adds what ZooKeeper's own requests have in the log: znode, identities and access list.
-    func describeZnode(of request: Request, on loop: ConsulLoop) {
-        let route = request.endpoint.path
+    func describeZnode(of request: Request, settings: ZnodeSettings, on loop: ConsulLoop) {
+        let route = loop.path(of: request)
         guard route.hasPrefix("/v1/roost/") else { return }
-        identities = (try? ZnodeClient.authenticate(request, on: loop))?.names ?? []
+        identities = (try? ZnodeClient.authenticate(request, settings: settings))?.names ?? []
         guard route.hasPrefix("/v1/roost/znode") else { return }
         // A script that appends "?token=" to a query makes it a part of the last value.
         let path = Array(request.parameters.first("path").utf8)
         let mark = Array("?token=".utf8)
         let end = path.indices.first { path[$0...].starts(with: mark) } ?? path.count
         if end > 0 { object = ByteString(Array(path[..<end])) }
-        guard request.method == .post, let acl = (try? ZnodeWrite(request, on: loop))?.acl,
+        guard request.method == .post,
+            let acl = (try? ZnodeWrite(request, settings: settings, on: loop))?.acl,
             acl != [.open]
         else { return }
         details["acl"] = acl.auditedText

@@ -1,8 +1,9 @@
 import Bytes
 import ConsulACL
 import ConsulProtocol
+import ConsulServer
 import LogCommands
-package import NIOCore
+package import Settings
 import StateMachine
 package import ZnodeAccess
 
@@ -14,6 +15,16 @@ package struct ZnodeSettings: Sendable {
     package var writes = WritePolicy()
 
     package init() {}
+
+    package init(
+        _ settings: ResolvedSettings,
+        authentication: CurrentAuthenticationRules,
+        needsCertificate: Bool
+    ) {
+        self.authentication = authentication
+        self.needsCertificate = needsCertificate
+        writes = WritePolicy(settings)
+    }
 }
 
 /// Who a client of HTTP is to the access lists of znodes.
@@ -28,19 +39,19 @@ struct ZnodeClient {
     private static let header = "X-Roost-Znode-Auth"
 
     /// - Throws: the response to a client that ZooKeeper's ports would not serve.
-    init(_ request: Request, on loop: ConsulLoop) throws(Response) {
-        authentication = try Self.authenticate(request, on: loop)
+    init(_ request: Request, settings: ZnodeSettings, on loop: ConsulLoop) throws(Response) {
+        authentication = try Self.authenticate(request, settings: settings)
         // The loopback address of an agent's machine is not this one's.
         let isForeign = request.origin.isLoopback && !request.client.isLoopback
         address = isForeign ? .none : request.origin
         isManagement = request.authorizer?.isManagement ?? false
         if isManagement { return }
-        if loop.settings.znodes.needsCertificate, request.certificate == nil {
+        if settings.needsCertificate, request.certificate == nil {
             throw Self.refusal(needing: ["x509"], on: loop)
         }
         guard authentication.isAdmitted else {
             throw Self.refusal(
-                needing: loop.settings.znodes.authentication.rules.requiredSchemes,
+                needing: settings.authentication.rules.requiredSchemes,
                 on: loop
             )
         }
@@ -100,9 +111,9 @@ struct ZnodeClient {
 
     static func authenticate(
         _ request: Request,
-        on loop: ConsulLoop
+        settings: ZnodeSettings
     ) throws(Response) -> ClientAuthentication {
-        var rules = loop.settings.znodes.authentication.rules
+        var rules = settings.authentication.rules
         rules.certificateSuperUser = nil
         var found = ClientAuthentication(rules: rules, subject: request.certificate?.subject)
         let countMax = IdentityLimits.countMax
@@ -132,21 +143,5 @@ struct ZnodeClient {
                 + "(\(schemes.joined(separator: " or "))); \(limit)"
                 + "send \(ways.joined(separator: ", or "))"
         )
-    }
-}
-
-/// A client's verified certificate. It stays in the pipeline, where HTTP's handlers find it.
-package final class ClientCertificate: ChannelInboundHandler, Sendable {
-    package typealias InboundIn = NIOAny
-
-    /// As access lists name it.
-    let subject: String
-
-    package init(subject: String) { self.subject = subject }
-
-    /// Call it on the channel's event loop, before HTTP's handlers are added.
-    package func add(to channel: any Channel) throws -> any Channel {
-        try channel.pipeline.syncOperations.addHandler(self)
-        return channel
     }
 }

@@ -1,5 +1,6 @@
 import Bytes
 import ConsulProtocol
+import ConsulServer
 import GoFormats
 import HTTP
 import JSON
@@ -9,15 +10,21 @@ import Replica
 import StateMachine
 
 /// /v1/roost/znode and /v1/roost/znodes.
-enum ZnodeHandler {
+struct ZnodeHandler {
+    let settings: ZnodeSettings
+
     enum Input {
         case read(ZnodeRead)
         case write(ZnodeWrite)
     }
 
-    static func decode(_ request: Request, on loop: ConsulLoop) throws(Response) -> Input {
-        if request.method == .get { return .read(try ZnodeRead(request, on: loop)) }
-        return .write(try ZnodeWrite(request, on: loop))
+    func decodeRead(_ request: Request, on loop: ConsulLoop) throws(Response) -> ZnodeRead {
+        try ZnodeRead(request, settings: settings, on: loop)
+    }
+
+    func decode(_ request: Request, on loop: ConsulLoop) throws(Response) -> Input {
+        if request.method == .get { return .read(try decodeRead(request, on: loop)) }
+        return .write(try ZnodeWrite(request, settings: settings, on: loop))
     }
 
     static func handle(
@@ -33,9 +40,9 @@ enum ZnodeHandler {
 
     /// One page of a subtree. It shows what a ZooKeeper client without credentials can see: stat
     /// and children of the znodes that everybody may read, and the name of the others.
-    static func page(_ request: Request, on loop: ConsulLoop) -> Response {
+    func page(_ request: Request, on loop: ConsulLoop) -> Response {
         do throws(Response) {
-            _ = try ZnodeClient(request, on: loop)
+            _ = try ZnodeClient(request, settings: settings, on: loop)
         } catch {
             return error
         }
@@ -46,7 +53,9 @@ enum ZnodeHandler {
             return .text(400, error.text)
         }
         do throws(StateError) {
-            return try loop.replica.read { view throws(StateError) in try respond(page, in: view) }
+            return try loop.replica.read { view throws(StateError) in
+                try Self.respond(page, in: view)
+            }
         } catch {
             loop.logger.error("failed to read the state", metadata: ["error": "\(error)"])
             return .text(500, "failed to read the state: \(error)")

@@ -1,5 +1,6 @@
 import Bytes
 import ConsulProtocol
+import ConsulServer
 import HTTP
 import JSON
 import LogCommands
@@ -13,8 +14,10 @@ struct ZnodeRead {
     /// Of the children's names.
     private let prefix: [UInt8]
     private let range: PageRange
+    private let settings: ZnodeSettings
 
-    init(_ request: Request, on loop: ConsulLoop) throws(Response) {
+    init(_ request: Request, settings: ZnodeSettings, on loop: ConsulLoop) throws(Response) {
+        self.settings = settings
         consistency = try QueryRequest.decodeOptions(request, on: loop).consistency
         path = try ZnodeResponses.path(in: request)
         prefix = Array(request.parameters.first("prefix").utf8)
@@ -22,7 +25,9 @@ struct ZnodeRead {
     }
 
     func znode(for request: Request, on loop: ConsulLoop) throws(StateError) -> HandlerAction {
-        try request.readZnodes(consistency, on: loop) { client, view throws(StateError) in
+        try request.readZnodes(consistency, settings: settings, on: loop) {
+            client,
+            view throws(StateError) in
             guard let znode = try view.znode(path.bytes.rawSpan) else { return failure(.noNode) }
             let entries = try view.aclEntries(znode.acl)
             guard client.allows(.read, by: entries) else { return failure(.noAuth) }
@@ -49,7 +54,9 @@ struct ZnodeRead {
     }
 
     func children(for request: Request, on loop: ConsulLoop) throws(StateError) -> HandlerAction {
-        try request.readZnodes(consistency, on: loop) { client, view throws(StateError) in
+        try request.readZnodes(consistency, settings: settings, on: loop) {
+            client,
+            view throws(StateError) in
             guard let znode = try view.znode(path.bytes.rawSpan) else { return failure(.noNode) }
             guard try client.allows(.read, by: znode.acl, in: view) else { return failure(.noAuth) }
             var page = Page(range)
@@ -80,12 +87,13 @@ extension Request {
     /// As `read`, for a client that ZooKeeper's ports would serve.
     func readZnodes(
         _ consistency: Consistency,
+        settings: ZnodeSettings,
         on loop: ConsulLoop,
         respond: (ZnodeClient, borrowing StateView) throws(StateError) -> Response
     ) throws(StateError) -> HandlerAction {
         let client: ZnodeClient
         do throws(Response) {
-            client = try ZnodeClient(self, on: loop)
+            client = try ZnodeClient(self, settings: settings, on: loop)
         } catch {
             return .respond(error)
         }

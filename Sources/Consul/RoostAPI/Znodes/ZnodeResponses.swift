@@ -1,5 +1,6 @@
 import Bytes
 import ConsulProtocol
+import ConsulServer
 import GoFormats
 import HTTP
 import JSON

@@ -1,6 +1,7 @@
 import Bytes
 import ConsulACL
 import ConsulProtocol
+import ConsulServer
 import GoFormats
 import HTTP
 import JSON
@@ -21,14 +22,14 @@ struct ZnodeWrite {
     private var version: Int32?
     /// `?cas=`.
     private var modifyIndex: UInt64?
-    private let policy: WritePolicy
+    private let settings: ZnodeSettings
     private let level: ClusterLevel
 
     // MARK: Decoding
 
-    init(_ request: Request, on loop: ConsulLoop) throws(Response) {
+    init(_ request: Request, settings: ZnodeSettings, on loop: ConsulLoop) throws(Response) {
         let parameters = request.parameters
-        policy = loop.settings.znodes.writes
+        self.settings = settings
         level = loop.level
         try Self.refuseOtherParameters(of: request)
         isSequential = parameters.has("sequential")
@@ -74,7 +75,7 @@ struct ZnodeWrite {
         }
         let client: ZnodeClient
         do throws(Response) {
-            client = try ZnodeClient(request, on: loop)
+            client = try ZnodeClient(request, settings: settings, on: loop)
         } catch {
             return .respond(error)
         }
@@ -92,13 +93,17 @@ struct ZnodeWrite {
         }
         switch plan {
         case .command(let command):
-            let kind: ResponseKind = createsParents ? .handleAgain(request) : .znode(path: path)
+            let kind = createsParents ? .handleAgain(request) : responseKind
             return .propose([command.encode(header)], kind)
         case .failed(let error): return .respond(ZnodeResponses.failure(error, at: path))
         case .tooLarge(let bytes):
             let bound = loop.limits.znodeRequestBytesMax
             return .respond(OutcomeResponse.respond(Refusal.tooLarge(bytes: bytes, bound: bound)))
         }
+    }
+
+    private var responseKind: ResponseKind {
+        .znode { [path] outcome in ZnodeResponses.respond(outcome, at: path) }
     }
 
     private enum Plan {
@@ -120,7 +125,7 @@ struct ZnodeWrite {
         let bytes = Self.fixedBytes + path.bytes.count + (data?.count ?? 0)
         guard bytes <= limits.znodeRequestBytesMax else { return .tooLarge(bytes: bytes) }
         var version = version ?? -1
-        var conditions = isDelete ? WriteConditions() : policy.conditions(at: level)
+        var conditions = isDelete ? WriteConditions() : settings.writes.conditions(at: level)
         if level >= .four {
             conditions.modifyIndex = modifyIndex
         } else if let modifyIndex {
@@ -161,7 +166,7 @@ struct ZnodeWrite {
         }
         var bytes = overhead + path.bytes.count + (data?.count ?? 0)
         let flags: Int32 = isSequential ? 2 : 0
-        let options = policy.createOptions(flags: flags, at: level)
+        let options = settings.writes.createOptions(flags: flags, at: level)
         var parents: [MultiOperation] = []
         var parent = ZnodeWalk.parent(of: path.bytes)
         while createsParents, bytes <= limits.znodeRequestBytesMax {
@@ -182,7 +187,7 @@ struct ZnodeWrite {
     /// them in the meantime, and it is planned again.
     private func response(to outcome: Outcome, mayRepeat: Bool) -> Response? {
         guard case .znode(let found) = outcome else {
-            return OutcomeResponse.respond(outcome, .znode(path: path))
+            return OutcomeResponse.respond(outcome, responseKind)
         }
         var steps = [found]
         if case .multi(let all) = found { steps = all }

@@ -8,7 +8,7 @@ package import NodeRuntime
 import Platform
 package import ProcessConfiguration
 import Raft
-import Replica
+package import Replica
 import Settings
 import Synchronization
 import TransportSecurity

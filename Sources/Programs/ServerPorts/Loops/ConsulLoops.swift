@@ -2,14 +2,17 @@ package import ConsulServer
 package import Logging
 package import NIOCore
 package import Replica
+package import RoostAPI
 import ServerMetrics
 
 /// The Consul front end of each event loop; created and used on that loop.
 package final class ConsulLoops: Sendable {
     private let loops = LoopTable<ConsulLoop>()
     private let agent = LoopTable<SelfRegistration>()
+    private let roostLoops = LoopTable<RoostLoop>()
+    private let znodes: ZnodeSettings
 
-    package init() {}
+    package init(znodes: ZnodeSettings) { self.znodes = znodes }
 
     package func open(
         _ replica: ReplicaHandle,
@@ -18,15 +21,18 @@ package final class ConsulLoops: Sendable {
         services: ServerServices,
         _ logger: Logger
     ) {
+        let roost = RoostLoop(eventLoop: eventLoop, limits: settings.limits, znodes: znodes)
         let loop = ConsulLoop(
             port: replica,
             eventLoop: eventLoop,
             settings: settings,
             services: services,
+            extendedBy: roost.api,
             logger: logger,
             random: { UInt64.random(in: .min ... .max) }
         )
         loop.start()
+        roostLoops.set(roost, on: eventLoop)
         loops.set(loop, on: eventLoop)
     }
 
@@ -37,6 +43,7 @@ package final class ConsulLoops: Sendable {
         metrics.consulConnections = loop.connectionCount
         metrics.blockedQueries = loop.blockedCount
         metrics.queries = loop.queryCount
+        if let roost = roostLoops.value(on: eventLoop) { metrics.changes = roost.changeCounts }
     }
 
     package func loop(of channel: any Channel) -> ConsulLoop { loops.value(of: channel) }

@@ -1,0 +1,27 @@
+package import ConsulACL
+package import StateMachine
+
+/// A page of keys or of the catalog, which an `APIExtension` evaluates. Blocking, rights and
+/// headers are those of Consul's lists, and equal pages share one evaluation.
+package protocol PageQuery: Hashable, Sendable {
+    /// On any thread.
+    func result(readableWith rights: Rights, in view: borrowing StateView) throws(StateError)
+        -> QueryResult
+}
+
+/// A `PageQuery` as a part of a dictionary's key.
+struct AnyPageQuery: Hashable, Sendable {
+    let page: any PageQuery
+
+    func result(for query: StateQuery, in view: borrowing StateView) throws(StateError)
+        -> QueryResult
+    {
+        try page.result(readableWith: query.rights ?? .all, in: view)
+    }
+
+    static func == (left: Self, right: Self) -> Bool {
+        AnyHashable(left.page) == AnyHashable(right.page)
+    }
+
+    func hash(into hasher: inout Hasher) { page.hash(into: &hasher) }
+}

@@ -1,0 +1,39 @@
+import ConsulAudit
+package import ConsulProtocol
+package import ConsulServer
+package import NIOCore
+
+/// Roost's own API on Consul's HTTP ports: znodes, change streams, history, and lists by pages.
+///
+/// One `RoostLoop` serves an event loop, as an extension of its `ConsulLoop`, which brings the
+/// connections, tokens and blocking queries.
+///
+/// It must never hold its loop for a time that grows with the state, or show a znode to a client
+/// that ZooKeeper's ports would refuse, unless that has a management token.
+///
+/// Map: `RoostRoutes` (one row per endpoint), `Znodes` (reads and writes), `Browsing` (pages of
+/// keys, sessions and locks), `Catalog` (pages of services, nodes and checks), `Changes` (change
+/// streams and history).
+package final class RoostLoop {
+    /// For the `ConsulLoop` of the same event loop.
+    package let api: APIExtension
+    private let streams: ChangeStreams
+
+    /// Call it on the event loop.
+    package init(eventLoop: any EventLoop, limits: ConsulLimits, znodes: ZnodeSettings) {
+        streams = ChangeStreams(limits)
+        let handler = NIOLoopBound(
+            ChangeHandler(streams: streams, settings: znodes),
+            eventLoop: eventLoop
+        )
+        api = APIExtension(
+            routes: RoostRoutes.all(settings: znodes, handler: handler),
+            sweep: streams.sweep,
+            annotate: { audit, request, loop in
+                audit.describeZnode(of: request, settings: znodes, on: loop)
+            }
+        )
+    }
+
+    package var changeCounts: ChangeCounts { streams.counts }
+}
