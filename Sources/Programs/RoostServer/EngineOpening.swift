@@ -45,8 +45,8 @@ extension Engine {
                 logger: logger
             )
         }
-        try configuration.recordZooKeeperZxid(isNew: storage == nil)
         let isNew = storage == nil
+        try configuration.recordZooKeeperZxid(isNew: isNew)
         let opened = try storage ?? Storage.open(directory, logger: logger)
         try opened.check(configuration)
         let parts = try EngineParts(
