@@ -68,12 +68,7 @@ struct FrontEnds {
             on: engine.loops,
             logger: logger
         )
-        let znodes = ZnodeSettings(
-            configuration.settings,
-            authentication: configuration.authentication,
-            needsCertificate: configuration.needsZooKeeperCertificate
-        )
-        let consulLoops = ConsulLoops(znodes: znodes)
+        let consulLoops = ConsulLoops(znodes: znodeSettings(configuration))
         let (consulListener, agents) =
             try await ports.bindConsul(consulLoops, of: engine, logger: logger)
         let dnsLoops = DNSLoops()
@@ -146,6 +141,14 @@ struct FrontEnds {
         settings.usage = { ProcessProbe.usage(dataDirectory: directory) }
         settings.node = { [counters = engine.counters] in NodeReport(counters) }
         return settings
+    }
+
+    private static func znodeSettings(_ configuration: ServerConfiguration) -> ZnodeSettings {
+        ZnodeSettings(
+            configuration.settings,
+            authentication: configuration.authentication,
+            needsCertificate: configuration.needsZooKeeperCertificate
+        )
     }
 
     private static func consulSettings(
