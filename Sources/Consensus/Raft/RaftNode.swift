@@ -14,6 +14,7 @@
 //
 // Map:
 // - RaftNode.swift      the node: its state and its calls
+// - Invariants.swift    what holds between two calls
 // - Values/             input and output types, and the encoding of memberships
 // - Storage/            read access to the stored log
 // - Log/                the log, its newest entries in memory, pending writes

@@ -79,6 +79,7 @@ extension RaftNode {
     }
 
     private mutating func standForElection(isTransfer: Bool) {
+        precondition(role != .leader, "a leader does not campaign")
         adopt(term.next)
         vote = id
         become(.candidate)
@@ -87,6 +88,11 @@ extension RaftNode {
     }
 
     private mutating func requestVotes(term: Term, isPreVote: Bool, isTransfer: Bool) {
+        assert(role == (isPreVote ? .preCandidate : .candidate), "only a candidate asks for votes")
+        assert(
+            term == (isPreVote ? self.term.next : self.term),
+            "votes are for the election's term"
+        )
         let request = Message.VoteRequest(
             isPreVote: isPreVote,
             isTransfer: isTransfer,
@@ -170,7 +176,10 @@ extension RaftNode {
         to node: NodeID,
         term: Term
     ) {
+        precondition(request.end >= log.end, "a vote goes to a log that is up to date")
         if !request.isPreVote {
+            precondition(term == self.term, "a vote is for the current term")
+            precondition(vote == nil || vote == node, "a node votes once in a term")
             if vote != node {
                 vote = node
                 isTermUnwritten = true
@@ -210,6 +219,8 @@ extension RaftNode {
     }
 
     mutating func becomeFollower(term newer: Term, leader newLeader: NodeID?) {
+        precondition(newer >= term, "a node follows in no earlier term")
+        assert(newLeader != id, "a node does not follow itself")
         if newer > term { adopt(newer) }
         become(.follower)
         leader = newLeader
@@ -218,6 +229,7 @@ extension RaftNode {
 
     /// A message from the leader of this term arrived.
     mutating func recordLeaderContact() {
+        assert(role == .follower && leader != nil, "only a follower hears a leader")
         leaderSilence = 0
         electionElapsed = 0
         isRemoved = false
@@ -243,6 +255,9 @@ extension RaftNode {
     /// Becomes leader (thesis §3.4). Committing an empty entry of the new term commits all older
     /// ones.
     private mutating func lead() {
+        precondition(role == .candidate && vote == id, "only a candidate becomes leader")
+        assert(memberships.current.isQuorum { tally[$0] == true }, "a quorum elects the leader")
+        assert(tracker.peers.isEmpty, "no match index outlives its term")
         become(.leader)
         leader = id
         leaderSilence = 0

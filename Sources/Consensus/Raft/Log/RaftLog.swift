@@ -39,6 +39,16 @@ struct RaftLog {
     var lastTerm: Term { tail.lastTerm }
     var end: LogPosition { LogPosition(term: lastTerm, index: last) }
 
+    /// The order of the indexes, as in the diagram.
+    func assertInvariants() {
+        assert(applied <= delivered, "only delivered entries are applied")
+        assert(delivered <= commit, "only committed entries are delivered")
+        assert(commit <= last, "the log has all committed entries")
+        assert(durable <= written, "only written entries are durable")
+        assert(written <= last, "the log has all written entries")
+        assert(tail.first <= written.next, "unwritten entries are in memory")
+    }
+
     // MARK: Reading
 
     /// The term of an entry; nil if it is compacted or after the end.
@@ -67,6 +77,7 @@ struct RaftLog {
         bytesMax: Int
     ) throws(LogStorageError) -> [Entry] {
         if from > through { return [] }
+        assert(through <= last, "the range is within the log")
         if from < tail.first {
             let end = min(through.next, tail.first)
             return try storage.entries(from: from, to: end, bytesMax: bytesMax)
@@ -103,6 +114,7 @@ struct RaftLog {
     /// later acknowledgment would cover the entries that replace them.
     mutating func truncate(from index: LogIndex) throws(LogStorageError) {
         precondition(index > commit, "a committed entry is never removed")
+        precondition(index <= last, "a conflict is within the log")
         if index >= tail.first {
             tail.truncate(from: index)
         } else {
@@ -115,6 +127,7 @@ struct RaftLog {
     /// Restarts the log after a snapshot that is about to be installed. Nothing is durable until
     /// then.
     mutating func restore(to snapshot: SnapshotDescriptor) {
+        precondition(snapshot.index > commit, "a snapshot takes back no commit")
         tail = LogTail(after: snapshot.index, term: snapshot.term)
         commit = snapshot.index
         delivered = snapshot.index
@@ -149,7 +162,11 @@ struct RaftLog {
         try entries(from: delivered.next, through: min(commit, durable), bytesMax: bytesMax)
     }
 
-    mutating func markDelivered(_ index: LogIndex) { delivered = index }
+    mutating func markDelivered(_ index: LogIndex) {
+        assert(index > delivered, "an entry is delivered once")
+        assert(index <= min(commit, durable), "a delivered entry is committed and durable")
+        delivered = index
+    }
 
     mutating func markApplied(_ index: LogIndex) {
         precondition(index <= delivered, "applied an entry that was not delivered")

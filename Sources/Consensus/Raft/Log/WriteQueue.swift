@@ -42,6 +42,7 @@ struct WriteQueue {
         changesTerm: Bool,
         tick: UInt64
     ) -> WriteID {
+        assert((outstanding.last?.id ?? durable) == issued, "a write is outstanding or durable")
         issued = issued.next
         if changesTerm { issuedTerm = issued }
         outstanding.append(
@@ -56,6 +57,7 @@ struct WriteQueue {
     /// Holds a message until a write is durable.
     /// - Returns: the message if it need not wait.
     mutating func hold(_ message: Message, until barrier: WriteID) -> Message? {
+        assert(barrier <= next, "a message waits for the next write at most")
         guard barrier > durable else { return message }
         if let newest = held.last, newest.until == barrier, newest.message.isCovered(by: message) {
             held[held.count - 1].message = message
@@ -67,6 +69,7 @@ struct WriteQueue {
 
     /// The write has no entries, so acknowledgments of entries wait for the next one.
     mutating func postponeMatches(of id: WriteID) {
+        assert(id == issued && id > durable, "the write was just issued")
         for position in held.indices where held[position].until == id {
             guard case .appendResponse = held[position].message.body else { continue }
             held[position].until = id.next
@@ -97,6 +100,7 @@ struct WriteQueue {
             released.installed = write.snapshot ?? released.installed
         }
         outstanding.removeFirst(done.count)
+        assert((outstanding.first?.id ?? next) == durable.next, "writes become durable in order")
         released.messages = held.lazy.filter { $0.until <= id }.map(\.message)
         held.removeAll { $0.until <= id }
         return released

@@ -4,6 +4,7 @@
 extension Membership {
     /// The membership to propose for `changes`; `self` must not be joint.
     func changed(by changes: [MembershipChange]) throws(RaftError) -> Membership {
+        precondition(!isJoint, "a joint membership ends before the next change")
         var voters = incoming
         var learners = self.learners
         for change in changes { try apply(change, &voters, &learners) }
@@ -54,7 +55,8 @@ extension Membership {
     }
 
     func leavingJoint() -> Membership {
-        Membership(voters: incoming, learners: learners + learnersNext)
+        precondition(isJoint, "only a joint membership is left")
+        return Membership(voters: incoming, learners: learners + learnersNext)
     }
 }
 
@@ -83,6 +85,8 @@ extension RaftNode {
     }
 
     mutating func proposeMembership(_ membership: Membership) -> Proposal {
+        precondition(isTermCommitted, "a leader commits in its term before it changes members")
+        precondition(memberships.currentIndex <= log.commit, "one membership change at a time")
         let index = log.last.next
         appendOwn(.configuration, membership.encoded())
         adoptMembership(membership, at: index)
@@ -98,6 +102,7 @@ extension RaftNode {
     }
 
     private mutating func adoptMembership(_ membership: Membership, at index: LogIndex) {
+        assert(index == log.last, "a membership takes effect when it is appended")
         memberships.append(MembershipRecord(index: index, membership: membership))
         guard role == .leader else { return }
         tracker.follow(membership, without: id, last: log.last, tick: now)

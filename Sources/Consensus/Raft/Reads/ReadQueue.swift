@@ -61,6 +61,7 @@ struct ReadQueue {
 
     /// Begins a round; the caller sends its heartbeats.
     mutating func beginRound(tick: UInt64) {
+        assert((rounds.last?.number ?? round) == round, "rounds are confirmed in order")
         round += 1
         rounds.append(Round(number: round, tick: tick, reads: unsent))
         unsent.removeAll()
@@ -69,6 +70,7 @@ struct ReadQueue {
     /// A quorum confirmed a round, and with it all earlier ones.
     /// - Returns: the confirmed reads.
     mutating func confirm(_ number: UInt64, leaseTicks: Int?) -> [Read] {
+        assert(number <= round, "only a round that has begun is confirmed")
         let done = rounds.prefix { $0.number <= number }
         guard let newest = done.last else { return [] }
         if let leaseTicks, !areLeasesDisabled {
@@ -99,7 +101,10 @@ struct ForwardedReads {
 
     var count: Int { reads.count }
 
-    mutating func add(_ id: ReadID, tick: UInt64) { reads.append(Read(id: id, tick: tick)) }
+    mutating func add(_ id: ReadID, tick: UInt64) {
+        assert((reads.last?.tick ?? 0) <= tick, "reads are in the order of their expiry")
+        reads.append(Read(id: id, tick: tick))
+    }
 
     /// - Returns: whether the read was pending.
     mutating func remove(_ id: ReadID) -> Bool {

@@ -4,6 +4,7 @@ extension RaftNode {
     // MARK: On the leader
 
     mutating func acceptRead(_ id: ReadID, from node: NodeID) {
+        assert(role == .leader, "only a leader accepts reads")
         let read = ReadQueue.Read(id: id, from: node, index: log.commit)
         if !isTermCommitted {
             reads.waitForTerm(read)
@@ -31,6 +32,9 @@ extension RaftNode {
     }
 
     private mutating func serve(_ read: ReadQueue.Read) {
+        assert(role == .leader, "only a leader confirms reads")
+        assert(read.index >= termStart, "a read sees the commits of earlier terms")
+        assert(read.index <= log.commit, "a read waits for committed entries only")
         if read.from == id {
             readStates.append(ReadState(id: read.id, index: read.index))
         } else {

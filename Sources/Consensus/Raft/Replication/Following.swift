@@ -22,6 +22,7 @@ extension RaftNode {
     }
 
     private mutating func dispatch(_ message: Message) throws(LogStorageError) {
+        precondition(message.term == term, "only messages of this term reach the log")
         switch message.body {
         case .append(let append): try receiveAppend(append, from: message.from)
         case .appendResponse(let response):
@@ -65,6 +66,7 @@ extension RaftNode {
     }
 
     private mutating func receiveHeartbeat(_ heartbeat: Message.Heartbeat, from node: NodeID) {
+        assert(leader == node, "the commit index comes from the leader")
         // A log that ends in this term is a prefix of the leader's. Any other may come from an
         // older disk, with other entries than those that were acknowledged.
         if log.lastTerm == term { _ = log.commit(to: heartbeat.commit) }
@@ -80,6 +82,7 @@ extension RaftNode {
         _ append: Message.Append,
         from node: NodeID
     ) throws(LogStorageError) {
+        precondition(role == .follower && leader == node, "only its leader changes a node's log")
         leaderCommit = append.commit
         if append.previousIndex < log.commit {
             return send(to: node, .appendResponse(.accepted(match: log.commit)))
@@ -89,6 +92,7 @@ extension RaftNode {
         }
         try merge(append.entries)
         let match = append.previousIndex.advanced(by: append.entries.count)
+        precondition(match <= log.last, "a follower has what it acknowledges")
         let isNew = log.commit(to: min(append.commit, match))
         // An empty append that only raises the commit index needs no response. When the leader asks
         // because a message may be lost, its second request gets one: the commit index is known by
@@ -135,6 +139,7 @@ extension RaftNode {
         try log.truncate(from: index)
         writes.truncate(from: index)
         _ = memberships.truncate(from: index)
+        assert(memberships.currentIndex < index, "a membership goes with its entry")
     }
 
     // MARK: Snapshots
@@ -143,6 +148,7 @@ extension RaftNode {
         _ snapshot: SnapshotDescriptor,
         from node: NodeID
     ) throws(LogStorageError) {
+        precondition(role == .follower && leader == node, "only its leader replaces a node's log")
         if snapshot.index > log.commit {
             if try log.term(at: snapshot.index) == snapshot.term {
                 _ = log.commit(to: snapshot.index)
@@ -150,6 +156,7 @@ extension RaftNode {
                 install(snapshot)
             }
         }
+        assert(log.commit >= snapshot.index, "a snapshot's entries are committed")
         send(to: node, .appendResponse(.accepted(match: log.commit)))
     }
 

@@ -19,6 +19,7 @@ extension RaftNode {
     }
 
     mutating func appendOwn(_ kind: Entry.Kind, _ payload: [UInt8]) {
+        precondition(role == .leader, "only a leader creates entries")
         let entry = Entry(index: log.last.next, term: term, kind: kind, payload: payload)
         uncommittedBytes += entry.weightBytes
         log.append(entry)
@@ -47,10 +48,12 @@ extension RaftNode {
         at position: Int,
         bytesMax: Int? = nil
     ) throws(LogStorageError) {
+        assert(role == .leader, "only a leader sends entries")
         let next = tracker[position].next
         guard let previousTerm = try log.term(at: next.previous),
             let entries = try entriesToSend(from: next, bytesMax: bytesMax ?? limits.appendBytesMax)
         else { return try sendSnapshot(at: position) }
+        assert((entries.first?.index ?? next) == next, "the entries follow the previous index")
         let append = Message.Append(
             previousIndex: next.previous,
             previousTerm: previousTerm,
@@ -91,6 +94,7 @@ extension RaftNode {
     }
 
     mutating func sendHeartbeats(beginningRound: Bool) {
+        assert(role == .leader, "only a leader sends heartbeats")
         heartbeatElapsed = 0
         if beginningRound { reads.beginRound(tick: now) }
         for peer in tracker.peers {
@@ -162,6 +166,7 @@ extension RaftNode {
             if node == id { return log.durable.rawValue }
             return tracker.progress(of: node)?.match.rawValue ?? 0
         }
+        assert(reached <= log.last.rawValue, "no quorum has more than the leader")
         guard reached >= termStart.rawValue, log.commit(to: LogIndex(reached)) else { return }
         reads.termCommitted(at: log.commit)
         leaveJointIfDue()

@@ -16,6 +16,10 @@ struct Inflights {
     }
 
     mutating func add(last: LogIndex, bytes: Int) {
+        assert(
+            count == 0 || ring[(head + count - 1) % ring.count].last < last,
+            "messages are sent in the log's order"
+        )
         if count == ring.count { grow() }
         ring[(head + count) % ring.count] = Slot(last: last, bytes: bytes)
         count += 1
@@ -29,6 +33,7 @@ struct Inflights {
             head = (head + 1) % ring.count
             count -= 1
         }
+        assert(count > 0 || bytes == 0, "an empty window has no bytes")
     }
 
     mutating func removeAll() {

@@ -68,6 +68,8 @@ struct Progress {
     }
 
     mutating func sent(_ append: Message.Append, bytes: Int) {
+        assert(mayProbe() || state == .replicate, "a paused follower gets no entries")
+        assert(append.previousIndex.next == next, "an append begins at the next entry")
         sentCommit = max(
             sentCommit,
             min(append.commit, append.previousIndex.advanced(by: append.entries.count))
@@ -82,6 +84,8 @@ struct Progress {
     }
 
     mutating func beginSnapshot(_ index: LogIndex) {
+        assert(mayProbe() || state == .replicate, "a follower gets one snapshot at a time")
+        assert(index >= match, "a snapshot is not behind the follower")
         inflights.removeAll()
         state = .snapshot(index)
     }
@@ -121,6 +125,7 @@ struct Progress {
     /// The follower has lost entries: none of its acknowledgments counts any more.
     /// - Parameter resume: the logs may match up to here.
     mutating func forget(resume: LogIndex) {
+        assert(resume < match, "the follower has lost an acknowledged entry")
         forgotten = acknowledged
         match = .zero
         sentCommit = .zero
@@ -162,6 +167,7 @@ struct Progress {
     }
 
     private mutating func becomeProbe(after index: LogIndex) {
+        assert(index >= match, "a probe is not below the match")
         inflights.removeAll()
         next = index.next
         state = .probe(isPaused: false)

@@ -107,6 +107,7 @@ package final class WriteAheadLog {
         var rest = write.entries[...]
         while let end = Self.end(of: rest, bytesMax: settings.frameBytes), end < rest.endIndex {
             part.entries = Array(rest[..<end])
+            assert(!part.entries.isEmpty, "each part of a split write has an entry")
             let last = rest[end].index.previous
             part.hardState.commit = min(write.hardState.commit, last)
             let known = write.memberships?.filter { $0.index <= last } ?? []
@@ -121,6 +122,11 @@ package final class WriteAheadLog {
             part.snapshot = nil
         }
         try append(part)
+        assert(hardState == write.hardState, "the last part has the whole hard state")
+        assert(
+            write.entries.isEmpty || segments.commit.lastIndex == write.entries.last?.index,
+            "the log ends with the write"
+        )
     }
 
     /// The end of the first entries that have at most `bytesMax` bytes, but at least one.
@@ -173,6 +179,7 @@ package final class WriteAheadLog {
             commit.firstIndex = target.next
         }
         try append(commit, write.entries[...], write.memberships)
+        assert(!hasGarbage, "a write drops all compacted entries")
     }
 
     private func append(
@@ -188,6 +195,8 @@ package final class WriteAheadLog {
         }
         try requireBlocks(byteCount: frame.byteCount, in: segments.newest.slot)
         segments.requireNext(frame)
+        assert(slots.isUsed(key: segments.newest.slot.key), "no frame goes to a free slot")
+        precondition(writer.bytes.count == frame.byteCount, "the checked frame is the one written")
         try writeFrame(at: segments.newest.slot.place + frame.offset)
         slots.release(segments.append(frame))
         updateSizes()
@@ -212,6 +221,7 @@ package final class WriteAheadLog {
     /// - Throws: `fsyncFailed`, also for lack of space: a flush reports that after the bytes have
     ///   landed (fsync(2)). The disk's content is unknown, and the process must exit.
     private func writeDurably(_ bytes: RawSpan, at place: Int) throws(StoreError) {
+        precondition(failure == nil, "nothing is written after a failed flush")
         do throws(StoreError) { try disk.write(bytes, at: place) } catch {
             let failed = StoreError.flushFailed(path: directory, error) { () throws(StoreError) in
                 try disk.mark(.unsynced, lastWrite: segments.commit.transaction)
@@ -258,6 +268,11 @@ package final class WriteAheadLog {
             previous: before.chain
         )
         let slot = try slots.take(frame.byteCount + byteCount)
+        assert(slot.byteCount >= frame.byteCount + byteCount, "the slot holds both frames")
+        assert(
+            segments.all.allSatisfy { $0.slot.key != slot.key },
+            "a new segment overwrites none that recovery needs"
+        )
         do throws(StoreError) {
             try requireBlocks(byteCount: frame.byteCount + byteCount, in: slot)
         } catch {
@@ -292,6 +307,7 @@ package final class WriteAheadLog {
             records.set(old.key, nil)
         }
         try store(records)
+        assert(manifests.count <= count, "older snapshots leave the record")
     }
 
     /// Records a durable, verified snapshot, and drops all other records, which belong to a corrupt
@@ -301,6 +317,10 @@ package final class WriteAheadLog {
         for old in records.tagged(StoreKey.manifestTag) { records.set(old.key, nil) }
         try records.seal(manifest.body, under: manifest.key)
         try store(records)
+        assert(
+            manifests.allSatisfy { $0.index == manifest.index },
+            "no other snapshot is on record"
+        )
     }
 
     private func store(_ changed: StateRecords) throws(StoreError) {
@@ -368,6 +388,7 @@ package final class WriteAheadLog {
         from: LogIndex,
         _ body: (LogIndex, Term, Entry.Kind, RawSpan) -> Bool
     ) throws(LogStorageError) {
+        assert(from >= segments.commit.firstIndex, "compacted entries are not read")
         var next = from
         do throws(StoreError) {
             do throws(StoreError) {
@@ -426,6 +447,9 @@ extension WriteAheadLog: LogStorage {
             )
             return index.next < to && bytes < bytesMax
         }
+        assert(found.first?.index == from, "a read begins with the entry asked for")
+        assert(found.last?.index.next == from.advanced(by: found.count), "a read has no gaps")
+        assert(found.count <= to.count(after: from), "a read ends within its range")
         return found
     }
 

@@ -85,6 +85,7 @@ struct SegmentList {
             frame.first == commit.lastIndex.next && frame.commit.firstIndex == commit.firstIndex
         let freed = follow(frame)
         if !isPlain { Self.require(flaw) }
+        assert(!freed.contains(newest.slot), "the newest segment keeps its slot")
         return freed
     }
 
@@ -94,6 +95,9 @@ struct SegmentList {
 
     /// Begins the next segment with its first frame.
     mutating func begin(_ segment: Segment, with frame: LogFrame) {
+        precondition(frame.opening != nil, "a segment's first frame names the older segments")
+        precondition(frame.memberships != nil, "a segment's first frame has the memberships")
+        precondition(frame.count == 0, "a segment's first frame has no entries")
         all.append(segment)
         requireNext(frame)
         add(frame)
@@ -170,6 +174,7 @@ struct SegmentList {
             guard let part = all[place].part(from: next) else {
                 throw .damaged(path: file.path, [Damage(.gap, index: next, "entry is missing")])
             }
+            assert(part.last >= next, "the part holds the entry")
             let first = next
             var goesOn = true
             var walk = try file.frames(all[place], part.offsets)
