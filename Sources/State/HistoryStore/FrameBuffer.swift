@@ -10,6 +10,7 @@ struct FrameBuffer {
     init(salt: UInt64) { self.salt = salt }
 
     mutating func fill(with slice: HistorySlice, time: Int64) throws(RecordError) {
+        assert(!slice.range.isEmpty, "a frame covers an index")
         output.bytes.removeAll(keepingCapacity: output.count <= HistoryLimits.bufferBytesMax)
         frames.removeAll(keepingCapacity: true)
         let records = slice.records.rawSpan
@@ -33,6 +34,7 @@ struct FrameBuffer {
     }
 
     private mutating func add(_ body: RawSpan, _ range: IndexRange, time: Int64) {
+        assert((frames.last?.range.through ?? range.after) == range.after, "frames have no gaps")
         let frame = HistoryFrame(
             writing: body,
             kind: .records,

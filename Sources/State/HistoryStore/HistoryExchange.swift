@@ -71,6 +71,7 @@ package struct HistoryExchange {
         while slice.through < range.through, readBytes < HistoryLimits.responseBytes {
             let block = segment.block(holding: slice.through + 1)
             guard let part = history.directory.read(block, within: range) else { return nil }
+            assert(part.after == slice.through, "a response has no gaps")
             slice.records += part.records
             slice.through = part.through
             readBytes += block.place.count

@@ -20,6 +20,7 @@ package struct HistorySlice: Hashable, Sendable {
     /// The part in a range that overlaps this one.
     func part(within wanted: IndexRange) throws(RecordError) -> HistorySlice {
         let common = range.clamped(to: wanted)
+        assert(!common.isEmpty, "the ranges overlap")
         if common == range { return self }
         var start = 0
         var end = 0

@@ -100,6 +100,7 @@ package final class HistoryUpkeep: Sendable {
     private func trim(now: Int64, _ memory: inout Memory) {
         let retention = directory.retention
         directory.update { table in
+            table.assertInvariants()
             table.now = now
             if !table.isInBatch { table.closeCurrentIfDue(retention) }
             if table.hole == nil || table.hole?.through == table.abandoned { table.filling = nil }

@@ -104,6 +104,7 @@ final class SegmentDirectory: Sendable {
                 records.append(bytes.extracting(frame.body))
             }
         }
+        assert(covered.after <= range.after, "no wanted record is left out")
         return HistorySlice(after: covered.after, through: covered.through, records: records.bytes)
     }
 }

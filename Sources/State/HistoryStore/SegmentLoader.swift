@@ -28,6 +28,7 @@ struct SegmentLoader {
                 directory.delete(segment.file.path)
                 continue
             }
+            assert(segment.range.through <= applied, "loaded history is not ahead of the state")
             through = segment.range.through
             directory.update { table in
                 table.insert(segment)

@@ -62,6 +62,25 @@ struct SegmentTable: Sendable {
         if notices.count < HistoryLimits.noticesMax { notices.append(notice) }
     }
 
+    /// Visits all segments.
+    func assertInvariants() {
+        assert(
+            zip(segments, segments.dropFirst()).allSatisfy { $0.range.through <= $1.range.after },
+            "segments ascend, and do not overlap"
+        )
+        assert(segments.allSatisfy { !$0.range.isEmpty }, "a segment has a frame")
+        assert(
+            segments.allSatisfy { $0.syncedBytes <= $0.fileBytes },
+            "only written bytes are synced"
+        )
+        assert((segments.last?.range.through ?? 0) <= last, "records are of applied entries")
+        assert(byteCount == segments.reduce(0) { $0 + $1.fileBytes }, "the size is the segments'")
+        assert(current == nil || place(of: current) != nil, "the writer's segment is not dropped")
+        assert(current == nil || current !== filling, "fetched records have their own segment")
+        assert(place(of: spare) == nil, "the spare file is empty")
+        assert(!isDistrusted || segments.isEmpty, "a corrupt state's records are not served")
+    }
+
     // MARK: Reading
 
     /// The lowest index after which all records are here.
@@ -103,6 +122,10 @@ struct SegmentTable: Sendable {
 
     mutating func insert(_ segment: Segment) {
         let place = segments.partitionPoint { $0.range.after > segment.range.after }
+        assert(
+            place == 0 || segments[place - 1].range.through <= segment.range.after,
+            "a segment begins after the one before it"
+        )
         segments.insert(segment, at: place)
         byteCount += segment.fileBytes
     }
@@ -118,7 +141,10 @@ struct SegmentTable: Sendable {
     /// Makes frames readable that were written to a file at `offset`.
     mutating func publish(_ frames: [HistoryFrame], in file: SegmentFile, at offset: Int) {
         if offset == 0, let first = frames.first { insert(Segment(file, first: first)) }
-        change(file) { for frame in frames { $0.add(frame) } }
+        change(file) { segment in
+            assert(segment.byteCount == offset, "frames are written at the segment's end")
+            for frame in frames { segment.add(frame) }
+        }
         if isDistrusted { distrust() }
     }
 

@@ -87,17 +87,23 @@ struct ApplyTransaction: ~Copyable {
         entry.payloadBytes = committed.payload.count
         effect = 0
         let level = summary.level
+        let (indexOffset, changeCount) = (summary.restores.indexOffset, changes.count)
         var outcome = Outcome.none
         if !committed.payload.isEmpty {
             outcome = try dispatch(committed.payload.rawSpan)
             try endRecord()
         }
+        assert(undo == nil, "an entry keeps its operations or rolls them back")
+        assert(!outcome.isRefusal || changes.count == changeCount, "a refusal wakes no watch")
+        assert(summary.level >= level, "the level never falls")
+        assert(summary.restores.indexOffset >= indexOffset, "clients' indexes never go back")
         if Scrubber.isDue(at: committed.index) {
             try sweepAccessLists()
             try scrub()
         }
         summary.appliedIndex = committed.index
         summary.appliedTerm = committed.term
+        assert(summary.clientIndex == entry.index, "rows have the index that clients see")
         digest(committed)
         if summary.level != level { beginDigest() }
         return outcome
@@ -151,6 +157,7 @@ struct ApplyTransaction: ~Copyable {
     }
 
     mutating func deleteAll(in table: Table) throws(StateError) {
+        assert(undo == nil, "emptying a table cannot be rolled back")
         do throws(LMDBError) { try transaction.removeAll(in: table) } catch {
             throw .storage(error)
         }
@@ -227,10 +234,21 @@ struct ApplyTransaction: ~Copyable {
     }
 
     mutating func keepOperations() {
+        assert(undo != nil, "operations end once")
         undo = nil
     }
 
     mutating func rollBack(to savepoint: Savepoint) throws(StateError) {
+        assert(undo != nil, "operations end once")
+        assert(
+            savepoint.summary.appliedIndex == summary.appliedIndex,
+            "a rollback stays in its entry"
+        )
+        assert(savepoint.summary.level == summary.level, "no operation changes the level")
+        assert(
+            savepoint.summary.zooKeeperSessionCount == summary.zooKeeperSessionCount,
+            "the cache of sessions needs no rollback"
+        )
         let steps = undo ?? []
         undo = nil
         for step in steps.reversed() {
@@ -264,4 +282,16 @@ struct EntryContext {
     var hasCheckedDelays = false
 
     var timeMilliseconds: Int64 { header.timeMilliseconds }
+}
+
+extension Outcome {
+    /// Whether a rule for znodes, keys or expiries has turned the command down.
+    fileprivate var isRefusal: Bool {
+        switch self {
+        case .znode(.failed), .znode(.sessionRefused), .znode(.expiryOutdated),
+            .consul(.key(false)), .consul(.expiryOutdated):
+            true
+        default: false
+        }
+    }
 }

@@ -64,6 +64,10 @@ public final class Machine {
         _ entries: [CommittedEntry],
         _ willCommit: (AppliedBatch) -> Void
     ) throws(StateError) -> AppliedBatch {
+        assert(
+            caches.sessions.count == ApplyCaches.slotCount,
+            "the last batch gave the caches back"
+        )
         var batch = try begin(ensureRoom)
         // Leaves one reference to the caches, so that the batch changes them without copying.
         caches = .none
@@ -105,6 +109,16 @@ public final class Machine {
         )
         let end = try batch.finish { willCommit(result) }
         (summary, caches) = end
+        assert(summary.level <= levelMax, "this version can apply the state's level")
+        assert(
+            entries.isEmpty || summary.appliedIndex == entries.last?.index,
+            "a batch is applied whole"
+        )
+        assert(entries.isEmpty || result.marks.last == summary.mark, "a batch ends with a digest")
+        assert(
+            (result.entries.last?.changes.upperBound ?? 0) == result.changes.count,
+            "each change belongs to an entry"
+        )
         return result
     }
 
@@ -199,6 +213,7 @@ struct ApplyCaches {
     }
 
     func connection(of id: SessionID) -> UInt64? {
+        assert(id != .none, "an empty slot is no session")
         let slot = sessions[Self.slot(of: id)]
         return slot.id == id ? slot.connection : nil
     }

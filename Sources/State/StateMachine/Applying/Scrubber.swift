@@ -28,6 +28,7 @@ enum Scrubber {
 extension ApplyTransaction {
     /// Rereads the next records and stores the new position.
     mutating func scrub() throws(StateError) {
+        assert(Scrubber.isDue(at: summary.appliedIndex + 1), "all nodes scrub at the same entries")
         var walk = ScrubberWalk(digest: summary.counted)
         try walk.restore(from: view, tables)
         let all = tables.all

@@ -30,6 +30,7 @@ extension ApplyTransaction {
     }
 
     private mutating func writeCheck(_ check: CheckDefinition) throws(StateError) {
+        assert(!check.status.text.bytes.isEmpty, "a stored check has a status")
         let old = try view.check(node: check.node, id: check.id)
         var record = CheckRecord(
             definition: check,

@@ -146,6 +146,7 @@ extension ApplyTransaction {
         _ span: RawSpan,
         equalTo value: RawSpan
     ) throws(StateError) -> Bool {
+        assert(row.valueBytes == value.byteCount, "only values of one length are compared")
         var offset = 0
         var isSame = true
         try view.forEachPiece(of: row.blob, in: span, from: row.keyBytes) {
@@ -167,6 +168,15 @@ extension ApplyTransaction {
         holder: ByteString,
         lockIndex: UInt64
     ) throws(StateError) {
+        assert(
+            holder.bytes.isEmpty || (old?.holder ?? "").bytes.isEmpty || old?.holder == holder,
+            "a lock is released before another session takes it"
+        )
+        assert(
+            holder.bytes.isEmpty || old?.holder == holder
+                || lockIndex == (old?.row.lockIndex ?? 0) &+ 1,
+            "a new holder gets the next lock index"
+        )
         if let old, old.hasSameValue, old.row.flags == flags, old.holder == holder,
             old.row.lockIndex == lockIndex
         {
@@ -198,6 +208,7 @@ extension ApplyTransaction {
                 keyBytes: stored.byteCount + holder.bytes.count + optional.count
             )
         )
+        assert(row.valueBytes == value.byteCount, "the row has the whole value")
         var writer = takeWriter()
         row.encodeFields(holder: holder.bytes.rawSpan, optional, into: &writer)
         if case .inline = row.blob {

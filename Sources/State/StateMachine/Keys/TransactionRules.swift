@@ -58,6 +58,10 @@ extension ApplyTransaction {
         for (position, operation) in command.operations.enumerated() {
             outcome.add(try run(operation, &room), position)
         }
+        assert(
+            !entry.hasCheckedDelays || !outcome.failures.contains { $0.error.isLockDelay },
+            "a transaction does not delay its own locks"
+        )
         if outcome.failures.isEmpty { keepOperations() } else { try rollBack(to: savepoint) }
         outcome.end(room)
         return .transaction(outcome)
@@ -68,6 +72,7 @@ extension ApplyTransaction {
     private func delayedLocks(
         _ command: Transaction
     ) throws(StateError) -> [TransactionFailure] {
+        assert(!entry.hasCheckedDelays, "the lock-delays still count")
         var failures: [TransactionFailure] = []
         for (position, operation) in command.operations.enumerated() {
             guard case .key(let operation) = operation, operation.verb == .lock else { continue }

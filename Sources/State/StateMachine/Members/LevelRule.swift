@@ -13,6 +13,7 @@ extension ApplyTransaction {
 
     /// Adds to the state what the new level needs. A lower level changes nothing.
     mutating func raiseLevel(to level: ClusterLevel) throws(StateError) {
+        assert(level <= levelMax, "this version can apply the level")
         if summary.level < .three, level >= .three { try buildCatalogIndexes() }
         if summary.level < .four, level >= .four { try countQuotas() }
         summary.level = max(summary.level, level)

@@ -6,6 +6,7 @@ internal import LogCommands
 /// The last step of a restore, which puts the staged rows in the place of the live ones.
 extension ApplyTransaction {
     mutating func replaceRows(by staging: Staging) throws(StateError) {
+        assert(staging.snapshot.level == summary.level, "the rows are of the state's level")
         try reserve(bytes: RestoreLimits.finishCopies * Int(staging.byteCount))
         let scope = staging.scope
         let living = scope.hasConsulData ? try view.livingNodes() : []
@@ -13,6 +14,10 @@ extension ApplyTransaction {
         let (recording, changeCount) = (recorder, changes.count)
         recorder = nil
         markRestore(staging)
+        assert(
+            entry.index > staging.snapshot.clientIndex,
+            "later rows are newer than restored ones"
+        )
         try deleteLiveRows(in: scope)
         for number in 0..<staging.pieceCount {
             try insert(try stagedPiece(number), in: scope)

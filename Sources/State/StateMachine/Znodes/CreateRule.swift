@@ -133,6 +133,7 @@ extension ApplyTransaction {
             blob: .inline(start: 0, byteCount: 0)
         )
         try write(&record, path: path, data: value, key: key)
+        assert(record.dataBytes == value.byteCount, "the record has the whole data")
         if owner != 0 { try recordOwned(record, path: path) }
         summary.znodeCount &+= 1
         summary.znodeBytes &+= UInt64(path.byteCount + value.byteCount)
@@ -141,6 +142,7 @@ extension ApplyTransaction {
     }
 
     private mutating func count(child parent: ZnodeRecord, key: RawSpan) throws(StateError) {
+        assert(!parent.isEphemeral, "an ephemeral znode has no children")
         var parent = parent
         parent.childCount &+= 1
         parent.cversion &+= 1

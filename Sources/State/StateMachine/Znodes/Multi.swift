@@ -19,6 +19,7 @@ extension ApplyTransaction {
             failed = outcome.error != nil
         }
         guard failed else {
+            assert(outcomes.count == count, "a multi that succeeds runs all operations")
             keepOperations()
             return .multi(outcomes)
         }
@@ -31,6 +32,10 @@ extension ApplyTransaction {
 
     /// Code 0 before the operation that failed, its own error, and -2 after it.
     private static func failure(_ outcomes: [ZnodeOutcome], count: Int) -> [ZnodeOutcome] {
+        assert(
+            outcomes.firstIndex { $0.error != nil } == outcomes.count - 1,
+            "a multi stops at its first error"
+        )
         let before = Array(repeating: ZnodeOutcome.checked, count: outcomes.count - 1)
         let after = Array(
             repeating: ZnodeOutcome.failed(.runtimeInconsistency),

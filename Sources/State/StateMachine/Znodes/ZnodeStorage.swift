@@ -140,6 +140,7 @@ extension ApplyTransaction {
     }
 
     private mutating func list(_ acl: ACLID) throws(StateError) -> [ACLEntry] {
+        assert(acl != .open, "the open list is not stored")
         if let known = caches.lists[acl.value] { return known }
         let entries = try view.aclEntries(acl)
         if caches.lists.count >= Self.cachedListsMax { caches.lists.removeAll() }
