@@ -182,6 +182,7 @@ package struct Autopilot: Sendable {
     }
 
     private func releaseStep(in view: View) -> Step? {
+        assert(view.isSettled, "members are released one change at a time")
         let (membership, rules) = (view.status.membership, view.rules)
         for node in membership.learners + membership.incoming where view.isDead(node) {
             let isVoter = membership.isVoter(node)
@@ -211,6 +212,7 @@ package struct Autopilot: Sendable {
     }
 
     private func forgetStep(in view: View) -> Step? {
+        assert(view.isSettled, "only a committed release is made final")
         let hidden = view.released.filter { node in
             view.entry(of: node).map { !$0.isListed || $0.member?.isAway == true } ?? false
         }

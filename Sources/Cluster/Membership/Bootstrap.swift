@@ -236,6 +236,10 @@ package struct Bootstrap: Sendable {
         if stored != durable { actions.insert(.store(stored), at: 0) }
         durable = stored
         guard !isFinished else { return actions }
+        assert(
+            proposal == nil || stored.founding == nil,
+            "a node that has promised proposes nothing"
+        )
         if told != stored.founding ?? proposal { survey.hurry() }
         let introduction = self.introduction
         for address in survey.takeDue(now: now) {
@@ -291,9 +295,12 @@ package struct Bootstrap: Sendable {
     }
 
     private mutating func join(_ members: [String], now: Int64) -> Action? {
+        precondition(stored.founding == nil, "a node that has promised joins no other cluster")
+        assert(proposal == nil, "a node withdraws its proposal before it joins")
         guard joining.asked == nil, now >= joining.due else {
             return joining.failure.map { .wait($0 + advice) }
         }
+        assert(!members.isEmpty, "there is a member to ask")
         joining.attempts += 1
         let address = joining.leader.take() ?? members[joining.attempts % members.count]
         joining.asked = address

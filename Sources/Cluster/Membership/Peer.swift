@@ -49,6 +49,8 @@ struct Peer: Sendable {
             }
         }
         candidates.insert(address, at: isMissing ? 0 : candidates.count)
+        assert(candidates.count <= MembershipLimits.addressesPerMemberMax, "hints keep their limit")
+        assert(Set(candidates).count == candidates.count, "an address is tried once a round")
         return isMissing
     }
 
@@ -65,5 +67,6 @@ struct Peer: Sendable {
         for other in [recordedAddress, listedAddress] {
             if let other { hint(other, isCertain: false) }
         }
+        assert(nextAddress == address, "no hint displaces the address that works")
     }
 }

@@ -151,6 +151,9 @@ package struct Roster: Sendable {
             peers[node]?.recordedAddress = entry.address
             hint(entry.address, of: node, isCertain: false)
         }
+        assert(peers[own.node] == nil, "a node is not its own peer")
+        assert(peers.allSatisfy { $0.key == $0.value.entry.node }, "a member keeps its number")
+        assert(removed.isDisjoint(with: peers.keys), "a removed member does not return")
         emit(.membersChanged)
     }
 

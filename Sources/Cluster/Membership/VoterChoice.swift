@@ -38,6 +38,7 @@ struct VoterChoice {
             }
         }
         guard missing.isEmpty else { return .wait("missing \(missing.joined(separator: ","))") }
+        assert(voters.count == settings.listed.count, "every listed server votes")
         let isFirst = voters.allSatisfy { own.server.name <= $0.server.name }
         return isFirst ? .propose(voters) : .follow
     }
@@ -62,6 +63,7 @@ struct VoterChoice {
         }
         guard proposer.server.name == own.server.name else { return .follow }
         let voters = (expecting + servers.filter { $0.expected == 0 }).prefix(proposer.expected)
+        assert(voters.first?.server.name == own.server.name, "the proposer is a voter")
         return .propose(voters.sorted { $0.server.name < $1.server.name })
     }
 

@@ -155,6 +155,7 @@ package final class Applier {
                 hasResponse: hasResponse
             )
         }
+        assert(origins.isEmpty, "origins ascend, and each names an entry")
         beginRecording()
         defer { if history.isOn { historyWriter.end() } }
         var announced: UInt64 = 0
@@ -175,6 +176,9 @@ package final class Applier {
             }
             throw .state(error)
         }
+        assert(announced == result.transactionID, "a batch is announced before its commit")
+        assert(result.transactionID > lastTransaction, "transactions ascend")
+        assert(result.entries.count == batch.entries.count, "each entry has an outcome")
         lastTransaction = result.transactionID
         if let last = batch.entries.last { applied = last.index }
         completeBarriers()
@@ -233,6 +237,10 @@ package final class Applier {
         _ result: AppliedBatch,
         startsLeases: Bool
     ) throws(ReplicaError) -> ApplyReport {
+        assert(
+            result.marks.allSatisfy { $0.index <= applied.rawValue },
+            "digests are of applied entries"
+        )
         var report = ApplyReport(applied: applied)
         report.marks = result.marks
         report.quotaExcesses = result.quotaExcesses

@@ -147,6 +147,7 @@ package struct Consensus: ~Copyable {
         _ task: LeaderTasks.Action,
         _ effects: inout [ConsensusEffect]
     ) throws(ReplicaError) {
+        assert(leadership?.role == .leader, "only a leader ends leases and cleans up")
         switch task {
         case .reportExpired(let leases): effects.append(.expired(leases))
         case .scan(let scan): effects.append(.order(.chores(scan)))
@@ -200,6 +201,7 @@ package struct Consensus: ~Copyable {
         case .ignore: return
         case .update: break
         case .serve:
+            assert(corruption.divergence == nil, "only a healthy state serves")
             node.setUnfitToLead(false)
             effects.append(.diverged(nil))
         }
@@ -223,6 +225,7 @@ package struct Consensus: ~Copyable {
             // Must precede the messages: a read on this leader must see what another node may
             // acknowledge after receiving them.
             if node.commit != publishedCommit {
+                assert(node.commit > publishedCommit, "the commit index never decreases")
                 publishedCommit = node.commit
                 effects.append(.committed(publishedCommit))
             }
@@ -238,6 +241,7 @@ package struct Consensus: ~Copyable {
             for loss in ready.losses { effects.append(.notice(.memberLost(loss))) }
             if let write = ready.write { return write }
         }
+        assert(leadership == node.leadership, "each change of leadership is published")
         return nil
     }
 
@@ -278,6 +282,10 @@ extension Consensus {
 extension Consensus {
     private mutating func handOut(_ entries: [Entry], _ effects: inout [ConsensusEffect]) {
         guard !entries.isEmpty else { return }
+        assert(
+            entries[entries.count - 1].index <= publishedCommit,
+            "a commit is published before it is applied"
+        )
         var batch = CommittedBatch(entries: entries)
         var lost: [Origin] = []
         for (offset, entry) in entries.enumerated() {
@@ -311,6 +319,8 @@ extension Consensus {
         _ change: Leadership,
         _ effects: inout [ConsensusEffect]
     ) {
+        assert(change.term >= leadership?.term ?? .zero, "terms never decrease")
+        assert(change != leadership, "a leadership is reported once")
         if leadership?.leader != change.leader { markStrays(change.leader, &effects) }
         leadership = change
         confirmation = nil

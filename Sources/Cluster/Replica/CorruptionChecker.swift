@@ -192,6 +192,7 @@ struct CorruptionChecker {
             if corrupt.contains(node), let last = peer.differing.last?.index,
                 let digest = history.digest(at: last)
             {
+                assert(peer.firstDifference.rawValue <= last, "no evidence precedes the difference")
                 reply.difference = DigestReply.Difference(
                     first: peer.firstDifference,
                     evidence: StateMark(index: last, digest: digest)

@@ -35,6 +35,7 @@ extension Consensus {
             }
         }
         try place(accepted, &responses)
+        assert(responses.count == requests.proposals.count, "each proposal gets one response")
         effects.append(.respond(peer, responses))
     }
 
@@ -47,6 +48,10 @@ extension Consensus {
         for offset in payloads.indices { stamp(&payloads[offset]) }
         do {
             let range = try node.propose(payloads)
+            assert(
+                range.last.next == range.first.advanced(by: proposals.count),
+                "each proposal has one entry"
+            )
             for (offset, proposal) in proposals.enumerated() {
                 let index = range.first.advanced(by: offset)
                 let outcome = ForwardResponse.Outcome.placed(index: index, term: range.term)

@@ -58,6 +58,27 @@ struct PendingRequests {
         return !hasStrays && !sent.values.contains { $0.request.arrival > first.arrival }
     }
 
+    /// Visits all requests.
+    private func assertInvariants() {
+        assert(
+            heldBytes == held.reduce(0) { $0 + $1.proposal.payload.count },
+            "the held bytes are those of the held requests"
+        )
+        assert(
+            sentBytes == sent.values.reduce(0) { $0 + $1.request.proposal.payload.count },
+            "the sent bytes are those of the sent requests"
+        )
+        assert(strayCount == sent.values.count(where: \.isStray), "each stray is counted once")
+        assert(
+            zip(held, held.dropFirst()).allSatisfy { $0.arrival < $1.arrival },
+            "requests are held once, in order of arrival"
+        )
+        assert(
+            zip(placed, placed.dropFirst()).allSatisfy { $0.index <= $1.index },
+            "placed requests are in the log's order"
+        )
+    }
+
     // MARK: Held
 
     /// Inserted by arrival: a request that a former leader sent back precedes later ones.
@@ -115,6 +136,7 @@ struct PendingRequests {
         until deadline: Int64
     ) -> ForwardedProposal {
         lastForward = ForwardID(lastForward.rawValue &+ 1)
+        assert(sent[lastForward] == nil, "a forward ID names one request")
         sentBytes += request.proposal.payload.count
         sent[lastForward] = Sent(request: numbered(request), leader: leader, deadline: deadline)
         return ForwardedProposal(id: lastForward, payload: request.proposal.payload)
@@ -129,6 +151,10 @@ struct PendingRequests {
         guard let one = sent.removeValue(forKey: id) else { return nil }
         sentBytes -= one.request.proposal.payload.count
         if one.isStray { strayCount -= 1 }
+        assert(
+            !sent.isEmpty || (sentBytes == 0 && strayCount == 0),
+            "no count outlives its request"
+        )
         return one
     }
 
@@ -183,6 +209,7 @@ struct PendingRequests {
     /// - Parameter lost: gets the requests that expected another entry at this index.
     /// - Returns: the request that it completes.
     mutating func complete(_ entry: Entry, _ lost: inout [Origin]) -> Origin? {
+        assert(placed.first.map { $0.index > settled } ?? true, "no request waits for a past entry")
         settled = entry.index
         var completed: Origin?
         while let first = placed.first, first.index <= entry.index {
@@ -212,6 +239,7 @@ struct PendingRequests {
     /// Removes requests whose deadline has passed: `leaderless` ones were not executed, `unknown`
     /// ones may have been or may still be.
     mutating func expire(now: Int64) -> (leaderless: [Origin], unknown: [Origin]) {
+        assertInvariants()
         var leaderless = removeHeld { $0.deadline <= now }
         leaderless += heldBarriers.filter { $0.deadline <= now }.map(\.origin)
         heldBarriers.removeAll { $0.deadline <= now }

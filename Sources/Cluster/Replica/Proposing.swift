@@ -21,6 +21,7 @@ extension Consensus {
         _ proposals: [HeldProposal],
         _ effects: inout [ConsensusEffect]
     ) throws(ReplicaError) {
+        assert(!pending.holdsProposals && !pending.hasStrays, "no request overtakes one that waits")
         guard !proposals.isEmpty else { return }
         guard leadership?.role == .leader else { return forward(proposals, &effects) }
         var payloads: [[UInt8]] = []
@@ -39,6 +40,10 @@ extension Consensus {
         guard !payloads.isEmpty else { return }
         do {
             let range = try node.propose(payloads)
+            assert(
+                range.last.next == range.first.advanced(by: accepted.count),
+                "each request has one entry"
+            )
             let deadline = now + limits.requestMilliseconds
             for (offset, request) in accepted.enumerated() {
                 let isNew = pending.place(
@@ -86,6 +91,7 @@ extension Consensus {
             sent.append(pending.send(request, to: leader, until: deadline))
             bytes += payload.count
         }
+        assert(pending.sentBytes <= limits.forwardedBytesMax, "forwarded bytes keep their limit")
         if !sent.isEmpty {
             effects.append(.forward(to: leader, ForwardedRequests(proposals: sent)))
         }
@@ -129,6 +135,7 @@ extension Consensus {
         _ commands: [[UInt8]],
         _ effects: inout [ConsensusEffect]
     ) throws(ReplicaError) {
+        assert(leadership?.role == .leader, "only a leader has commands of its own")
         guard !commands.isEmpty else { return }
         var payloads = commands
         for offset in payloads.indices { stamp(&payloads[offset]) }
@@ -180,6 +187,7 @@ extension Consensus {
             return
         }
         lastRead = ReadID(lastRead.rawValue + 1)
+        assert(barriers[lastRead] == nil, "a read ID names one batch of barriers")
         do {
             try node.read(lastRead)
             barriers[lastRead] = requests

@@ -225,6 +225,7 @@ package final class ReplicaHandle {
     }
 
     private func deliverAll() throws(LMDBError) {
+        assert(openDepth == 1, "events are delivered before any read of the snapshot")
         var events = inbox.drain(upTo: reading.id)
         let hasEvents = !events.isEmpty
         if hasEvents { deliveredAt = clock.microseconds() }
@@ -243,6 +244,7 @@ package final class ReplicaHandle {
     }
 
     private func deliver(_ event: LoopEvent) {
+        assert(event.transaction <= reading.id, "the snapshot shows what an event tells")
         switch event.body {
         case .delivery(let batch, let origins): deliver(batch, origins)
         case .barrier(let index, let origins):
@@ -310,6 +312,7 @@ package final class ReplicaHandle {
             guard batch.endsSessions else { continue }
             for change in batch.changes[entry.changes] { endSession(by: change) }
         }
+        assert(next == origins.count, "each request of the batch is completed")
     }
 
     private func collectWakes(_ change: Change, zxid: UInt64) {
@@ -319,6 +322,7 @@ package final class ReplicaHandle {
             return
         }
         guard watches.count > 0 else { return }
+        assert(fired.isEmpty, "a watch event is delivered once")
         watches.fire(znode, zxid: zxid) { slot, event in fired.append((slot, event)) }
         counts.events &+= UInt64(fired.count)
         for (slot, event) in fired { slots.client(in: slot)?.watchFired(event) }

@@ -31,6 +31,7 @@ struct SlotTable {
 
     mutating func attach(_ client: any LoopClient) -> ClientSlot {
         if let slot = freeSlots.popLast() {
+            assert(connections[Int(slot.rawValue)].client == nil, "a free slot has no client")
             connections[Int(slot.rawValue)].client = client
             return slot
         }
@@ -39,6 +40,7 @@ struct SlotTable {
     }
 
     mutating func detach(_ slot: ClientSlot) {
+        assert(client(in: slot) != nil, "a slot is freed once")
         connections[Int(slot.rawValue)].client = nil
         connections[Int(slot.rawValue)].generation &+= 1
         freeSlots.append(slot)
@@ -120,6 +122,7 @@ struct SlotTable {
             return nil
         }
         let slot = flushes[flushedCount]
+        assert(connections[Int(slot.rawValue)].awaitsFlush, "a flush is queued once")
         flushedCount += 1
         connections[Int(slot.rawValue)].awaitsFlush = false
         return slot
@@ -142,6 +145,7 @@ struct SlotTable {
     }
 
     mutating func endTurn(of slot: ClientSlot) -> (any LoopClient)? {
+        assert(connections[Int(slot.rawValue)].awaitsTurnEnd, "a turn's end is queued once")
         connections[Int(slot.rawValue)].awaitsTurnEnd = false
         return connections[Int(slot.rawValue)].client
     }

@@ -119,6 +119,11 @@ struct DigestHistory {
             (all.count - 1 - offset) % max(1, stride) == 0
         }.map(\.element)
         let newest = ends[Self.place(of: first, in: ends)...].suffix(countMax)
+        assert(
+            chosen.count + newest.count <= ReplicaLimits.reportedMarksMax,
+            "the leader takes all digests of a report"
+        )
+        assert(chosen.last == all.last, "a report has the newest checkpoint")
         return (chosen + newest).sorted { $0.index < $1.index }
     }
 

@@ -24,6 +24,7 @@ extension Consensus {
         _ write: LogWrite,
         _ effects: inout [ConsensusEffect]
     ) throws(ReplicaError) {
+        assert(backlog.writes.last.map { $0.id < write.id } ?? true, "writes are stored in order")
         if backlog.writes.isEmpty, try tryStore(write, &effects) { return }
         backlog.writes.append(write)
         node.storageFailed()
@@ -48,6 +49,7 @@ extension Consensus {
         _ write: LogWrite,
         _ effects: inout [ConsensusEffect]
     ) throws(ReplicaError) -> Bool {
+        assert((backlog.writes.first?.id ?? write.id) == write.id, "no write overtakes another")
         do {
             if let snapshot = write.snapshot { try record(snapshot) }
             try log.write(write)
@@ -79,6 +81,7 @@ extension Consensus {
         _ snapshot: SnapshotDescriptor,
         _ effects: inout [ConsensusEffect]
     ) {
+        assert(snapshot.index <= node.commit, "only a committed state is installed")
         guard let manifest = log.manifests.last(where: { $0.descriptor == snapshot }) else {
             preconditionFailure("snapshot \(snapshot.index.rawValue) was not received")
         }
