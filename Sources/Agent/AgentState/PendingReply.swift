@@ -72,6 +72,7 @@ extension AgentMachine {
 
     /// The catalog has these as they were at the revision, even if they have changed again.
     mutating func delivered(_ subjects: [CatalogWrite.Subject], revision: Int) {
+        assert(revision <= state.revision, "the catalog is not ahead of the agent")
         for place in replies.indices where replies[place].revision <= revision {
             replies[place].subjects.subtract(subjects)
         }

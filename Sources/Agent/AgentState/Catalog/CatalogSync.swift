@@ -18,6 +18,13 @@ struct CatalogSync {
         /// another's.
         case holding(CatalogWrite, batch: Int)
         case writing
+
+        var awaitsResponse: Bool {
+            switch self {
+            case .comparing, .writing: true
+            case .paused, .ready, .holding: false
+            }
+        }
     }
 
     /// The reads of a comparison, in their order.
@@ -81,6 +88,7 @@ extension AgentMachine {
     }
 
     private mutating func beginComparison() {
+        assert(!sync.activity.awaitsResponse, "a comparison overlaps no other request")
         (sync.activity, sync.isComparisonDue) = (.comparing, false)
         // The interval depends on the cluster's size, which changes slowly.
         let isCounted = sync.countedAt.map { now.monotonic - $0 < limits.countMilliseconds }
@@ -90,6 +98,7 @@ extension AgentMachine {
     /// The node's own rows are read consistently: an older state that equals the local one would
     /// hide a difference.
     private mutating func read(_ step: CatalogSync.Step) {
+        assert(sync.activity.awaitsResponse, "nothing is written between a comparison's reads")
         let name = URLEscape.escapedPath(state.node.bytes)
         var request = self.request("GET", "")
         switch step {
@@ -106,6 +115,7 @@ extension AgentMachine {
     }
 
     mutating func compared(_ step: CatalogSync.Step, response: CatalogResponse) {
+        assert(sync.activity.awaitsResponse, "a comparison is under way")
         guard phase == .running else { return }
         // Rows may be too many to arrive in time; the reads before them have shown a server.
         let isTooSlow = response.status == nil && step.readsRows
@@ -219,6 +229,8 @@ extension AgentMachine {
     }
 
     private mutating func offer(_ write: CatalogWrite, after batch: Int) {
+        assert(phase == .running, "no write registers a node that leaves")
+        assert(!sync.activity.awaitsResponse, "a write overlaps no other request")
         guard files.hasFinished(batch) || isDue(diskStallsAt) else {
             return sync.activity = .holding(write, batch: batch)
         }
@@ -238,6 +250,7 @@ extension AgentMachine {
     }
 
     mutating func written(_ write: CatalogWrite, response: CatalogResponse, after time: Int64) {
+        assert(sync.activity.awaitsResponse, "a write is under way")
         sync.activity = .ready
         // A slow one may have been repeated at a second server.
         if response.isOutage || time >= limits.silenceMilliseconds {

@@ -45,6 +45,8 @@ extension AgentMachine {
     }
 
     mutating func sendHeartbeat() {
+        assert(phase == .running, "no heartbeat revives a node that leaves")
+        assert(heartbeat.dueAt != nil, "one heartbeat is on its way at a time")
         guard tenure.refusal == nil else {
             return heartbeat.dueAt = now.monotonic + limits.heartbeatMilliseconds
         }
@@ -58,6 +60,8 @@ extension AgentMachine {
     }
 
     mutating func heartbeatAnswered(_ response: CatalogResponse) {
+        assert(phase == .running, "the leave cancels the heartbeat")
+        assert(heartbeat.dueAt == nil, "no heartbeat is due while one is on its way")
         heartbeat.dueAt = now.monotonic + limits.heartbeatMilliseconds
         switch heartbeat.received(response, at: now.monotonic, ttl: limits.livenessMilliseconds) {
         case .none: break

@@ -26,6 +26,7 @@ package struct CheckTable {
     package internal(set) subscript(id: ByteString) -> LocalCheck? {
         get { entries[id] }
         set {
+            assert((newValue?.definition.id ?? id) == id, "a check is stored under its ID")
             let old = entries[id]
             entries[id] = newValue
             if let old { unlist(old) }
@@ -48,6 +49,7 @@ package struct CheckTable {
 
     private mutating func unlist(_ check: LocalCheck) {
         let id = check.definition.id
+        assert(ids(ofService: check.definition.serviceID).contains(id), "its service lists a check")
         Self.remove(id, under: check.definition.serviceID, from: &byService)
         Self.remove(id, under: check.probe.aliasService, from: &aliasesByTarget)
         remoteAliasIDs.remove(id)
@@ -85,7 +87,11 @@ package struct CheckTable {
         entries.sorted(all.lazy.filter { $0.value.deadline ?? .max <= time }.map(\.key))
     }
 
-    mutating func renewDeadline() { deadline = all.values.lazy.compactMap(\.deadline).min() }
+    mutating func renewDeadline() {
+        let exact = all.values.lazy.compactMap(\.deadline).min()
+        assert((deadline ?? .max) <= (exact ?? .max), "no check was due before the deadline")
+        deadline = exact
+    }
 
     // MARK: Aliases
 

@@ -42,6 +42,10 @@ extension LocalState {
         now: Moment
     ) -> [FileChange] {
         guard var check = checks[id] else { return [] }
+        assert(
+            (check.definition.status == .critical) == (check.criticalSince != nil),
+            "only a critical check counts towards deregistration"
+        )
         let hadStatus = check.definition.status == status
         let hadOutput = check.definition.output == output
         let isFirstOutput = check.definition.output.bytes.isEmpty && !hadOutput

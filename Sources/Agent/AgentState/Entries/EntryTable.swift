@@ -21,6 +21,7 @@ package struct EntryTable<Entry: LocalEntry> {
                 spellings.remove(id)
             }
             if newValue?.isInSync == false { unsynced.insert(id) } else { unsynced.remove(id) }
+            assert(unsynced.count <= all.count, "only entries that exist are due")
         }
     }
 

@@ -180,6 +180,7 @@ package struct LocalState {
             owned?.checks.insert(check.definition.id)
             changes += FileChange.removed(check: check.definition.id)
         }
+        assert(checks.ids(ofService: id).isEmpty, "no check outlives its service")
         return changes + refreshAliases(now: now)
     }
 

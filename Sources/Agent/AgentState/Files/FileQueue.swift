@@ -32,6 +32,7 @@ struct FileQueue {
             if let older = queued[change.path] ?? failed.removeValue(forKey: change.path) {
                 change.supersede(older)
             }
+            assert(failed[change.path] == nil, "no retry overwrites a newer change")
             queued[change.path] = change
             if change.role != .memory { definitionBatch = batch + 1 }
         }
@@ -46,6 +47,10 @@ struct FileQueue {
     }
 
     mutating func retryAll() {
+        assert(
+            failed.keys.allSatisfy { writing[$0] == nil },
+            "a failed change is its file's newest"
+        )
         queued.merge(failed) { newer, _ in newer }
         (failed, retriesAt) = ([:], nil)
     }
@@ -53,7 +58,9 @@ struct FileQueue {
     /// Nil if there is nothing to write, or the last batch is not finished.
     mutating func takeBatch(now: Int64) -> [FileChange]? {
         guard writingSince == nil, !queued.isEmpty else { return nil }
+        assert(writing.isEmpty, "one batch is written at a time")
         batch += 1
+        assert(definitionBatch <= batch, "a batch takes all waiting definitions")
         (writing, writingSince) = (queued, now)
         return takeQueued()
     }
@@ -64,6 +71,7 @@ struct FileQueue {
     }
 
     mutating func finish(failures: [String: String], retryAt time: Int64) {
+        assert(writingSince != nil, "a batch is finished once")
         for (path, change) in writing {
             guard failures[path] != nil else { continue }
             if queued[path] == nil {
