@@ -13,6 +13,7 @@ struct AgentSeedRun {
         var seed = first
         var faults: [AgentFault: Int] = [:]
         while options.isDue(seed, first: first, since: start) {
+            try options.announce(seed, mode: "--agents")
             let run = try AgentRun(seed: seed, mutant: mutant, directory: options.directory)
             if options.trace { run.tracer = { print($0) } }
             if let violation = run.run() {
@@ -28,13 +29,22 @@ struct AgentSeedRun {
 
 /// What runs of membership and of agents print.
 extension RoostSim {
+    /// Before each run, so that the last line names the seed of a run that traps.
+    func announce(_ seed: UInt64, mode: String) throws {
+        try StandardStream.error.write("seed \(seed) (repeat: \(command(seed, mode: mode)))\n")
+    }
+
     func failure(of seed: UInt64, violation: String, mode: String) throws -> ExitCode {
-        var command = "Tools/develop/simulate \(mode) --seed \(seed)"
-        if let mutant { command += " --mutant \(mutant)" }
         try StandardStream.error.write(
-            "seed \(seed): \(violation)\nrepeat it with: \(command) --trace\n"
+            "seed \(seed): \(violation)\nrepeat it with: \(command(seed, mode: mode)) --trace\n"
         )
         return ExitCode(1)
+    }
+
+    private func command(_ seed: UInt64, mode: String) -> String {
+        var command = "Tools/develop/simulate \(mode) --seed \(seed)"
+        if let mutant { command += " --mutant \(mutant)" }
+        return command
     }
 
     func summarize(seeds: Range<UInt64>, of subject: String, faults: [(name: String, count: Int)]) {

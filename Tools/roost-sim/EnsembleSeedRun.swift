@@ -12,6 +12,7 @@ struct EnsembleSeedRun {
         var seed = first
         var events: [EnsembleEvent: Int] = [:]
         while options.isDue(seed, first: first, since: start) {
+            try options.announce(seed, mode: "--ensemble")
             let run = EnsembleRun(seed: seed, mutant: mutant)
             if options.trace { run.tracer = { print($0) } }
             if let violation = run.run() {

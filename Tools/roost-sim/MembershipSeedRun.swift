@@ -12,6 +12,7 @@ struct MembershipSeedRun {
         var seed = first
         var faults: [OperatorFault: Int] = [:]
         while options.isDue(seed, first: first, since: start) {
+            try options.announce(seed, mode: "--members")
             let run = MembershipRun(seed: seed, mutant: mutant)
             if options.trace { run.tracer = { print($0) } }
             if let violation = run.run() {

@@ -28,7 +28,12 @@ struct MutantTable {
     private func seek(_ mutant: Mutant) throws -> TrialResult? {
         var campaign = self.campaign
         campaign.mutant = mutant
+        // If a run traps, the line ends with its seed.
+        let nodes = campaign.nodes.map { " --nodes \($0)" } ?? ""
+        note("repeat: Tools/develop/simulate\(nodes) --mutant \(mutant.name) --seed N; N =")
+        defer { note("\n") }
         for seed in 1...mutant.seedsMax {
+            note(" \(seed)")
             let result = try campaign.run(seed: seed)
             if result.violation != nil { return result }
         }
@@ -46,6 +51,8 @@ struct MutantTable {
 
     /// Unbuffered, since the next line may take minutes.
     private func say(_ line: String) throws { try StandardStream.output.write("\(line)\n") }
+
+    private func note(_ text: String) { try? StandardStream.error.write(text) }
 
     private func pad(_ text: String, _ width: Int) -> String {
         text + String(repeating: " ", count: max(1, width - text.count))

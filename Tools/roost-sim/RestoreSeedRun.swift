@@ -10,6 +10,7 @@ struct RestoreSeedRun {
         var seed = first
         var endings: [RestoreRun.Ending: Int] = [:]
         while options.isDue(seed, first: first, since: start) {
+            try options.announce(seed, mode: "--restores")
             let run = try RestoreRun(seed: seed, directory: options.directory)
             if options.trace { run.tracer = { print($0) } }
             if let violation = run.run() {
