@@ -10,10 +10,10 @@ package import LogCommands
 ///
 /// Map: `Bootstrap` runs while a node has no log: it founds a cluster or joins one. `Survey` has
 /// what the other servers told it, `VoterChoice` picks the first voters from that, and
-/// `Negotiation` and `OlderVoters` agree on them. `FirstMember` is a node that brings its data to
-/// new ones. `Roster` runs on a member: `Handshake` checks
-/// greetings, `Upkeep` looks for members and keeps their records current, and `Peer` has the
-/// addresses of one. `StoredMembership` outlives the process.
+/// `Negotiation` agrees on them; `Legacy/` does so with versions before level 3. `FirstMember` is a
+/// node that brings its data to new ones. `Roster` runs on a member: `Handshake` checks greetings,
+/// `Upkeep` looks for members and keeps their records current, and `Peer` has the addresses of one.
+/// `StoredMembership` outlives the process.
 package struct MembershipSettings: Sendable {
     /// An item of `--cluster`.
     package struct Listed: Hashable, Sendable {

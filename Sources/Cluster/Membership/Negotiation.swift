@@ -66,6 +66,7 @@ extension Bootstrap {
         stored.founding = founding
         stored.isDecided = true
         stored.wasFoundedAlone = founding.voters.count == 1
+        // Below level 3 the state has no ID; the leader records one after the rise.
         stored.clusterID = founding.level >= .three ? founding.id : nil
         stored.claimants = []
         return .found(founding)

@@ -33,6 +33,7 @@ struct LevelControl {
 
     /// Whether the node can apply the level that the log ends with.
     func canFollow(_ node: NodeID) -> Bool {
+        // Every version applies level 1, so a node that has not connected can follow there.
         guard let levels = peers[node] else { return level == .one && proposed == nil }
         return levels.contains(max(level, proposed ?? level))
     }

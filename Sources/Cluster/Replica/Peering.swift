@@ -120,6 +120,7 @@ extension Consensus {
         _ effects: inout [ConsensusEffect]
     ) throws(ReplicaError) {
         levelControl.peers[peer] = levels
+        // Versions before level 3 close the connection at a report.
         node.setTakesReports(levels.map { $0.upperBound > .two } ?? false, peer: peer)
         if levels != nil { unreachable.remove(peer) } else { unreachable.insert(peer) }
         if levels != nil, peer == leadership?.leader { try retryHeld(&effects) }

@@ -3,7 +3,8 @@ import Raft
 
 /// Versions before level 3 close a connection at a frame that they do not know, or that is longer
 /// than they expect. So a first frame is sent in the form that they know. Its head tells the
-/// sender's levels; a newer receiver responds `elaborate`, and gets the full form.
+/// sender's levels; a newer receiver responds `elaborate`, and gets the full form. May go when
+/// `ClusterLevel.oldest` is 3.
 extension PeerFrame {
     package var shortForm: PeerFrame {
         switch self {

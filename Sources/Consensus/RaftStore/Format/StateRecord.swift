@@ -41,10 +41,5 @@ enum StateRecord {
         return body.copiedBytes()
     }
 
-    static func checksum(_ value: RawSpan) -> UInt64 { LogRecord.word(value, 1) }
-
-    /// Adds a record to the digest; records must come in key order.
-    static func digest(_ digest: UInt64, adding key: RawSpan, _ value: RawSpan) -> UInt64 {
-        XXH64.combine(digest, XXH64.combine(XXH64.hash(key), checksum(value)))
-    }
+    static func checksum(_ value: RawSpan) -> UInt64 { value[word: 1] }
 }

@@ -41,17 +41,4 @@ package struct StateRecords: Sendable {
         guard let body = self[StoreKey.salt]?.body, body.count == 8 else { return 0 }
         return body.rawSpan[word: 0]
     }
-
-    /// Of the log's commit record in format 1.
-    var digest: UInt64 {
-        var digest: UInt64 = 0
-        for record in all where record.key != StoreKey.commit {
-            digest = StateRecord.digest(
-                digest,
-                adding: record.key.rawSpan,
-                record.value.rawSpan
-            )
-        }
-        return digest
-    }
 }

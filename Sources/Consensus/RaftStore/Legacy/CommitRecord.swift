@@ -1,7 +1,7 @@
 internal import Bytes
 internal import Raft
 
-/// The log's state after a commit, rewritten by each one in the same transaction.
+/// In format 1, the log's state after a commit, rewritten by each one in the same transaction.
 ///
 ///     0   transaction 8 | era 2 | first index 8 | base term 8 | last index 8 | last term 8
 ///     42  chain 8 | hard state: term 8, vote 8 (0: none), commit 8 | digest 8

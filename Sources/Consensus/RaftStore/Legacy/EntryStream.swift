@@ -3,7 +3,7 @@ internal import Raft
 
 /// Assembles the entries of a range from log records in key order, some of which may be damaged or
 /// missing. A loss is reported with the range of lost entries, once the next readable record shows
-/// where it ends.
+/// where it ends. For logs of format 1.
 struct EntryStream {
     private let era: UInt16
     private let range: ClosedRange<LogIndex>

@@ -4,6 +4,7 @@ internal import Platform
 internal import Raft
 
 /// Logs of format 1, in which each record was one of LMDB's, and their way to the present format.
+/// Version 0.5.0 writes them.
 ///
 /// They were written without LMDB's own flushes, so that a power failure could tear the newest
 /// commit. It was never acknowledged then, and the one before it is whole. The commit record holds

@@ -1,7 +1,7 @@
 internal import Bytes
 internal import Raft
 
-/// The key of a log record.
+/// The key of a log record of format 1.
 struct LogKey: Hashable {
     static let byteCount = 13
 
@@ -17,7 +17,7 @@ struct LogKey: Hashable {
         self.chunk = chunk
     }
 
-    /// Nil unless the key is that of a log record.
+    /// Nil unless the key is that of a log record of format 1.
     init?(_ span: RawSpan) {
         guard span.byteCount == LogKey.byteCount, span[byte: 0] == StoreKey.logTag else {
             return nil

@@ -1,7 +1,7 @@
 internal import Bytes
 internal import Raft
 
-/// A log record: consecutive small entries of one term, or one chunk of a large entry.
+/// A record of format 1: consecutive small entries of one term, or one chunk of a large entry.
 ///
 ///     0      1           9           17
 ///     | kind | checksum  | previous  | body
@@ -47,18 +47,12 @@ enum LogRecord {
         guard kind == batchKind || kind == chunkKind else {
             throw Damage(.record, index: key.index, "record of unknown kind \(kind)")
         }
-        let stored = word(value, 1)
+        let stored = value[word: 1]
         let rest = value.extracting(9..<value.byteCount)
         guard XXH64.hash(rest, seed: key.seed) == stored else {
             throw Damage(.record, index: key.index, "checksum differs (chunk \(key.chunk))")
         }
-        return (stored, word(value, 9))
-    }
-
-    static func word(_ span: RawSpan, _ offset: Int) -> UInt64 {
-        var word: UInt64 = 0
-        for place in offset..<(offset + 8) { word = word << 8 | UInt64(span[byte: place]) }
-        return word
+        return (stored, value[word: 9])
     }
 
     /// Number of entries that begin in a record; 1 for a chunk.

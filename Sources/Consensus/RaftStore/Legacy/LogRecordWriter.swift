@@ -1,7 +1,7 @@
 internal import Bytes
 internal import Raft
 
-/// Packs entries into records, each linked to its predecessor, and passes them to `emit`.
+/// Packs entries into records of format 1, each linked to its predecessor, for `emit`.
 struct LogRecordWriter<Failure: Error>: ~Copyable {
     let era: UInt16
     /// The checksum of the last record.

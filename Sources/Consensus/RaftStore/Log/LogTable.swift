@@ -142,14 +142,6 @@ struct LogTableContents {
         return found
     }
 
-    /// Whether there is an intact commit without slots, as in format 1.
-    static func isFirstFormat(_ path: String) throws(StoreError) -> Bool {
-        try PageFile.metas(path).metas.contains { meta in
-            let found = LogTableContents(path, meta)
-            return found.slots.isEmpty && found.damage.isEmpty && !found.records.all.isEmpty
-        }
-    }
-
     /// - Parameter meta: the commit to read.
     init(_ path: String, _ meta: MetaPage) {
         self.meta = meta

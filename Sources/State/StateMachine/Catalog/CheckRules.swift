@@ -133,6 +133,7 @@ extension ApplyTransaction {
 
     /// The text of Consul's agent (checks/check.go), or of Serf for the agent itself.
     private func expiryOutput(of check: CheckDefinition) -> ByteString {
+        // At level 1 the agent's check expires with the text of any other.
         if summary.level >= .two, check.id == CheckDefinition.ofAgent {
             return "Agent not live or unreachable"
         }

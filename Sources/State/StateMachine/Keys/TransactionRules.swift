@@ -45,6 +45,7 @@ struct ResponseRoom {
 /// all.
 extension ApplyTransaction {
     mutating func apply(_ command: Transaction) throws(StateError) -> ConsulOutcome {
+        // At level 1 each lock meets the lock-delays when its turn comes.
         if summary.level >= .two {
             let delayed = try delayedLocks(command)
             guard delayed.isEmpty else {

@@ -49,6 +49,7 @@ extension ApplyTransaction {
         return .token(made)
     }
 
+    /// Proposed below level 3 only. May go when `ClusterLevel.oldest` is 3.
     mutating func apply(_ command: SetToken) throws(StateError) -> ConsulOutcome {
         command.isNew ? try create(token: command.token) : try update(token: command.token)
     }
@@ -96,6 +97,7 @@ extension ApplyTransaction {
         }
         token.definition.description = new.description
         token.definition.policies = new.policies
+        // Below level 3 a token links nothing but `policies`.
         if summary.level >= .three { token.definition.links = new.links }
         token.modifyIndex = entry.index
         try put(token)
@@ -107,6 +109,7 @@ extension ApplyTransaction {
     private func refusal(toChange old: TokenDefinition, to new: TokenDefinition) -> TokenError? {
         guard new.secret.bytes.isEmpty || new.secret == old.secret else { return .secretChanged }
         guard new.isLocal == old.isLocal else { return .localChanged(old.accessor) }
+        // Below level 3 tokens have no expiry and no auth method.
         guard summary.level >= .three else { return nil }
         if old.isExpired(at: entry.timeMilliseconds) { return .missing(old.accessor) }
         guard new.authMethod.bytes.isEmpty || new.authMethod == old.authMethod else {

@@ -59,7 +59,7 @@ struct SmallNode {
         get throws {
             LogIndex(
                 try Self.rows(of: state.environment, rows)[Self.applied].map {
-                    LogRecord.word($0.rawSpan, 0)
+                    $0.rawSpan[word: 0]
                 } ?? 0
             )
         }
@@ -117,7 +117,7 @@ struct SmallNode {
     ) throws(SnapshotError) -> SnapshotCoverage {
         do {
             let table = try copy.openTables(["rows"], create: false)[0]
-            let index = try rows(of: copy, table)[applied].map { LogRecord.word($0.rawSpan, 0) }
+            let index = try rows(of: copy, table)[applied].map { $0.rawSpan[word: 0] }
             return SnapshotCoverage(
                 index: LogIndex(index ?? 0),
                 term: Term(1),
