@@ -1,4 +1,3 @@
-internal import Bytes
 internal import CLMDB
 
 /// A cursor's LMDB handle and its current record.
@@ -94,11 +93,6 @@ public struct Cursor: ~Copyable, ~Escapable {
     @_lifetime(self: copy self)
     public mutating func moveToNext() throws(LMDBError) -> Bool { try position.move(MDB_NEXT) }
 
-    @_lifetime(self: copy self)
-    public mutating func moveToPrevious() throws(LMDBError) -> Bool {
-        try position.move(MDB_PREV)
-    }
-
     /// Moves to the record with exactly this key.
     @_lifetime(self: copy self)
     public mutating func seek(_ key: RawSpan) throws(LMDBError) -> Bool {
@@ -109,91 +103,5 @@ public struct Cursor: ~Copyable, ~Escapable {
     @_lifetime(self: copy self)
     public mutating func seek(atOrAfter key: RawSpan) throws(LMDBError) -> Bool {
         try position.seek(key, MDB_SET_RANGE)
-    }
-}
-
-/// A cursor that can delete and replace records. Keys and values are valid until the next call.
-public struct WriteCursor: ~Copyable, ~Escapable {
-    private var position: CursorPosition
-
-    @_lifetime(&owner)
-    init(
-        _ transaction: OpaquePointer,
-        _ table: Table,
-        of owner: inout WriteTransaction
-    ) throws(LMDBError) {
-        position = try unsafe CursorPosition(transaction, table)
-    }
-
-    /// The current record's key. Traps if the cursor is on no record.
-    public var key: RawSpan {
-        @_lifetime(borrow self)
-        get {
-            precondition(position.isPlaced, "the cursor is on no record")
-            return unsafe _overrideLifetime(position.key.span, borrowing: self)
-        }
-    }
-
-    /// The current record's value. Traps if the cursor is on no record.
-    public var value: RawSpan {
-        @_lifetime(borrow self)
-        get {
-            precondition(position.isPlaced, "the cursor is on no record")
-            return unsafe _overrideLifetime(position.value.span, borrowing: self)
-        }
-    }
-
-    @_lifetime(self: copy self)
-    public mutating func moveToFirst() throws(LMDBError) -> Bool { try position.move(MDB_FIRST) }
-
-    @_lifetime(self: copy self)
-    public mutating func moveToLast() throws(LMDBError) -> Bool { try position.move(MDB_LAST) }
-
-    /// After a `delete`, moves to the record that followed the deleted one.
-    @_lifetime(self: copy self)
-    public mutating func moveToNext() throws(LMDBError) -> Bool { try position.move(MDB_NEXT) }
-
-    @_lifetime(self: copy self)
-    public mutating func moveToPrevious() throws(LMDBError) -> Bool {
-        try position.move(MDB_PREV)
-    }
-
-    /// Moves to the record with exactly this key.
-    @_lifetime(self: copy self)
-    public mutating func seek(_ key: RawSpan) throws(LMDBError) -> Bool {
-        try position.seek(key, MDB_SET_KEY)
-    }
-
-    /// Moves to the first record whose key is `key` or above.
-    @_lifetime(self: copy self)
-    public mutating func seek(atOrAfter key: RawSpan) throws(LMDBError) -> Bool {
-        try position.seek(key, MDB_SET_RANGE)
-    }
-
-    /// Deletes the current record. The cursor is on no record then; `moveToNext` moves to the one
-    /// that followed.
-    @_lifetime(self: copy self)
-    public mutating func delete() throws(LMDBError) {
-        guard position.isPlaced else { throw .cursorUnplaced(.delete) }
-        position.isPlaced = false
-        try check(unsafe mdb_cursor_del(position.handle, 0), .delete)
-    }
-
-    /// Replaces the current record's value.
-    @_lifetime(self: copy self)
-    public mutating func replace(with value: RawSpan) throws(LMDBError) {
-        guard position.isPlaced else { throw .cursorUnplaced(.put) }
-        position.isPlaced = false
-        // LMDB moves the page's bytes before it reads the key again, so the key must be a copy.
-        let key = unsafe position.key.span.copiedBytes()
-        let handle = unsafe position.handle
-        let code = unsafe key.withUnsafeBytes { keyBytes in
-            unsafe value.withUnsafeBytes { valueBytes in
-                var rawKey = unsafe MDB_val(keyBytes)
-                var rawValue = unsafe MDB_val(valueBytes)
-                return unsafe mdb_cursor_put(handle, &rawKey, &rawValue, UInt32(MDB_CURRENT))
-            }
-        }
-        try check(code, .put)
     }
 }

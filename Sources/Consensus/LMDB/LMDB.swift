@@ -10,9 +10,9 @@
 /// transaction belongs to its value, not to a thread.
 ///
 /// Map: `Environment` opens, syncs and copies; `ReadTransaction` and `WriteTransaction` see one
-/// snapshot; `Reader` reads through either; `Cursor` iterates over a table and `WriteCursor`
-/// changes it; `Statistics` counts pages and `FreePages` lists the unused ones; `MapMemory` gives
-/// the kernel advice about the map; `LMDBError` is the error.
+/// snapshot; `Reader` reads through either; `Cursor` iterates over a table; `Statistics` counts
+/// pages and `FreePages` lists the unused ones; `MapMemory` gives the kernel advice about the map;
+/// `LMDBError` is the error.
 public struct Table: Hashable, Sendable {
     let handle: UInt32
 }

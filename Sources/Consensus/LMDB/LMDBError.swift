@@ -36,8 +36,6 @@ public enum LMDBError: Error, Hashable, Sendable {
     case transactionTooBig(Operation)
     /// An earlier error made the environment unusable; it must be closed (`MDB_PANIC`).
     case panicked(Operation)
-    /// The cursor is on no record that it could change.
-    case cursorUnplaced(Operation)
     /// Any other error, with LMDB's code.
     case other(Operation, code: Int32)
 
@@ -88,7 +86,6 @@ extension LMDBError: CustomStringConvertible {
         case .transactionTooBig(let operation): "LMDB \(operation): too many changed pages"
         case .panicked(let operation):
             "LMDB \(operation): an earlier error made the database unusable; restart"
-        case .cursorUnplaced(let operation): "LMDB \(operation): the cursor is on no record"
         case .other(let operation, let code): "LMDB \(operation): \(LMDBError.text(code))"
         }
     }

@@ -132,12 +132,6 @@ public struct WriteTransaction: ~Copyable {
         try check(unsafe mdb_drop(handle, table.handle, 0), .drop)
     }
 
-    /// A cursor that can change the table. The transaction cannot be used otherwise meanwhile.
-    @_lifetime(&self)
-    public mutating func writeCursor(in table: Table) throws(LMDBError) -> WriteCursor {
-        try unsafe WriteCursor(handle, table, of: &self)
-    }
-
     private func checkPut(_ code: Int32, _ key: RawSpan) throws(LMDBError) {
         if code == MDB_BAD_VALSIZE { throw .badKeySize(bytes: key.byteCount) }
         try check(code, .put)

@@ -144,7 +144,7 @@ func key(_ cursor: borrowing Cursor) -> [UInt8] { cursor.key.copiedBytes() }
         #expect(statistics.depth == 2)
     }
 
-    @Test func `a write cursor deletes what it walks over`() throws {
+    @Test func `records are deleted and replaced, and a table is emptied`() throws {
         let directory = ScratchDirectory()
         let environment = try openedEnvironment(directory)
         let table = try environment.openTables(["t"])[0]
@@ -152,17 +152,8 @@ func key(_ cursor: borrowing Cursor) -> [UInt8] { cursor.key.copiedBytes() }
         for key in 0..<UInt8(100) {
             try write.put([key].rawSpan, [key].rawSpan, in: table, append: true)
         }
-        do {
-            var cursor = try write.writeCursor(in: table)
-            var isPlaced = try cursor.seek(atOrAfter: [10].rawSpan)
-            while isPlaced, cursor.key[byte: 0] < 20 {
-                try cursor.delete()
-                isPlaced = try cursor.moveToNext()
-            }
-            let cursorKey = cursor.key.copiedBytes()
-            #expect(cursorKey == [20])
-            try cursor.replace(with: [0, 0].rawSpan)
-        }
+        for key in 10..<UInt8(20) { try write.delete([key].rawSpan, in: table) }
+        try write.put([20].rawSpan, [0, 0].rawSpan, in: table)
         #expect(try write.statistics(of: table).entries == 90)
         #expect(try value([20], table, write.reader) == [0, 0])
         expectMove(try write.delete([21].rawSpan, in: table), true)
@@ -186,7 +177,7 @@ func key(_ cursor: borrowing Cursor) -> [UInt8] { cursor.key.copiedBytes() }
         expectMove(try cursor.seek(atOrAfter: bytes("c").rawSpan), true)
         #expect(key(cursor) == bytes("d"))
         let before = cursor.key
-        expectMove(try cursor.moveToPrevious(), true)
+        expectMove(try cursor.seek(bytes("bb").rawSpan), true)
         #expect(key(cursor) == bytes("bb"))
         let kept = before.copiedBytes()
         #expect(kept == bytes("d"))

@@ -287,8 +287,9 @@ package final class WriteAheadLog {
 
     // MARK: Records
 
-    /// Replaces the bootstrap record. Durable when it returns.
-    package func setBootstrapRecord(_ bootstrapRecord: BootstrapRecord) throws(StoreError) {
+    /// Replaces the bootstrap record. Durable when it returns. The tests of power cuts use it to
+    /// overwrite a record in a commit of its own.
+    func setBootstrapRecord(_ bootstrapRecord: BootstrapRecord) throws(StoreError) {
         var records = records
         try records.seal(bootstrapRecord.body, under: StoreKey.bootstrapRecord)
         try store(records)
