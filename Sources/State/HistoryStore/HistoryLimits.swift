@@ -21,7 +21,7 @@ package enum HistoryLimits {
     static let retryMilliseconds: Int64 = 1_000
     /// History that its size limits to less than this is left to the page cache: it would be
     /// dropped before a machine has restarted.
-    static let fleetingMilliseconds: Int64 = 30_000
+    static let skipSyncMilliseconds: Int64 = 30_000
     /// The writer's buffer is freed after a larger batch.
     static let bufferBytesMax = 8 << 20
     /// A list of blocks that is larger is not read; its segment is scanned.
@@ -38,7 +38,7 @@ package enum HistoryLimits {
     static let refetchMilliseconds: ClosedRange<Int64> = 1_000...30_000
     /// How often the upkeep runs without being woken.
     package static let upkeepMilliseconds: Int64 = 250
-    /// History gives way while less of its disk is free. The log refuses writes much later.
+    /// History is dropped while less of its disk is free. The log refuses writes much later.
     package static let freeBytesMin = 64 << 20
 }
 

@@ -33,7 +33,7 @@ package enum HistoryNotice: Hashable, Sendable {
     /// At a start, the directory could not be read or cleared. No history is kept until the next.
     case unusable(String)
     /// Segments were dropped before their time, since the disk is short.
-    case gaveWay(byteCount: Int)
+    case freedSpace(byteCount: Int)
     /// The disk is short even without history, or no longer.
     case paused
     case resumed

@@ -10,12 +10,12 @@ package final class HistoryUpkeep: Sendable {
         var isShort = false
         /// The last sync of the directory has failed.
         var owesSync = false
-        /// See `HistoryLimits.fleetingMilliseconds`.
-        var fleetingUntil = Int64.min
+        /// See `HistoryLimits.skipSyncMilliseconds`.
+        var skipSyncUntil = Int64.min
     }
 
     private let directory: SegmentDirectory
-    private let turn = Mutex(Memory())
+    private let lock = Mutex(Memory())
 
     init(_ directory: SegmentDirectory) { self.directory = directory }
 
@@ -27,14 +27,14 @@ package final class HistoryUpkeep: Sendable {
     @discardableResult
     package func run(now: Int64, freeBytes: Int) -> Bool {
         guard directory.retention.isOn else { return false }
-        return turn.withLock { memory in
+        return lock.withLock { memory in
             trim(now: now, &memory)
             memory.isShort = keep(freeBytes: freeBytes, wasShort: memory.isShort)
             deleteGarbage()
             if directory.update({ $0.takesRecords }) { createSpare() }
             if memory.owesSync { syncDirectory(&memory) }
             sealClosed()
-            return now >= memory.fleetingUntil && writeBack()
+            return now >= memory.skipSyncUntil && writeBack()
         }
     }
 
@@ -47,23 +47,23 @@ package final class HistoryUpkeep: Sendable {
     }
 
     /// Makes all records durable, as before a snapshot: no replay yields those that it covers.
-    /// - Parameter isLast: whether the node stops; otherwise a fleeting history is left as it is.
+    /// - Parameter isLast: whether the node stops; otherwise short-lived history is not synced.
     package func flush(isLast: Bool = false) {
         guard directory.retention.isOn else { return }
-        turn.withLock { memory in
+        lock.withLock { memory in
             let (segments, now) = directory.update { ($0.segments, $0.now) }
-            guard isLast || now >= memory.fleetingUntil else { return }
+            guard isLast || now >= memory.skipSyncUntil else { return }
             for segment in segments where segment.syncedBytes < segment.fileBytes { sync(segment) }
             syncDirectory(&memory)
         }
     }
 
     /// Drops the oldest segments to free so many bytes, if they have as many on the path's device.
-    package func giveWay(byteCount: Int, at path: String) {
+    package func freeSpace(byteCount: Int, at path: String) {
         guard byteCount > 0, let device = try? FileSystem.status(path).device,
             (try? FileSystem.status(directory.path).device) == device
         else { return }
-        turn.withLock { _ in
+        lock.withLock { _ in
             guard directory.update({ $0.byteCount }) >= byteCount else { return }
             drop(byteCount)
             deleteGarbage()
@@ -74,7 +74,7 @@ package final class HistoryUpkeep: Sendable {
     /// state is replaced, after which nothing tells that they may be wrong.
     package func trust() {
         guard directory.retention.isOn, directory.update({ $0.isDistrusted }) else { return }
-        turn.withLock { memory in
+        lock.withLock { memory in
             deleteGarbage()
             syncDirectory(&memory)
             directory.update { ($0.isDistrusted, $0.abandoned) = (false, nil) }
@@ -84,7 +84,7 @@ package final class HistoryUpkeep: Sendable {
     /// The state was replaced by one at this index; the records up to it are fetched.
     package func stateReplaced(at index: UInt64) {
         guard directory.retention.isOn else { return }
-        turn.withLock { _ in
+        lock.withLock { _ in
             directory.update { $0.last = max(index, $0.segments.last?.range.through ?? 0) }
         }
         directory.wake()
@@ -111,7 +111,7 @@ package final class HistoryUpkeep: Sendable {
                     || table.segments.count > retention.segmentsMax
                 guard isExpired || isExcess, table.dropOldest() != nil else { break }
                 if !isExpired {
-                    memory.fleetingUntil = newest + HistoryLimits.fleetingMilliseconds
+                    memory.skipSyncUntil = newest + HistoryLimits.skipSyncMilliseconds
                 }
             }
         }
@@ -143,7 +143,7 @@ package final class HistoryUpkeep: Sendable {
             while dropped < byteCount, let segment = table.dropOldest() {
                 dropped += segment.fileBytes
             }
-            if dropped > 0 { table.note(.gaveWay(byteCount: dropped)) }
+            if dropped > 0 { table.note(.freedSpace(byteCount: dropped)) }
             return dropped >= byteCount
         }
     }
@@ -247,7 +247,7 @@ package final class HistoryUpkeep: Sendable {
     /// - Parameter time: that of the peer's segment.
     /// - Returns: false if nothing was stored.
     func store(fetched slice: HistorySlice, time: Int64) -> Bool {
-        turn.withLock { _ in
+        lock.withLock { _ in
             guard let hole = directory.update({ $0.hole }),
                 !slice.range.clamped(to: hole).isEmpty
             else { return false }

@@ -45,7 +45,7 @@ import Testing
         #expect(found == [nil, .late, .late, nil])
     }
 
-    @Test func `a node that starts far behind is so at once`() {
+    @Test func `a node that starts far behind reports its lag without waiting`() {
         #expect(lags([(50_000, 0, 0), (50_100, 50_000, 900)]) == [.late, nil])
     }
 

@@ -227,7 +227,7 @@ import Testing
         node.apply(through: 5_000)
         node.history.upkeep.flush()
         #expect(node.history.upkeep.durableSizes.allSatisfy { $0.byteCount == 0 })
-        node.now += HistoryLimits.fleetingMilliseconds
+        node.now += HistoryLimits.skipSyncMilliseconds
         node.tend()
         #expect(node.history.upkeep.durableSizes.dropLast().allSatisfy { $0.byteCount > 0 })
     }

@@ -101,9 +101,9 @@ import Testing
 
     @Test func `history gives way only on its own device`() throws {
         node.apply(through: 1_000)
-        node.history.upkeep.giveWay(byteCount: 1, at: "/proc")
+        node.history.upkeep.freeSpace(byteCount: 1, at: "/proc")
         #expect(node.hasAll())
-        node.history.upkeep.giveWay(byteCount: 1, at: node.path + "/..")
+        node.history.upkeep.freeSpace(byteCount: 1, at: node.path + "/..")
         #expect(node.history.oldest > 0)
     }
 }

@@ -91,7 +91,7 @@ final class HistoryThread: @unchecked Sendable {
             let stateBytes = try? dependencies.currentState.environment.usedBytes()
         else { return }
         let needed = 2 * stateBytes + RuntimeLimits.snapshotFreeBytesMin
-        upkeep.giveWay(byteCount: needed - freeBytes, at: dependencies.directory.path)
+        upkeep.freeSpace(byteCount: needed - freeBytes, at: dependencies.directory.path)
     }
 
     private func answerPeers() {
@@ -149,7 +149,7 @@ final class HistoryThread: @unchecked Sendable {
                 "failed to open the history, and keeping none; repair or delete it, and restart",
                 metadata: ["reason": "\(reason)"]
             )
-        case .gaveWay(let byteCount):
+        case .freedSpace(let byteCount):
             guard shortages.isDue() else { return }
             logger.warning(
                 "dropped history early, since the disk is short of space",

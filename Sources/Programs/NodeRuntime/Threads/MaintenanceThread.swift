@@ -204,7 +204,7 @@ final class MaintenanceThread: @unchecked Sendable {
             return
         }
         let usable = space.freeBytes - RuntimeLimits.snapshotFreeBytesMin
-        dependencies.history.giveWay(
+        dependencies.history.freeSpace(
             byteCount: stateBytes - max(usable, 0),
             at: dependencies.snapshots.directory
         )
