@@ -25,7 +25,9 @@ package enum ChangeRecordEntry {
     private static func follow(_ selector: ChangeSelector, in input: [UInt8]) throws(RecordError) {
         var last = StreamPosition(index: 0)
         var cursor = StreamCursor(selector: selector, after: last)
-        _ = try cursor.read(input.rawSpan, covering: 1...UInt64.max) {
+        _ = try cursor.read(input.rawSpan, covering: 1...UInt64.max) { _ in
+            true
+        } deliver: {
             change,
             position throws(RecordError) in
             precondition(last < position, "\(position) follows \(last)")

@@ -16,7 +16,8 @@ package enum HistoryFileEntry {
                 owner: [],
                 applied: applied,
                 retention: HistoryRetention(seconds: 60, bytes: 1 << 20),
-                now: 0
+                now: 0,
+                wake: {}
             )
             read(history)
             try FileSystem.removeDirectory(directory)

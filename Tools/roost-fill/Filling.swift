@@ -53,7 +53,7 @@ struct Filling {
         )
         let tables = try StateTables.open(state.environment)
         self.state = state
-        machine = try Machine(environment: state.environment, tables: tables)
+        machine = try Machine(environment: state.environment, tables: tables, ensureRoom: nil)
     }
 
     mutating func run(_ count: Int) throws {

@@ -95,7 +95,8 @@ package enum SnapshotRestore {
             do throws(StateError) {
                 machine = try Machine(
                     environment: environment,
-                    tables: StateTables.open(environment)
+                    tables: StateTables.open(environment),
+                    ensureRoom: nil
                 )
             } catch { throw .database("\(place): \(error)") }
             let index = max(head.manifest.index.next, firstIndex).previous

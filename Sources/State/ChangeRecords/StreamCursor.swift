@@ -49,7 +49,7 @@ public struct StreamCursor: Equatable, Sendable {
         covering range: ClosedRange<UInt64>,
         budget: Int = .max,
         extent: MatchExtent? = nil,
-        isVisible: (borrowing ChangeView) throws(RecordError) -> Bool = { _ in true },
+        isVisible: (borrowing ChangeView) throws(RecordError) -> Bool,
         deliver: (borrowing ChangeView, StreamPosition) throws(RecordError) -> Bool
     ) throws(RecordError) -> Progress {
         guard range.lowerBound <= position.nextIndex else { return .gap }

@@ -15,7 +15,9 @@ package import Platform
 /// `HistoryRetention` have the limits.
 package final class History: Sendable {
     /// Keeps nothing.
-    package static let off = History(SegmentDirectory(path: "", owner: [], retention: .none))
+    package static let off = History(
+        SegmentDirectory(path: "", owner: [], retention: .none, wake: {})
+    )
 
     package let upkeep: HistoryUpkeep
     let directory: SegmentDirectory
@@ -35,7 +37,7 @@ package final class History: Sendable {
         replayThrough: UInt64 = 0,
         retention: HistoryRetention,
         now: Int64,
-        wake: @escaping @Sendable () -> Void = {}
+        wake: @escaping @Sendable () -> Void
     ) {
         self.init(SegmentDirectory(path: path, owner: owner, retention: retention, wake: wake))
         do throws(DiskError) {

@@ -21,7 +21,7 @@ final class SegmentDirectory: Sendable {
         path: String,
         owner: [UInt8],
         retention: HistoryRetention,
-        wake: @escaping @Sendable () -> Void = {}
+        wake: @escaping @Sendable () -> Void
     ) {
         self.path = path
         salt = XXH64.hash(owner)

@@ -37,7 +37,7 @@ import VirtualReplica
             steps.append("install \(manifest.name)")
             do {
                 let (environment, tables) = try VirtualReplica.openState(directory)
-                let machine = try Machine(environment: environment, tables: tables)
+                let machine = try Machine(environment: environment, tables: tables, ensureRoom: nil)
                 return (machine, tables, environment)
             } catch { throw .log(.system("\(error)")) }
         }
@@ -64,7 +64,7 @@ import VirtualReplica
             surroundings = Surroundings("\(path)/new")
             let (environment, tables) = try VirtualReplica.openState("\(path)/old")
             let applier = try Applier(
-                machine: Machine(environment: environment, tables: tables),
+                machine: Machine(environment: environment, tables: tables, ensureRoom: nil),
                 tables: tables,
                 environment: environment,
                 loops: [],

@@ -67,7 +67,8 @@ final class ScratchHistory {
             applied: self.applied,
             replayThrough: replayThrough,
             retention: retention,
-            now: now
+            now: now,
+            wake: {}
         )
         writer = HistoryWriter(history)
         tend()

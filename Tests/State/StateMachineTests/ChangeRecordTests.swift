@@ -139,7 +139,11 @@ import Testing
         #expect(try records(of: .transaction(Transaction([delete, fails])), in: state) == [])
         let bytes = try records(of: .transaction(Transaction([delete])), in: state)
         var cursor = StreamCursor(selector: .key("big/7"), after: .init(index: state.index - 1))
-        let progress = try cursor.read(bytes.rawSpan, covering: 1...state.index) { _, _ in true }
+        let progress = try cursor.read(bytes.rawSpan, covering: 1...state.index) { _ in
+            true
+        } deliver: { _, _ in
+            true
+        }
         #expect(progress == .notKept(index: state.index))
         #expect(try state.tree("").keys == ["other"])
     }

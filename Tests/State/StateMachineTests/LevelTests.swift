@@ -38,7 +38,12 @@ import Testing
         }
         #expect(state.machine.summary == before)
         #expect(throws: StateError.newerLevel(found: .four, newest: .one)) {
-            try Machine(environment: state.environment, tables: state.tables, levelMax: .one)
+            try Machine(
+                environment: state.environment,
+                tables: state.tables,
+                levelMax: .one,
+                ensureRoom: nil
+            )
         }
         let text = StateError.newerLevel(found: next, newest: .newest).description
         #expect(text.contains("level 5") && text.contains("up to 4"))

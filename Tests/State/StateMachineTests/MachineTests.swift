@@ -87,7 +87,11 @@ import Testing
     @Test func `a reopened state goes on where it was`() throws {
         let state = try StateFixture()
         try state.create("/a", "1")
-        let again = try Machine(environment: state.environment, tables: state.tables)
+        let again = try Machine(
+            environment: state.environment,
+            tables: state.tables,
+            ensureRoom: nil
+        )
         #expect(again.summary == state.machine.summary)
         #expect(again.summary.appliedIndex == 1)
         #expect(try state.stat("/")?.childCount == 2)

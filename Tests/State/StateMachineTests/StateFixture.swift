@@ -33,7 +33,7 @@ final class StateFixture {
         options.isUnsynced = true
         environment = try Environment(path: directory, options: options)
         tables = try StateTables.open(environment)
-        machine = try Machine(environment: environment, tables: tables)
+        machine = try Machine(environment: environment, tables: tables, ensureRoom: nil)
     }
 
     deinit {

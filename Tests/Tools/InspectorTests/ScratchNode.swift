@@ -121,7 +121,7 @@ final class ScratchNode {
             settings: settings
         )
         let tables = try StateTables.open(state.environment)
-        let machine = try Machine(environment: state.environment, tables: tables)
+        let machine = try Machine(environment: state.environment, tables: tables, ensureRoom: nil)
         for entry in entries {
             guard try state.ensureRoom(1 << 20) else { preconditionFailure("the disk is full") }
             _ = try machine.apply([Self.committed(entry)])

@@ -103,7 +103,9 @@ final class StreamClient {
         let (records, dice) = (slice.records, self.dice)
         do throws(RecordError) {
             let range = (slice.after + 1)...slice.through
-            let progress = try cursor.read(records.rawSpan, covering: range) {
+            let progress = try cursor.read(records.rawSpan, covering: range) { _ in
+                true
+            } deliver: {
                 change,
                 position throws(RecordError) in
                 events.append(try change.decoded())

@@ -183,7 +183,12 @@ final class NodeStorage {
         let environment = try Environment(path: path, options: options)
         let tables = try StateTables.open(environment)
         if mutant == .appliesOwnLevel, levelMax > .one { try mutant?.spoilLevel(environment) }
-        let machine = try Machine(environment: environment, tables: tables, levelMax: levelMax)
+        let machine = try Machine(
+            environment: environment,
+            tables: tables,
+            levelMax: levelMax,
+            ensureRoom: nil
+        )
         return State(environment: environment, tables: tables, machine: machine)
     }
 }

@@ -38,7 +38,8 @@ final class ScratchState {
         machine = try Machine(
             environment: state.environment,
             tables: tables,
-            beginning: base.summary.appliedIndex
+            beginning: base.summary.appliedIndex,
+            ensureRoom: nil
         )
     }
 

@@ -36,7 +36,7 @@ struct ApplyTransaction: ~Copyable {
         _ summary: StateSummary,
         _ caches: ApplyCaches,
         levelMax: ClusterLevel,
-        _ ensureRoom: Machine.EnsureRoom? = nil
+        ensureRoom: Machine.EnsureRoom?
     ) throws(StateError) {
         self.levelMax = levelMax
         self.ensureRoom = ensureRoom

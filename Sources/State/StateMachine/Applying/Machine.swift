@@ -30,7 +30,7 @@ public final class Machine {
         tables: StateTables,
         beginning: UInt64 = 0,
         levelMax: ClusterLevel = .newest,
-        ensureRoom: EnsureRoom? = nil
+        ensureRoom: EnsureRoom?
     ) throws(StateError) {
         self.levelMax = levelMax
         self.environment = environment
@@ -68,7 +68,7 @@ public final class Machine {
             caches.sessions.count == ApplyCaches.slotCount,
             "the last batch gave the caches back"
         )
-        var batch = try begin(ensureRoom)
+        var batch = try begin(ensureRoom: ensureRoom)
         // Leaves one reference to the caches, so that the batch changes them without copying.
         caches = .none
         batch.recorder = recording.map { ChangeRecorder($0, entries: entries) }
@@ -127,7 +127,7 @@ public final class Machine {
     /// - Parameter appliedIndex: where the new cluster's log continues, if not at the state's
     ///   index.
     public func forgetMembers(skippingTo appliedIndex: UInt64? = nil) throws(StateError) {
-        var batch = try begin()
+        var batch = try begin(ensureRoom: nil)
         if let appliedIndex { batch.summary.appliedIndex = appliedIndex }
         try batch.dropStaging()
         for member in try batch.view.members {
@@ -141,13 +141,20 @@ public final class Machine {
         (summary, caches) = try batch.finish {}
     }
 
-    private func begin(_ ensureRoom: EnsureRoom? = nil) throws(StateError) -> ApplyTransaction {
-        try ApplyTransaction(environment, tables, summary, caches, levelMax: levelMax, ensureRoom)
+    private func begin(ensureRoom: EnsureRoom?) throws(StateError) -> ApplyTransaction {
+        try ApplyTransaction(
+            environment,
+            tables,
+            summary,
+            caches,
+            levelMax: levelMax,
+            ensureRoom: ensureRoom
+        )
     }
 
     /// Writes the initial znodes.
     private func writeInitialState(_ beginning: UInt64) throws(StateError) {
-        var batch = try begin()
+        var batch = try begin(ensureRoom: nil)
         batch.summary.appliedIndex = beginning
         try batch.writeFirstZnodes()
         (summary, caches) = try batch.finish {}

@@ -49,7 +49,7 @@ package final class StateImport {
         self.reserve = reserve
         self.ensureRoom = ensureRoom
         try reserve(Self.transactionBytes)
-        summary = try Machine(environment: environment, tables: tables).summary
+        summary = try Machine(environment: environment, tables: tables, ensureRoom: nil).summary
         entry.index = blobRange.index
         entry.hasResponse = false
         try write(bytes: 0) { batch throws(StateError) in
@@ -113,7 +113,7 @@ package final class StateImport {
             summary,
             caches,
             levelMax: .newest,
-            ensureRoom
+            ensureRoom: ensureRoom
         )
     }
 }
