@@ -1,5 +1,6 @@
 import Bytes
 import DNSProtocol
+import IPAddresses
 
 /// Messages to the DNS port, and responses that hardly fit in a datagram.
 package enum DNSMessageEntry {
@@ -12,12 +13,12 @@ package enum DNSMessageEntry {
         guard case .query(let query) = Query.read(input.rawSpan) else { return }
         let labels = query.name.labels
         precondition(DomainName(labels: labels) == query.name, "\(labels) is another name")
-        _ = Address(reverse: labels)
+        _ = IPAddress(reverse: labels)
         for label in labels {
-            if let address = Address(hexadecimal: label) {
+            if let address = IPAddress(hexadecimal: label) {
                 precondition(address.hexadecimal == label.lowercased, "\(label) is another address")
             }
-            _ = Address(label)
+            _ = IPAddress(label)
         }
         let payload = Int(query.edns?.payloadBytes ?? 0)
         let limit = max(payload, 512)

@@ -6,6 +6,7 @@ package import ConsulConfiguration
 package import ConsulProtocol
 package import DNSServer
 package import HTTP
+package import IPAddresses
 package import Listeners
 package import LogCommands
 package import TransportSecurity
@@ -34,7 +35,7 @@ package struct AgentConfiguration: Sendable {
     /// Nil: off.
     package var audit: AuditLog?
     /// Networks from which requests may write; empty: all.
-    package var writers: [AddressRange] = []
+    package var writers: [IPNetwork] = []
     /// What responses say of clients without rights.
     package var defaultPolicy = DefaultPolicy.allow
     package var datacenter = "dc1"

@@ -1,5 +1,5 @@
 import Bytes
-import DNSProtocol
+import IPAddresses
 import Settings
 
 /// The keys that have addresses. Each may be a template, which may give several or none.
@@ -94,7 +94,7 @@ extension SettingTranslation {
     private func peer(_ text: String) -> String {
         let gossipPort = keys.integer("ports.serf_lan") ?? 8301
         let peerPort = keys.integer("ports.server") ?? 8300
-        if Address(ByteString(text)) == nil, let given = HostPort(text) {
+        if IPAddress(ByteString(text)) == nil, let given = HostPort(text) {
             let ofServer = given.port == gossipPort ? peerPort : given.port
             let port = role == .agent ? agentsPeerPort(gossipPort: given.port) : ofServer
             return HostPort(host: given.host, port: port).text

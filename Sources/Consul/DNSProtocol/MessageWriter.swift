@@ -1,4 +1,5 @@
 import Bytes
+import IPAddresses
 
 /// Encodes a message. A name that occurred before becomes a pointer (RFC 1035, 4.1.4).
 struct MessageWriter {

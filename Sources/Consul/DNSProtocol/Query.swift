@@ -1,12 +1,13 @@
 import Bytes
+public import IPAddresses
 
 /// DNS messages as Consul supports them (RFC 1035, EDNS of RFC 6891, client subnets of RFC 7871).
 /// The module is pure: values in, bytes out. It does not know the catalog, and trusts no length
 /// that a client sent.
 ///
 /// Map: `Query` parses a message, `Response` and `MessageWriter` encode one, `Record` is its
-/// content, `DomainName` and `Address` are parts of records; `Recursion` has the queries to
-/// recursors and what they respond.
+/// content, `DomainName` is a name, `ReverseName` that of an address; `Recursion` has the queries
+/// to recursors and what they respond.
 public struct Query: Sendable {
     public var id: UInt16
     /// The second word of the header.
@@ -206,7 +207,7 @@ extension Query.Subnet {
     static let option: UInt16 = 8
 
     /// Its first address; nil: the client names none.
-    public var first: Address? {
+    public var first: IPAddress? {
         guard family > 0, prefixLength > 0 else { return nil }
         let padding = [UInt8](repeating: 0, count: (family == 1 ? 4 : 16) - address.count)
         let number = { (bytes: ArraySlice<UInt8>) in

@@ -1,4 +1,5 @@
 public import Bytes
+public import IPAddresses
 
 /// Record types (RFC 1035, 3.2.2; AAAA: RFC 3596, SRV: RFC 2782, OPT: RFC 6891).
 public struct RecordType: RawRepresentable, Hashable, Sendable {
@@ -36,7 +37,7 @@ public struct Record: Hashable, Sendable {
 
 public enum RecordData: Hashable, Sendable {
     /// An A or AAAA record.
-    case address(Address)
+    case address(IPAddress)
     case cname(DomainName)
     case ns(DomainName)
     case ptr(DomainName)

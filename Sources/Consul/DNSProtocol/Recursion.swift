@@ -1,4 +1,5 @@
 import Bytes
+import IPAddresses
 
 /// Queries to recursors: servers that resolve names of other zones.
 extension Query {
@@ -166,10 +167,10 @@ extension Record {
         guard let owner else { return nil }
         switch type {
         case .a:
-            let address = Address.v4(try data.integer())
+            let address = IPAddress.v4(try data.integer())
             return Record(owner, secondsToLive: seconds, .address(address))
         case .aaaa:
-            let address = Address.v6(high: try data.integer(), low: try data.integer())
+            let address = IPAddress.v6(high: try data.integer(), low: try data.integer())
             return Record(owner, secondsToLive: seconds, .address(address))
         default: return alias.map { Record(owner, secondsToLive: seconds, .cname($0)) }
         }

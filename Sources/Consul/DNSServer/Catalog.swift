@@ -1,5 +1,6 @@
 package import Bytes
-package import DNSProtocol
+import DNSProtocol
+package import IPAddresses
 package import LogCommands
 
 /// Where the resolver reads.
@@ -15,9 +16,9 @@ package enum CatalogQuestion: Hashable, Sendable {
     case node(ByteString)
     case service(ByteString)
     /// The first node with this address, else the first service.
-    case owner(Address)
+    case owner(IPAddress)
     /// A prepared query, and who asks.
-    case query(ByteString, client: Address?)
+    case query(ByteString, client: IPAddress?)
 }
 
 /// The rows of a question that the token of DNS may read.

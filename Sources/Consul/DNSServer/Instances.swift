@@ -1,5 +1,6 @@
 import Bytes
 import DNSProtocol
+import IPAddresses
 import LogCommands
 
 /// The usable instances of a service: those without critical checks, of their own or of their node.
@@ -44,7 +45,7 @@ final class Instance {
     let metadata: [ByteString]
     let nodeName: ByteString
     /// The node's address, if it is an IP address.
-    let nodeAddress: Address?
+    let nodeAddress: IPAddress?
     let identity: Identity
     private let places: (a: Place?, aaaa: Place?, other: Place?)
 
@@ -58,11 +59,11 @@ final class Instance {
     /// The target of an instance's records.
     enum Place {
         /// Its node's address.
-        case node(Address)
+        case node(IPAddress)
         /// Its own address.
-        case address(Address)
+        case address(IPAddress)
         /// The address of another name; of its node, if that name is the one queried.
-        case elsewhere(DomainName, Address?)
+        case elsewhere(DomainName, IPAddress?)
 
         fileprivate init?(
             of service: ServiceDefinition,
@@ -71,8 +72,8 @@ final class Instance {
         ) {
             let own = AddressChoice.of(service.address, service.taggedAddresses, for: type)
             let text = AddressChoice.of(node.address, node.taggedAddresses, for: type)
-            let address = Address(text)
-            switch (Address(own), address) {
+            let address = IPAddress(text)
+            switch (IPAddress(own), address) {
             case (let found?, _): self = .address(found)
             case (nil, let address?) where own.bytes.isEmpty:
                 self = text == node.address ? .node(address) : .address(address)
@@ -96,7 +97,7 @@ final class Instance {
         tags = (service.tags ?? []).map(\.lowercased)
         metadata = host.metadata
         nodeName = node.name
-        nodeAddress = Address(node.address)
+        nodeAddress = IPAddress(node.address)
         let own = AddressChoice.of(service.address, service.taggedAddresses, for: .srv)
         identity = Identity(node: node.name, address: own, port: port)
         places = (

@@ -1,5 +1,6 @@
 import Bytes
 import DNSProtocol
+import IPAddresses
 import LogCommands
 import NIOCore
 
@@ -122,7 +123,7 @@ struct Resolver {
         let seconds = settings.nodeSecondsToLive
         let text = AddressChoice.of(found.address, found.taggedAddresses, for: type)
         if type != .txt {
-            if let address = Address(text) {
+            if let address = IPAddress(text) {
                 let record = Record(name, secondsToLive: seconds, .address(address))
                 if type == .any || record.data.type == type { response.answers = [record] }
             } else if let target = DomainName(found.address) {
@@ -174,7 +175,7 @@ struct Resolver {
         _ type: RecordType,
         _ depth: Int
     ) -> Response {
-        let client = subnet?.first ?? sender?.ipAddress.flatMap { Address(ByteString($0)) }
+        let client = subnet?.first ?? sender?.ipAddress.flatMap { IPAddress(ByteString($0)) }
         let answer = read(.query(query, client: client))
         guard case .prepared(let found) = answer else { return absent(answer) }
         let asked = ServiceLookup(
@@ -214,7 +215,7 @@ struct Resolver {
     private mutating func addresses(_ found: [Instance], _ asked: ServiceLookup) -> Response {
         var response = Response()
         var alias: DomainName?
-        var told: Set<Address> = []
+        var told: Set<IPAddress> = []
         var count = 0
         let seconds = asked.secondsToLive
         for instance in Shuffle(found, seed: seed, keepsOrder: asked.keepsOrder) {
@@ -395,7 +396,7 @@ struct Resolver {
     /// The first node with this address, else the first service, else what recursors know.
     private mutating func reverse(_ query: Query) -> Response {
         var answer = CatalogAnswer.nothing
-        if let address = Address(reverse: query.name.labels) { answer = read(.owner(address)) }
+        if let address = IPAddress(reverse: query.name.labels) { answer = read(.owner(address)) }
         guard case .name(let name) = answer else {
             if isRecursive { recursion = .query }
             return absent(answer)

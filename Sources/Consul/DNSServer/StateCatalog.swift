@@ -3,6 +3,7 @@ import ConsulACL
 import ConsulProtocol
 import DNSProtocol
 import Discovery
+import IPAddresses
 import LogCommands
 import Logging
 import Replica
@@ -26,7 +27,7 @@ final class StateCatalog {
     private var services: [CatalogQuestion: Remembered<CatalogAnswer>] = [:]
     private var byteCount = 0
     /// All addresses that have a name, while the catalog has no index of them.
-    private var owners: Remembered<[Address: DomainName]>?
+    private var owners: Remembered<[IPAddress: DomainName]>?
 
     private struct Remembered<Value> {
         let value: Value
@@ -172,7 +173,7 @@ final class StateCatalog {
 
     private func execute(
         _ name: ByteString,
-        for client: Address?,
+        for client: IPAddress?,
         seed: UInt64,
         _ view: borrowing StateView
     ) throws(StateError) -> CatalogAnswer {
@@ -241,7 +242,7 @@ final class StateCatalog {
     // MARK: Addresses
 
     private func owner(
-        of address: Address,
+        of address: IPAddress,
         _ view: borrowing StateView
     ) throws(StateError) -> CatalogAnswer {
         guard try view.isCatalogIndexed else {
@@ -257,14 +258,14 @@ final class StateCatalog {
     /// whole catalog.
     private func allOwners(
         _ view: borrowing StateView
-    ) throws(StateError) -> [Address: DomainName] {
+    ) throws(StateError) -> [IPAddress: DomainName] {
         let tables = try view.summary.indexes
         let indexes = (tables.nodes, tables.services)
         let began = replica.clock.microseconds()
         if let owners, owners.holds(indexes, began) { return owners.value }
-        var names: [Address: DomainName] = [:]
+        var names: [IPAddress: DomainName] = [:]
         func add(_ text: ByteString, _ kind: Kind, _ name: ByteString) {
-            guard names.count < settings.limits.addressesMax, let address = Address(text),
+            guard names.count < settings.limits.addressesMax, let address = IPAddress(text),
                 names[address] == nil
             else { return }
             names[address] = settings.name(under: kind, name)

@@ -1,11 +1,12 @@
 import Bytes
 import DNSProtocol
+import IPAddresses
 
 /// What a name of the domain refers to.
 enum Subject {
     case node(ByteString)
     case service(ByteString, tag: ByteString)
-    case address(Address)
+    case address(IPAddress)
     /// A prepared query, by its name or ID.
     case query(ByteString)
     /// A service's virtual address, which it has in a service mesh only.
@@ -28,7 +29,7 @@ enum Subject {
         case .node: self = .node(Self.joined(parts))
         case .service: self = Self.service(parts, last)
         case .addr:
-            guard parts.count == 1, let address = Address(hexadecimal: last) else { return nil }
+            guard parts.count == 1, let address = IPAddress(hexadecimal: last) else { return nil }
             self = .address(address)
         case .virtual:
             guard locality != .invalid else { return nil }

@@ -1,7 +1,7 @@
 package import Bytes
 import ConsulACL
 import ConsulProtocol
-package import DNSProtocol
+package import IPAddresses
 package import StateMachine
 
 /// The node that rows are sorted by their distance from.
@@ -21,7 +21,7 @@ package struct Vicinity: Hashable, Sendable {
     package init?(
         near name: ByteString,
         agent: ByteString,
-        client: Address?,
+        client: IPAddress?,
         in table: CoordinateTable,
         _ view: borrowing StateView
     ) throws(StateError) {

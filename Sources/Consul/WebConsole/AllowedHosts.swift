@@ -1,4 +1,5 @@
-import LogCommands
+import Bytes
+import IPAddresses
 
 /// The names under which browsers may reach this process. A stranger can point a name of the
 /// public DNS at any address, and a page of that name then counts as this server's own (DNS
@@ -39,7 +40,7 @@ package struct AllowedHosts: Equatable, Sendable {
         let name = Self.name(in: authority)
         // An IPv6 address has no dots either, or stands in brackets.
         if !name.contains(".") || name.hasPrefix("[") { return true }
-        return ClientAddress(text: name, port: nil).family != .none
+        return IPAddress(ByteString(name), syntax: .lenient) != nil
             || Self.matches(name, own) || Self.matches(name, listed)
     }
 

@@ -1,3 +1,5 @@
+import Bytes
+import IPAddresses
 package import LogCommands
 import NIOCore
 import Platform
@@ -8,8 +10,7 @@ import Platform
 /// program of this machine (see `AgentPlacement`).
 package struct ContainerNetworks: Sendable {
     struct Interface: Sendable {
-        var address: ClientAddress
-        var mask: ClientAddress
+        var network: IPNetwork
         /// Whether it joins virtual interfaces.
         var isBridge: Bool
     }
@@ -22,10 +23,10 @@ package struct ContainerNetworks: Sendable {
     ///   - isInContainer: whether this process is in a container. The interfaces are that one's,
     ///     unless one of them has the advertised address.
     init(_ interfaces: [Interface], advertised: String, isInContainer: Bool) {
-        let own = ClientAddress(text: advertised, port: nil)
-        let isHidden = isInContainer && !interfaces.contains { $0.address == own }
+        let own = IPAddress(ByteString(advertised), syntax: .lenient)
+        let isHidden = isInContainer && !interfaces.contains { $0.network.address == own }
         networks = interfaces.filter { interface in
-            own != .none && !interface.contains(own) && (interface.isBridge || isHidden)
+            own != nil && !interface.network.contains(own) && (interface.isBridge || isHidden)
         }
     }
 
@@ -33,11 +34,9 @@ package struct ContainerNetworks: Sendable {
     package static func current(advertised: String) -> ContainerNetworks {
         let devices = (try? System.enumerateDevices()) ?? []
         let interfaces = devices.compactMap { device -> Interface? in
-            guard let address = device.address?.ipAddress, let mask = device.netmask?.ipAddress
-            else { return nil }
+            guard let address = ip(device.address), let mask = ip(device.netmask) else { return nil }
             return Interface(
-                address: ClientAddress(text: address, port: nil),
-                mask: ClientAddress(text: mask, port: nil),
+                network: IPNetwork(address, prefixLength: mask.bits.nonzeroBitCount),
                 isBridge: FileSystem.exists("/sys/class/net/\(device.name)/bridge")
             )
         }
@@ -51,14 +50,10 @@ package struct ContainerNetworks: Sendable {
     }
 
     package func contains(_ client: ClientAddress) -> Bool {
-        networks.contains { $0.contains(client) }
+        networks.contains { $0.network.contains(client.ip) }
     }
-}
 
-extension ContainerNetworks.Interface {
-    fileprivate func contains(_ client: ClientAddress) -> Bool {
-        client.family == address.family && client.family == mask.family
-            && client.high & mask.high == address.high & mask.high
-            && client.low & mask.low == address.low & mask.low
+    private static func ip(_ socket: SocketAddress?) -> IPAddress? {
+        socket?.ipAddress.flatMap { IPAddress(ByteString($0), syntax: .lenient) }
     }
 }

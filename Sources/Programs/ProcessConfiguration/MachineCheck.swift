@@ -1,6 +1,6 @@
 import Bytes
 import ConsulConfiguration
-import DNSProtocol
+import IPAddresses
 import Listeners
 import Platform
 package import Settings
@@ -18,9 +18,9 @@ extension ServerConfiguration {
             else { continue }
             warnings.append("\(setting.key): there is no directory \(path[...slash]) here")
         }
-        let own = Set(HostInterface.all().compactMap { Address(ByteString($0.text)) })
+        let own = Set(HostInterface.all().compactMap { IPAddress(ByteString($0.text)) })
         for host in Set(listeners.flatMap(\.hosts)).sorted() {
-            guard let address = Address(ByteString(host)), !own.contains(address),
+            guard let address = IPAddress(ByteString(host)), !own.contains(address),
                 !Self.isLoopback(host), !Self.isEveryAddress(host)
             else { continue }
             warnings.append("\(host) is not an address of this host: a start here would fail")

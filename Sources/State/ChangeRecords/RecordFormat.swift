@@ -1,4 +1,5 @@
 internal import Bytes
+internal import IPAddresses
 internal import LogCommands
 
 /// The format of records. They follow each other by rising index, and each stands alone.
@@ -86,17 +87,15 @@ extension ByteWriter {
         typealias Mark = RecordFormat.AuthorMark
         let client = header.client
         var marks: UInt8 = 0
-        if client.family != .none { marks |= client.family == .ipv4 ? Mark.ipv4 : Mark.ipv6 }
+        if let ip = client.ip { marks |= ip.isIPv4 ? Mark.ipv4 : Mark.ipv6 }
         if header.token != nil { marks |= Mark.token }
         if header.session != .none { marks |= Mark.session }
         if !identities.isEmpty { marks |= Mark.identities }
         integer(marks)
-        if client.family == .ipv4 { integer(UInt32(truncatingIfNeeded: client.low)) }
-        if client.family == .ipv6 {
-            integer(client.high)
-            integer(client.low)
+        if let ip = client.ip {
+            ip.encode(into: &self)
+            integer(client.port)
         }
-        if client.family != .none { integer(client.port) }
         if let token = header.token {
             integer(token.high)
             integer(token.low)

@@ -1,6 +1,6 @@
 import Bytes
-import DNSProtocol
 import HCL
+import IPAddresses
 import Settings
 import Testing
 
@@ -10,7 +10,7 @@ import Testing
     private static let interfaces = [
         ("lo", "127.0.0.1"), ("eth0", "10.0.0.5"), ("eth1", "198.18.0.5"), ("eth1", "fd00::5"),
     ].compactMap { name, text -> HostInterface? in
-        Address(ByteString(text)).map {
+        IPAddress(ByteString(text)).map {
             HostInterface(name: name, address: $0, text: text, isDefault: name == "eth0")
         }
     }

@@ -1,6 +1,6 @@
 import Bytes
-import DNSProtocol
 import HCL
+import IPAddresses
 import SeededRandom
 import Testing
 
@@ -26,7 +26,7 @@ private enum TemplateHost {
     ) -> [HostInterface] {
         blocks.split(separator: " ").compactMap { block in
             let parts = block.split(separator: "/").map(String.init)
-            return Address(ByteString(parts[0])).map { address in
+            return IPAddress(ByteString(parts[0])).map { address in
                 HostInterface(
                     name: name,
                     address: address,

@@ -1,6 +1,7 @@
 import ConsulProtocol
 import Foundation
 import HTTP
+import IPAddresses
 import LogCommands
 import Logging
 import NIOCore
@@ -99,7 +100,7 @@ extension TestNode {
 
     init() throws {
         node = try TestNode()
-        let writers = try #require(AddressRange.list("10.0.0.0/8, ::1/128"))
+        let writers = try #require(IPNetwork.list("10.0.0.0/8, ::1/128"))
         policy = HTTPPortPolicy(writers: writers)
     }
 
@@ -130,29 +131,6 @@ extension TestNode {
             let client = try node.connect(policy, from: address)
             #expect(try client.ask("PUT", "/v1/kv/a", "1").status == 200, "\(address)")
         }
-    }
-
-    @Test(arguments: [
-        ("0.0.0.0/0", "1.2.3.4", true), ("0.0.0.0/0", "::1", false),
-        ("10.0.0.0/8", "11.0.0.0", false), ("127.0.0.1/32", "127.0.0.1", true),
-        ("127.0.0.1/32", "127.0.0.2", false), ("10.1.2.3/8", "10.9.9.9", true),
-        ("::/0", "fe80::1", true), ("fe80::/10", "febf::1", true), ("fe80::/10", "fec0::", false),
-    ])
-    func `a network has the addresses of its prefix`(
-        _ network: String,
-        _ address: String,
-        _ isIn: Bool
-    ) throws {
-        let range = try #require(AddressRange(network))
-        #expect(range.contains(ClientAddress(text: address, port: 1)) == isIn)
-    }
-
-    @Test(arguments: [
-        "10.0.0.0", "10.0.0.0/33", "10.0.0.0/-1", "x/8", "/8", "::/129", "10.0.0.0/8/8",
-    ])
-    func `what is no network is refused`(_ text: String) {
-        #expect(AddressRange(text) == nil)
-        #expect(AddressRange.list("127.0.0.0/8,\(text)") == nil)
     }
 }
 

@@ -1,5 +1,6 @@
 import Bytes
 import DNSProtocol
+import IPAddresses
 import Testing
 
 @Suite("Messages from and to recursors")

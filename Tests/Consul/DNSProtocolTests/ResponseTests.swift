@@ -1,5 +1,6 @@
 import Bytes
 import DNSProtocol
+import IPAddresses
 import Testing
 
 @Suite("An answer is as long as its client can take")

@@ -1,6 +1,7 @@
 import Bytes
 import DNSProtocol
 import DNSServer
+import IPAddresses
 import LogCommands
 import NIOCore
 import NIOEmbedded

@@ -1,3 +1,5 @@
+import Bytes
+import IPAddresses
 import LogCommands
 import Testing
 
@@ -12,8 +14,10 @@ import Testing
         isBridge: Bool = false
     ) -> ContainerNetworks.Interface {
         ContainerNetworks.Interface(
-            address: ClientAddress(text: address, port: nil),
-            mask: ClientAddress(text: mask, port: nil),
+            network: IPNetwork(
+                IPAddress(ByteString(address)) ?? .v4(0),
+                prefixLength: IPAddress(ByteString(mask))?.bits.nonzeroBitCount
+            ),
             isBridge: isBridge
         )
     }

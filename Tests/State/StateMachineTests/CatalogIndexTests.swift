@@ -1,6 +1,6 @@
 import Bytes
 import ConsulACL
-import DNSProtocol
+import IPAddresses
 import LMDB
 import LogCommands
 import SeededRandom
@@ -154,11 +154,11 @@ import Testing
 
     private func compareAddresses(_ view: borrowing StateView) throws {
         var owners = try view.nodes().map {
-            (Address($0.definition.address), AddressOwner(node: $0.definition.name))
+            (IPAddress($0.definition.address), AddressOwner(node: $0.definition.name))
         }
         owners += try view.allServices().map {
             (
-                Address($0.definition.address),
+                IPAddress($0.definition.address),
                 AddressOwner(node: $0.node, service: $0.definition.name)
             )
         }
@@ -167,7 +167,7 @@ import Testing
             AccessRule(.service, name: "web", isPrefix: false, level: .deny),
         ]
         let limited = Rights(rules, allowsByDefault: true)
-        for address in Self.addresses.compactMap({ Address($0) }) {
+        for address in Self.addresses.compactMap({ IPAddress($0) }) {
             let expected = owners.filter { $0.0 == address }.map(\.1)
             let first = try view.owner(of: address, readableBy: .all)
             let readable = try view.owner(of: address, readableBy: limited)

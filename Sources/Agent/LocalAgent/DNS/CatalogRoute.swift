@@ -1,9 +1,9 @@
 import AgentState
 import Bytes
-import DNSProtocol
 import DNSServer
 import GoFormats
 import HTTP
+import IPAddresses
 import JSON
 import LogCommands
 import NIOCore
@@ -12,11 +12,11 @@ import NIOCore
 enum CatalogRoute: Equatable {
     case node(ByteString)
     case service(ByteString)
-    case owner(Address)
-    case query(ByteString, client: Address?)
+    case owner(IPAddress)
+    case query(ByteString, client: IPAddress?)
     /// For servers of 0.6.0, which have no route for an address's owner.
-    case nodesAt(Address)
-    case servicesAt(Address)
+    case nodesAt(IPAddress)
+    case servicesAt(IPAddress)
 
     /// Nil: a path cannot have the name, and servers would refuse or redirect it.
     init?(_ question: CatalogQuestion) {
@@ -88,7 +88,7 @@ enum CatalogRoute: Equatable {
     }
 
     /// A filter compares text, so it finds the usual spellings of an address only.
-    private static func filter(field: String, is address: Address) -> String {
+    private static func filter(field: String, is address: IPAddress) -> String {
         var packed = ByteBuffer()
         var prefixes = [""]
         switch address {

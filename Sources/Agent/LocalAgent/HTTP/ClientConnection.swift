@@ -6,6 +6,7 @@ import ClusterOverview
 import ConsulAudit
 import ConsulProtocol
 import HTTP
+import IPAddresses
 import JSON
 import LogCommands
 import Multiplexing
@@ -68,7 +69,7 @@ final class ClientConnection: ChannelInboundHandler {
         let writers = agent.configuration.writers
         // A Unix socket has no address: its permissions decide.
         if !writers.isEmpty, context.localAddress?.pathname == nil {
-            mayWrite = writers.contains { $0.contains(client) }
+            mayWrite = writers.contains { $0.contains(client.ip) }
         }
         if !agent.admit(self) { context.close(promise: nil) }
     }

@@ -1,3 +1,5 @@
+import IPAddresses
+
 /// The arguments of `math`.
 enum AddressArithmetic {
     /// Adds to the address, also beyond its network.
@@ -29,16 +31,16 @@ enum AddressArithmetic {
         return number
     }
 
-    func applied(to block: AddressBlock) throws(EvaluationError) -> AddressBlock {
+    func applied(to block: IPNetwork) throws(EvaluationError) -> IPNetwork {
         switch self {
         case .address(let distance):
-            return block.with(bits: block.bits &+ UInt128(truncatingIfNeeded: distance))
+            return block.with(bits: block.address.bits &+ UInt128(truncatingIfNeeded: distance))
         case .network(let distance):
             let host = UInt128(truncatingIfNeeded: distance) & block.hostMask
             return block.with(bits: block.firstBits | host)
         case .mask(let length):
-            guard length <= block.width else {
-                throw EvaluationError("\(block.addressText) has fewer than \(length) bits")
+            guard length <= block.address.bitWidth else {
+                throw EvaluationError("\(block.address.text) has fewer than \(length) bits")
             }
             return block.with(bits: block.with(prefixLength: length).firstBits)
                 .with(prefixLength: min(length, block.prefixLength))

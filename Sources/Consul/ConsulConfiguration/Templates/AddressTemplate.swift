@@ -7,7 +7,7 @@ package import HCL
 /// `TemplateLexer` and `TemplateParser` make `TemplateNode`s of the text, and `TemplateEvaluator`
 /// runs them on `TemplateValue`s. Go's own functions are `BuiltinFunction` and `TemplateFormat`.
 /// Those for addresses are `InterfaceFunction`, with `InterfaceSelector`, `InterfaceOrder`,
-/// `InterfaceAttribute` and `AddressArithmetic`; they work on `HostInterface`, `AddressBlock` and
+/// `InterfaceAttribute` and `AddressArithmetic`; they work on `HostInterface` and
 /// `SpecialBlocks`.
 package enum AddressTemplate {
     /// The text with its actions evaluated. A template that selects no address gives none, which is

@@ -1,4 +1,4 @@
-package import DNSProtocol
+package import IPAddresses
 
 /// An address of this host, with the interface that has it.
 package struct HostInterface: Equatable, Sendable {
@@ -35,14 +35,14 @@ package struct HostInterface: Equatable, Sendable {
     /// The address as text.
     package private(set) var text: String
     /// The address with the length of its network's prefix.
-    var block: AddressBlock {
-        didSet { text = block.addressText }
+    var block: IPNetwork {
+        didSet { text = block.address.text }
     }
 
     /// - Parameter prefixLength: nil for a network of this address alone.
     package init(
         name: String,
-        address: Address,
+        address: IPAddress,
         text: String,
         isDefault: Bool,
         prefixLength: Int? = nil,
@@ -54,12 +54,17 @@ package struct HostInterface: Equatable, Sendable {
         self.flags = flags
         self.isDefault = isDefault
         self.text = text
-        block = AddressBlock(address, prefixLength: prefixLength)
+        block = IPNetwork(address, prefixLength: prefixLength)
     }
 
-    package var isIPv4: Bool { block.isIPv4 }
+    package var isIPv4: Bool { block.address.isIPv4 }
 
     /// Whether Consul counts it as private when it chooses an address to advertise. Templates have
     /// another list, that of RFC 6890.
-    package var isPrivate: Bool { block.isInside(SpecialBlocks.privateForAdvertising) }
+    package var isPrivate: Bool { block.address.isInside(SpecialBlocks.privateForAdvertising) }
+}
+
+extension IPNetwork {
+    /// The `Type` of a template's address.
+    var familyName: String { address.isIPv4 ? "IPv4" : "IPv6" }
 }

@@ -1,3 +1,6 @@
+import Bytes
+import IPAddresses
+
 /// What `attr` and `join` read from an interface.
 enum InterfaceAttribute: String, CaseIterable {
     case address, binary, broadcast, flags, hex, host, name, netmask, network, octets, port, size
@@ -23,32 +26,33 @@ enum InterfaceAttribute: String, CaseIterable {
     /// Nil if only the other family has it.
     private func text(of interface: HostInterface) -> String? {
         let block = interface.block
+        let address = block.address
         // IPv4 reserves the first and the last address of a network, unless it has only two.
-        let reserved: UInt128 = block.isIPv4 && block.prefixLength < 31 ? 1 : 0
+        let reserved: UInt128 = address.isIPv4 && block.prefixLength < 31 ? 1 : 0
         return switch self {
         case .address, .host: interface.text
-        case .binary: String(block.bits, radix: 2).padded(toDigits: block.width)
-        case .broadcast: block.isIPv4 ? block.with(bits: block.lastBits).addressText : nil
-        case .firstUsable: block.with(bits: block.firstBits + reserved).addressText
+        case .binary: String(address.bits, radix: 2).padded(toDigits: address.bitWidth)
+        case .broadcast: address.isIPv4 ? block.with(bits: block.lastBits).address.text : nil
+        case .firstUsable: block.with(bits: block.firstBits + reserved).address.text
         case .flags: interface.flags.text
-        case .hex: String(block.bits, radix: 16).padded(toDigits: block.width / 4)
-        case .lastUsable: block.with(bits: block.lastBits - reserved).addressText
+        case .hex: address.hexadecimal.text
+        case .lastUsable: block.with(bits: block.lastBits - reserved).address.text
         case .maskBits: String(block.prefixLength)
         case .name: interface.name
-        case .netmask: block.with(bits: ~block.hostMask).addressText
-        case .network: block.with(bits: block.firstBits).addressText
-        case .octets: block.octets.map { String($0) }.joined(separator: " ")
+        case .netmask: block.with(bits: ~block.hostMask).address.text
+        case .network: block.with(bits: block.firstBits).address.text
+        case .octets: address.octets.map { String($0) }.joined(separator: " ")
         case .port: "0"
         case .size: Self.sizeText(of: block)
         case .string: block.text
         case .type: block.familyName
-        case .uint32: block.isIPv4 ? String(block.bits) : nil
-        case .uint128: block.isIPv4 ? nil : String(block.bits)
+        case .uint32: address.isIPv4 ? String(address.bits) : nil
+        case .uint128: address.isIPv4 ? nil : String(address.bits)
         }
     }
 
     /// The number of addresses. That of ::/0 is one more than 128 bits hold.
-    private static func sizeText(of block: AddressBlock) -> String {
+    private static func sizeText(of block: IPNetwork) -> String {
         block.hostMask == .max
             ? "340282366920938463463374607431768211456" : String(block.hostMask + 1)
     }

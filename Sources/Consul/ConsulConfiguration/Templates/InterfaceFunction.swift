@@ -1,3 +1,5 @@
+import IPAddresses
+
 /// The functions of go-sockaddr's templates.
 enum InterfaceFunction: String, CaseIterable {
     case allInterfaces = "GetAllInterfaces"
@@ -156,7 +158,7 @@ enum InterfaceFunction: String, CaseIterable {
 
 extension HostInterface {
     /// What templates call private.
-    var isSpecialPurpose: Bool { block.isInside(SpecialBlocks.specialPurpose) }
+    var isSpecialPurpose: Bool { block.address.isInside(SpecialBlocks.specialPurpose) }
 
-    var isForwardable: Bool { !block.isInside(SpecialBlocks.notForwardable) }
+    var isForwardable: Bool { !block.address.isInside(SpecialBlocks.notForwardable) }
 }

@@ -1,3 +1,5 @@
+import IPAddresses
+
 /// The argument of `sort`: keys with commas, each reversed by a minus (`default,-size`).
 struct InterfaceOrder {
     enum Key: String, CaseIterable {
@@ -7,7 +9,7 @@ struct InterfaceOrder {
         fileprivate func puts(_ first: HostInterface, before second: HostInterface) -> Bool {
             let isSameFamily = first.isIPv4 == second.isIPv4
             return switch self {
-            case .address: isSameFamily && first.block.bits < second.block.bits
+            case .address: isSameFamily && first.block.address.bits < second.block.address.bits
             case .default: first.isDefault && !second.isDefault
             case .name: first.name.utf8.lexicographicallyPrecedes(second.name.utf8)
             case .port: false

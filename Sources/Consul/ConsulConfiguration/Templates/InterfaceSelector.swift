@@ -1,5 +1,7 @@
+import Bytes
 import Filters
 import GoFormats
+import IPAddresses
 
 /// What `include` and `exclude` choose by.
 enum InterfaceSelector: String, CaseIterable {
@@ -71,10 +73,10 @@ enum InterfaceSelector: String, CaseIterable {
     }
 
     private static func networkTest(_ text: String) throws(EvaluationError) -> Test {
-        guard let network = AddressBlock(text) else {
+        guard let network = IPNetwork(ByteString(text)) else {
             throw EvaluationError("\"\(text)\" is not a network, such as 10.0.0.0/8")
         }
-        return { $0.block.isInside(network) }
+        return { network.contains($0.block.address) }
     }
 
     private static func rfcTest(_ text: String) throws(EvaluationError) -> Test {
@@ -82,7 +84,7 @@ enum InterfaceSelector: String, CaseIterable {
             let known = SpecialBlocks.byRFC.keys.sorted().dropLast().map { String($0) }
             throw EvaluationError(unknown: "RFC", text, known: known)
         }
-        return { $0.block.isInside(blocks) }
+        return { $0.block.address.isInside(blocks) }
     }
 
     private static func sizeTest(_ text: String) throws(EvaluationError) -> Test {
@@ -109,7 +111,7 @@ enum InterfaceSelector: String, CaseIterable {
     ]
 
     /// Kinds of addresses: those inside of some networks, or outside of them.
-    private static let addressKinds: [String: (blocks: [AddressBlock], isInside: Bool)] = [
+    private static let addressKinds: [String: (blocks: [IPNetwork], isInside: Bool)] = [
         "forwardable": (SpecialBlocks.notForwardable, false),
         "global unicast": (SpecialBlocks.notGlobalUnicast, false),
         "interface-local multicast": (SpecialBlocks.interfaceLocalMulticast, true),
@@ -131,7 +133,7 @@ enum InterfaceSelector: String, CaseIterable {
         let kinds = names.compactMap { addressKinds[$0] }
         return { interface in
             let hasFlags = !flags.isEmpty && flags.allSatisfy { interface.flags.contains($0) }
-            return hasFlags || kinds.contains { interface.block.isInside($0.blocks) == $0.isInside }
+            return hasFlags || kinds.contains { interface.block.address.isInside($0.blocks) == $0.isInside }
         }
     }
 }

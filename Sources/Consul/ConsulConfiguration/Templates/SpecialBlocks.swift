@@ -1,8 +1,11 @@
+import Bytes
+import IPAddresses
+
 /// Networks that are set aside for a purpose, as Consul knows them.
 enum SpecialBlocks {
     /// By the RFC that names them. IPv4 addresses mapped to IPv6 are left out, since no interface
     /// has one; RFC 2765 and 4038 name nothing else.
-    static let byRFC: [Int: [AddressBlock]] = [
+    static let byRFC: [Int: [IPNetwork]] = [
         919: blocks("255.255.255.255/32"),
         1112: blocks("224.0.0.0/4"),
         1122: blocks("0.0.0.0/8 127.0.0.0/8"),
@@ -77,13 +80,13 @@ enum SpecialBlocks {
         unspecified + loopback + linkLocal + multicast + blocks("255.255.255.255/32")
 
     /// IPv6 has four bits of flags before the scope.
-    private static func multicastBlocks(scope: Int) -> [AddressBlock] {
+    private static func multicastBlocks(scope: Int) -> [IPNetwork] {
         (0..<16).flatMap { blocks("ff\(String($0, radix: 16))\(scope)::/16") }
     }
 
-    private static func blocks(_ list: String) -> [AddressBlock] {
+    private static func blocks(_ list: String) -> [IPNetwork] {
         list.split(whereSeparator: \.isWhitespace).map { text in
-            guard let block = AddressBlock(String(text)) else {
+            guard let block = IPNetwork(ByteString(String(text))) else {
                 preconditionFailure("\(text) is not a network")
             }
             return block

@@ -1,3 +1,5 @@
+import IPAddresses
+
 /// What a template computes with.
 enum TemplateValue: Equatable {
     case nothing
@@ -5,7 +7,7 @@ enum TemplateValue: Equatable {
     case integer(Int)
     case text(String)
     /// The field `SockAddr` of an interface.
-    case address(AddressBlock)
+    case address(IPNetwork)
     case interface(HostInterface)
     case interfaces([HostInterface])
 
@@ -81,7 +83,7 @@ enum TemplateValue: Equatable {
         case (.address(let block), "Type"): return .text(block.familyName)
         case (.address(let block), "String"): return .text(block.text)
         case (.address(let block), "NetIP"), (.address(let block), "Host"):
-            return .text(block.addressText)
+            return .text(block.address.text)
         case (.address(let block), "Maskbits"): return .integer(block.prefixLength)
         case (.address(let block), "Network"): return .address(block.with(bits: block.firstBits))
         case (.text, "String"): return self

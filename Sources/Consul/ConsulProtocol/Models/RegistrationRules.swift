@@ -1,4 +1,5 @@
 public import Bytes
+import IPAddresses
 public import LogCommands
 
 /// What an agent demands of the definitions that it is sent, and what it adds to them. Servers and
@@ -127,14 +128,8 @@ public enum NodeAddress {
     /// "ipv4", "ipv6", or nil for a name.
     public static func family(_ text: String) -> String? {
         if text.contains(":") { return "ipv6" }
-        let parts = text.split(separator: ".", omittingEmptySubsequences: false)
-        let isIPv4 =
-            parts.count == 4
-            && parts.allSatisfy { part in
-                !part.isEmpty && part.utf8.count <= 3 && part.allSatisfy { ("0"..."9") ~= $0 }
-                    && UInt16(part).map { $0 < 256 } == true
-            }
-        return isIPv4 ? "ipv4" : nil
+        // A part of more than three digits makes it a name, as in that syntax.
+        return IPAddress(ByteString(text), syntax: .znodeACL) == nil ? nil : "ipv4"
     }
 
     /// `TaggedAddresses` of a node, as Consul sets them.

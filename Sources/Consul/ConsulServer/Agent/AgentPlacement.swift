@@ -1,5 +1,6 @@
 package import Bytes
 import ConsulProtocol
+import IPAddresses
 import LogCommands
 package import Replica
 import StateMachine
@@ -240,25 +241,16 @@ package struct ServerPlace: Equatable, Sendable {
 extension ClientAddress {
     /// The address without its port: the family's number and the bytes; nil for `none`.
     var machine: ByteString? {
+        guard let ip else { return nil }
         var writer = ByteWriter(reserving: 17)
-        writer.integer(family.rawValue)
-        switch family {
-        case .none: return nil
-        case .ipv4: writer.integer(UInt32(truncatingIfNeeded: low))
-        case .ipv6:
-            writer.integer(high)
-            writer.integer(low)
-        }
+        writer.integer(UInt8(ip.bitWidth / 8))
+        ip.encode(into: &writer)
         return ByteString(writer.bytes)
     }
 
     /// 127.0.0.1 or ::1, from which programs of the same machine come unless they choose another.
     package var isLoopback: Bool {
-        switch family {
-        case .none: false
-        case .ipv4: low == 0x7f00_0001
-        case .ipv6: high == 0 && low == 1
-        }
+        ip == .v4(0x7f00_0001) || ip == .v6(high: 0, low: 1)
     }
 }
 

@@ -2,7 +2,7 @@ import AgentAPI
 import Bytes
 import ConsulACL
 import ConsulProtocol
-import DNSProtocol
+import IPAddresses
 import JSON
 import LogCommands
 import StateMachine
@@ -179,7 +179,7 @@ enum CatalogEvaluation {
 
     /// The node or service that has an address, for the reverse names of agents.
     static func owner(
-        of address: Address,
+        of address: IPAddress,
         for query: StateQuery,
         in view: borrowing StateView
     ) throws(StateError) -> QueryResult {

@@ -1,5 +1,6 @@
-package import ConsulProtocol
+import ConsulProtocol
 package import HTTP
+package import IPAddresses
 import LogCommands
 import Logging
 import MetricTypes
@@ -13,7 +14,7 @@ package final class HTTPPortPolicy: Sendable {
     let responseHeaders: ResponseHeaders
     /// Nil while the node is in no cluster.
     let cluster: ClusterGate?
-    private let writers: [AddressRange]
+    private let writers: [IPNetwork]
     /// Nil on the HTTP ports, which serve every route.
     private let agents: AgentAccess?
     private let site: WebSite
@@ -42,7 +43,7 @@ package final class HTTPPortPolicy: Sendable {
     /// - Parameter writers: networks from which requests may write; empty: all.
     package init(
         responseHeaders: ResponseHeaders = .none,
-        writers: [AddressRange] = [],
+        writers: [IPNetwork] = [],
         cluster: ClusterGate? = nil,
         agents: AgentAccess? = nil,
         site: WebSite = WebSite(),
@@ -121,7 +122,7 @@ package final class HTTPPortPolicy: Sendable {
         guard !writers.isEmpty, !isLocal, request.method != .get,
             let methods = request.endpoint.methods, request.method.isOne(of: methods),
             !request.parameters.isMalformed,
-            !writers.contains(where: { $0.contains(request.client) })
+            !writers.contains(where: { $0.contains(request.client.ip) })
         else { return nil }
         return .text(403, ErrorTexts.restricted)
     }
@@ -130,7 +131,7 @@ package final class HTTPPortPolicy: Sendable {
         let address = channel.remoteAddress
         let client = ClientAddress(text: address?.ipAddress, port: address?.port)
         return writers.isEmpty || address?.protocol == .unix
-            || writers.contains { $0.contains(client) }
+            || writers.contains { $0.contains(client.ip) }
     }
 
     /// - Parameter now: monotonic milliseconds.

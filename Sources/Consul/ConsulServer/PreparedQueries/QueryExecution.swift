@@ -1,10 +1,10 @@
 import Bytes
 import ConsulACL
 import ConsulProtocol
-import DNSProtocol
 import Discovery
 import GoFormats
 import HTTP
+import IPAddresses
 import JSON
 import LogCommands
 import Replica
@@ -21,7 +21,7 @@ struct QueryExecution: Hashable {
     private let near: ByteString
     /// What `_agent` and `_ip` mean. Agents send both; neither grants anything.
     private let agent: ByteString
-    private let client: Address?
+    private let client: IPAddress?
 
     init(of name: ByteString, _ request: Request, on loop: ConsulLoop) throws(Response) {
         let parameters = request.parameters
@@ -38,8 +38,8 @@ struct QueryExecution: Hashable {
         agent = named.isEmpty && !request.isFromAgent ? loop.place.node : ByteString(named)
         let forwarded = request.forwardedFor.prefix { $0 != "," }.filter { $0 != " " }
         client =
-            Address(hexadecimal: ByteString(parameters.first("client-address")))
-            ?? Address(ByteString(forwarded)) ?? Address(ByteString(request.origin.host))
+            IPAddress(hexadecimal: ByteString(parameters.first("client-address")))
+            ?? IPAddress(ByteString(forwarded)) ?? IPAddress(ByteString(request.origin.host))
     }
 
     static func limit(of request: Request) throws(Response) -> Int {

@@ -1,9 +1,9 @@
 import Bytes
 import ConsulACL
 import ConsulProtocol
-import DNSProtocol
 import Discovery
 import HTTP
+import IPAddresses
 import LogCommands
 import StateMachine
 import Watches
@@ -28,7 +28,7 @@ package struct StateQuery: Hashable {
         case node(ByteString)
         case nodeServices(ByteString)
         /// The node or service with an IP address.
-        case address(Address)
+        case address(IPAddress)
         case nodeHealth(ByteString)
         case serviceChecks(ByteString, Selection)
         case serviceHealth(ByteString, Selection, passingOnly: Bool)

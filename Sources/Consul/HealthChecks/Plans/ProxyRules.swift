@@ -1,6 +1,5 @@
 import Bytes
-import ConsulProtocol
-import LogCommands
+import IPAddresses
 
 /// Which proxy an HTTP check uses: HTTP_PROXY, HTTPS_PROXY and NO_PROXY, as Go reads them
 /// (golang.org/x/net/http/httpproxy).
@@ -14,8 +13,8 @@ struct ProxyRules {
     /// An entry of NO_PROXY. Without a port it holds for all.
     private enum Exception {
         case all
-        case network(AddressRange)
-        case address(ClientAddress, port: Int?)
+        case network(IPNetwork)
+        case address(IPAddress, port: Int?)
         /// Subdomains; without a leading dot also the domain itself.
         case domain(String, port: Int?)
     }
@@ -35,7 +34,7 @@ struct ProxyRules {
     func proxy(for url: CheckURL) -> CheckURL? {
         guard let proxy = url.isSecure ? secure : plain else { return nil }
         let (host, port) = (url.address.host.lowercased(), url.address.port)
-        let address = ClientAddress(text: host, port: nil)
+        let address = IPAddress(ByteString(host), syntax: .lenient)
         if host == "localhost" || Self.isLoopback(address) { return nil }
         let isExcepted = exceptions.contains { exception in
             switch exception {
@@ -43,15 +42,15 @@ struct ProxyRules {
             case .network(let range): range.contains(address)
             case .address(let wanted, let only): wanted == address && (only ?? port) == port
             case .domain(let name, let only):
-                address == .none && (only ?? port) == port
+                address == nil && (only ?? port) == port
                     && (host == name || host.hasSuffix(name.hasPrefix(".") ? name : ".\(name)"))
             }
         }
         return isExcepted ? nil : proxy
     }
 
-    private static func isLoopback(_ address: ClientAddress) -> Bool {
-        address.family == .ipv4 ? address.low >> 24 == 127 : address.high == 0 && address.low == 1
+    private static func isLoopback(_ address: IPAddress?) -> Bool {
+        if case .v4(let bits) = address { bits >> 24 == 127 } else { address?.bits == 1 }
     }
 
     /// - Parameter text: a URL, or HOST:PORT.
@@ -66,13 +65,13 @@ struct ProxyRules {
     private static func exception(_ entry: String) -> Exception? {
         if entry.isEmpty { return nil }
         if entry == "*" { return .all }
-        if let range = AddressRange(entry) { return .network(range) }
+        if let range = IPNetwork(cidr: entry) { return .network(range) }
         // The colons of an IPv6 address without brackets are no port's.
         let hasPort = entry.hasPrefix("[") || entry.count { $0 == ":" } == 1
         let place = hasPort ? HostPort(entry) : nil
         let host = place?.host ?? entry
-        let address = ClientAddress(text: host, port: nil)
-        if address != .none { return .address(address, port: place?.port) }
+        let address = IPAddress(ByteString(host), syntax: .lenient)
+        if let address { return .address(address, port: place?.port) }
         return .domain(host.hasPrefix("*.") ? String(host.dropFirst()) : host, port: place?.port)
     }
 }

@@ -1,5 +1,5 @@
 import Bytes
-import LogCommands
+import IPAddresses
 
 /// Asks a proxy for a connection to a service: by HTTP's CONNECT, or by SOCKS 5 (RFC 1928, with
 /// the passwords of RFC 1929).
@@ -90,19 +90,16 @@ struct TunnelHandshake {
     ]
 
     private func connectRequest() throws(CheckError) -> [UInt8] {
-        let address = ClientAddress(text: target.host, port: nil)
-        var request: [UInt8] = [5, 1, 0]
-        switch address.family {
-        case .ipv4: request += [1] + Self.last(4, of: address.low)
-        case .ipv6: request += [4] + Self.last(8, of: address.high) + Self.last(8, of: address.low)
-        case .none: request += try [3] + counted(Array(target.host.utf8)[...])
+        var request = ByteWriter()
+        request.append([5, 1, 0])
+        if let address = IPAddress(ByteString(target.host), syntax: .lenient) {
+            request.integer(UInt8(address.isIPv4 ? 1 : 4))
+            address.encode(into: &request)
+        } else {
+            request.append(try [3] + counted(Array(target.host.utf8)[...]))
         }
-        return request + Self.last(2, of: UInt64(target.port))
-    }
-
-    /// The low bytes of a number, big-endian.
-    private static func last(_ count: Int, of number: UInt64) -> [UInt8] {
-        (0..<count).reversed().map { UInt8(truncatingIfNeeded: number >> ($0 * 8)) }
+        request.integer(UInt16(truncatingIfNeeded: target.port))
+        return request.bytes
     }
 
     private func counted(_ bytes: ArraySlice<UInt8>) throws(CheckError) -> [UInt8] {

@@ -52,7 +52,7 @@ extension JSONWriter {
     mutating func who(_ author: ChangeAuthor) {
         name("Who")
         beginObject()
-        if author.client.family != .none { member("Address", ByteString(author.client.host)) }
+        if author.client != .none { member("Address", ByteString(author.client.host)) }
         if let token = author.token { member("Accessor", ByteString(token.text)) }
         if author.session != .none { member("Session", ByteString(author.session.description)) }
         if !author.identities.isEmpty {

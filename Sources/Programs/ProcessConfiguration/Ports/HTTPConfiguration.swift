@@ -1,6 +1,7 @@
-package import ConsulProtocol
+import ConsulProtocol
 import GoFormats
 package import HTTP
+package import IPAddresses
 package import Listeners
 import Settings
 import WebConsole
@@ -10,7 +11,7 @@ package struct HTTPConfiguration: Sendable {
     /// Sent with every response (`http_config.response_headers`).
     package var responseHeaders = ResponseHeaders.none
     /// Networks from which requests may write (`http_config.allow_write_http_from`); empty: all.
-    package var writers: [AddressRange] = []
+    package var writers: [IPNetwork] = []
     /// Serves the API beside the ports; nil: none.
     package var socket: UnixSocket?
     /// Nil: the console is off.
@@ -23,7 +24,7 @@ package struct HTTPConfiguration: Sendable {
             throw .value(.httpResponseHeaders, headers, wanted: error.text)
         }
         let networks = settings.text(.allowWriteHttpFrom)
-        guard let writers = AddressRange.list(networks) else {
+        guard let writers = IPNetwork.list(networks) else {
             throw .value(.allowWriteHttpFrom, networks, wanted: "networks such as 10.0.0.0/8")
         }
         self.writers = writers

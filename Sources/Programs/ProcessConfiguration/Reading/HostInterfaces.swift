@@ -1,6 +1,6 @@
 import Bytes
 import ConsulConfiguration
-import DNSProtocol
+import IPAddresses
 import NIOCore
 import Platform
 import Settings
@@ -13,7 +13,7 @@ extension HostInterface {
         let routes = (try? FileSystem.contents("/proc/net/route")) ?? []
         let defaultName = defaultName(routes: String(decoding: routes, as: UTF8.self))
         let interfaces = devices.compactMap { device -> HostInterface? in
-            guard let text = device.address?.ipAddress, let address = Address(ByteString(text))
+            guard let text = device.address?.ipAddress, let address = IPAddress(ByteString(text))
             else { return nil }
             // An address with the label eth0:1 is one of eth0.
             let name = String(device.name.prefix { $0 != ":" })
@@ -31,12 +31,7 @@ extension HostInterface {
     }
 
     private static func prefixLength(ofMask text: String) -> Int? {
-        Address(ByteString(text)).map { mask in
-            switch mask {
-            case .v4(let bits): bits.nonzeroBitCount
-            case .v6(let high, let low): high.nonzeroBitCount + low.nonzeroBitCount
-            }
-        }
+        IPAddress(ByteString(text))?.bits.nonzeroBitCount
     }
 
     /// The interface of the first default route with a gateway, which Consul takes, or else of the

@@ -1,5 +1,7 @@
+import Bytes
 import Crypto
 import Foundation
+import IPAddresses
 import NIOCore
 import SwiftASN1
 import TransportSecurity
@@ -133,26 +135,8 @@ struct CertificateOrder {
     static func bytes(ofAddress text: String) -> [UInt8]? {
         // Accepts only addresses in the form in which the system prints them.
         guard let read = try? SocketAddress(ipAddress: text, port: 0),
-            let plain = read.ipAddress
+            let plain = read.ipAddress, let address = IPAddress(ByteString(plain))
         else { return nil }
-        guard plain.contains(":") else { return dotted(plain) }
-        var sides = plain.components(separatedBy: "::").map { side in
-            side.split(separator: ":").flatMap { group -> [UInt8] in
-                if group.contains(".") { return dotted(String(group)) ?? [] }
-                let word = UInt16(group, radix: 16) ?? 0
-                return [UInt8(word >> 8), UInt8(word & 255)]
-            }
-        }
-        if sides.count == 2 {
-            let missing = max(0, 16 - sides[0].count - sides[1].count)
-            sides.insert([UInt8](repeating: 0, count: missing), at: 1)
-        }
-        let all = sides.flatMap(\.self)
-        return all.count == 16 ? all : nil
-    }
-
-    private static func dotted(_ text: String) -> [UInt8]? {
-        let parts = text.split(separator: ".").compactMap { UInt8($0) }
-        return parts.count == 4 ? parts : nil
+        return (plain.contains(":") ? address.mapped : address).octets
     }
 }

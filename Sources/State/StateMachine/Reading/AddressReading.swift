@@ -1,6 +1,6 @@
 public import Bytes
 public import ConsulACL
-public import DNSProtocol
+public import IPAddresses
 internal import LMDB
 internal import LogCommands
 
@@ -20,25 +20,25 @@ extension StateView {
     /// The first readable node with this address, else the first readable instance that has it as
     /// its own. Reads the whole catalog unless `isCatalogIndexed`.
     public func owner(
-        of address: Address,
+        of address: IPAddress,
         readableBy rights: Rights
     ) throws(StateError) -> AddressOwner? {
         if rights.coverage(.read, .node) == .none { return nil }
         let rows = RowRights(rights)
         let node: NodeRecord? = try first(at: address, CatalogKey.nodeAddress, CatalogKey.node) {
-            rows.mayRead($0) && Address($0.definition.address) == address
+            rows.mayRead($0) && IPAddress($0.definition.address) == address
         }
         if let node { return AddressOwner(node: node.definition.name) }
         if rights.coverage(.read, .service) == .none { return nil }
         let (index, tag) = (CatalogKey.serviceAddress, CatalogKey.service)
         let service: ServiceRecord? = try first(at: address, index, tag) {
-            rows.mayRead($0) && Address($0.definition.address) == address
+            rows.mayRead($0) && IPAddress($0.definition.address) == address
         }
         return service.map { AddressOwner(node: $0.node, service: $0.definition.name) }
     }
 
     private func first<Row: CatalogRow>(
-        at address: Address,
+        at address: IPAddress,
         _ index: UInt8,
         _ tag: UInt8,
         where matches: (Row) -> Bool

@@ -1,5 +1,5 @@
 internal import Bytes
-internal import DNSProtocol
+internal import IPAddresses
 internal import LogCommands
 
 /// A record that a catalog row has in one of the indexes of level 3; see `CatalogKey`. The rules
@@ -54,7 +54,7 @@ protocol IndexedRow: CatalogRow {
 extension NodeRecord: IndexedRow {
     var indexEntries: [IndexEntry] {
         var entries = [IndexEntry(tally: CatalogKey(CatalogKey.total, CatalogKey.nodeTotal))]
-        if let address = Address(definition.address) {
+        if let address = IPAddress(definition.address) {
             let key = CatalogKey(CatalogKey.nodeAddress, address.hexadecimal, definition.name)
             entries.append(IndexEntry(reference: key))
         }
@@ -88,7 +88,7 @@ extension ServiceRecord: IndexedRow {
             IndexEntry(tally: CatalogKey(CatalogKey.nameAndTag, exactly: name), text: name),
             IndexEntry(tally: ofNode, text: name),
         ]
-        if let address = Address(definition.address) {
+        if let address = IPAddress(definition.address) {
             let key = CatalogKey(
                 CatalogKey.serviceAddress,
                 address.hexadecimal,
