@@ -107,7 +107,7 @@ enum Dialler {
         _ security: PeerSecurity,
         _ limits: PeerLimits
     ) -> EventLoopFuture<Reply> {
-        HostResolver.system.addresses(of: address.host, on: loop, limits).flatMap { addresses in
+        HostResolver.peers.addresses(of: address.host, on: loop, limits).flatMap { addresses in
             let known = KnownAddresses(addresses: addresses, loop: loop)
             return security.connecting {
                 attempt(frame, of: address, at: known, within: milliseconds, $0, limits)

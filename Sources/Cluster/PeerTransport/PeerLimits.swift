@@ -14,8 +14,8 @@ package struct PeerLimits: Sendable {
     /// Timeout of a name's lookup: glibc tries a silent name server for 10 s before the next.
     package var lookupMilliseconds: Int64 = 12_000
     /// Age at which a name is looked up again, and how many names are remembered.
-    package var lookupAgeMilliseconds: Int64 = 500
-    package var hostNamesMax = 1_024
+    static let lookupAgeMilliseconds: Int64 = 500
+    static let hostNamesMax = 1_024
     /// Addresses of one name that are asked for a cluster.
     package var addressesPerNameMax = 64
     package var greetingMilliseconds: Int64 = 3_000

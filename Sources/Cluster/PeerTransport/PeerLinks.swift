@@ -23,7 +23,7 @@ import Synchronization
 /// opened, `InboundPeerHandler` one that it accepted, `Dialler` opens them, `PeerRequests` has
 /// single requests, `FrameWriter` sends frames, `FrameDecoder` finds them. `SnapshotSender` and
 /// `SnapshotReceiver` transfer snapshots. `SharedRoster` has the members, and decides whom to
-/// accept; `HostResolver` looks their names up. `PeerSecurity` adds TLS. `AgentHandOver` passes
+/// accept; `PeerHosts` looks their names up. `PeerSecurity` adds TLS. `AgentHandOver` passes
 /// the connections of agents on.
 package final class PeerLinks: ReplicaPeers, Sendable {
     private let group: MultiThreadedEventLoopGroup

@@ -3,6 +3,7 @@ package import Membership
 import NIOCore
 import NIOPosix
 package import PeerProtocol
+import Platform
 import Raft
 package import Replica
 
@@ -58,7 +59,7 @@ extension PeerLinks {
         let hosts: [String]
         do {
             let loop = MultiThreadedEventLoopGroup.singleton.next()
-            hosts = try await HostResolver.system.addresses(of: given.host, on: loop, limits).get()
+            hosts = try await HostResolver.peers.addresses(of: given.host, on: loop, limits).get()
         } catch { return [InquiryResponse(from: target, .failed(DialError.text(error)))] }
         return await withTaskGroup(of: InquiryResponse.self) { group in
             for host in hosts.prefix(limits.addressesPerNameMax) {

@@ -1,7 +1,7 @@
 package import Bytes
 package import Logging
 package import NIOCore
-import Platform
+package import Platform
 
 /// Turns recursors as operators give them into addresses.
 package enum RecursorLookup {
@@ -27,12 +27,6 @@ package enum RecursorLookup {
             && labels.last?.allSatisfy(\.isNumber) == false
     }
 
-    /// Blocks. IPv4 is preferred, as in Consul.
-    package static func systemAddress(of host: String) -> String? {
-        let found = (try? HostLookup.addresses(of: host)) ?? []
-        return found.first { !$0.contains(":") } ?? found.first
-    }
-
     /// Looks all names up at once. A recursor whose name is not resolved in time is left out with a
     /// warning: the machine's DNS may well depend on this process.
     /// - Returns: the addresses in the recursors' order, each once.
@@ -40,7 +34,7 @@ package enum RecursorLookup {
         _ recursors: [HostPort],
         milliseconds: Int64 = DNSLimits.recursorLookupMilliseconds,
         logger: Logger,
-        lookUp: @escaping @Sendable (String) -> String? = systemAddress
+        lookUp: @escaping HostResolver.Lookup = HostLookup.addresses
     ) async -> [SocketAddress] {
         let names = Set(recursors.filter { address(of: $0) == nil }.map(\.host))
         let found = await addresses(of: names, milliseconds: milliseconds, lookUp: lookUp)
@@ -62,15 +56,17 @@ package enum RecursorLookup {
     private static func addresses(
         of names: Set<String>,
         milliseconds: Int64,
-        lookUp: @escaping @Sendable (String) -> String?
+        lookUp: @escaping HostResolver.Lookup
     ) async -> [String: String] {
         guard !names.isEmpty else { return [:] }
         let (results, sink) = AsyncStream.makeStream(of: (name: String, address: String?).self)
+        let resolver = HostResolver(caching: nil, lookup: lookUp)
         for name in names {
-            let thread = try? BlockingThread(named: "roost-lookup") {
-                sink.yield((name, lookUp(name)))
+            resolver.lookUp(name, for: ObjectIdentifier(resolver)) { result in
+                let found = (try? result.get()) ?? []
+                // IPv4 is preferred, as in Consul.
+                sink.yield((name, found.first { !$0.contains(":") } ?? found.first))
             }
-            if thread == nil { sink.yield((name, nil)) }
         }
         async let _: Void = {
             // It is cancelled when all have answered.

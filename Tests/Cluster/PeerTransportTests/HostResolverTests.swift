@@ -8,11 +8,12 @@ import Testing
 
 @Suite(.timeLimit(.minutes(1))) struct HostResolverTests {
     private let loop = MultiThreadedEventLoopGroup.singleton.next()
+    private let caching = HostResolver.Caching(milliseconds: 0, namesMax: 8, servesExpired: true)
 
     /// A name that got no response kept all other lookups waiting.
     @Test func `a silent name times out, and holds up no other`() async throws {
         let released = AutoResetEvent()
-        let resolver = HostResolver { name throws(HostLookup.Failure) in
+        let resolver = HostResolver(caching: caching) { name throws(HostLookup.Failure) in
             if name == "silent" { released.wait(milliseconds: 60_000) }
             return ["127.0.0.1"]
         }
@@ -31,12 +32,10 @@ import Testing
         async throws
     {
         let responses = Responses()
-        let resolver = HostResolver { _ throws(HostLookup.Failure) in responses.next() }
-        var limits = PeerLimits()
-        limits.lookupAgeMilliseconds = 0
+        let resolver = HostResolver(caching: caching) { _ throws(HostLookup.Failure) in responses.next() }
         var seen: [[String]] = []
         while seen.last != ["127.0.0.2"] {
-            let found = try await resolver.addresses(of: "name", on: loop, limits).get()
+            let found = try await resolver.addresses(of: "name", on: loop, PeerLimits()).get()
             if seen.last != found { seen.append(found) }
         }
         #expect(seen == [["127.0.0.1"], ["127.0.0.2"]])

@@ -25,7 +25,7 @@ import Testing
             given.compactMap(RecursorLookup.parse),
             milliseconds: 60_000,
             logger: Logger(label: "test")
-        ) { ["a.test": "127.0.0.1", "b.test": "127.0.0.2"][$0] }
+        ) { ["a.test": ["::1", "127.0.0.1"], "b.test": ["127.0.0.2"]][$0] ?? [] }
         #expect(found.map(\.ipAddress) == ["127.0.0.1", "127.0.0.2"])
         #expect(found.map(\.port) == [54, 53])
     }
@@ -38,7 +38,7 @@ import Testing
             logger: Logger(label: "test")
         ) { _ in
             _ = resolver.wait(timeout: .now() + 60)
-            return "127.0.0.1"
+            return ["127.0.0.1"]
         }
         resolver.signal()
         #expect(found.map(\.ipAddress) == ["127.0.0.2"])

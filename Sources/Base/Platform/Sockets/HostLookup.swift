@@ -2,9 +2,17 @@ internal import Glibc
 
 /// Finds the addresses of host names, as the system does for all programs.
 package enum HostLookup {
-    package struct Failure: Error, Sendable {
-        /// The resolver's words.
-        package let text: String
+    package enum Failure: Error, Sendable {
+        /// With the resolver's words.
+        case unresolved(String)
+        case noThread(DiskError)
+
+        package var text: String {
+            switch self {
+            case .unresolved(let text): text
+            case .noThread(let error): "\(error)"
+            }
+        }
     }
 
     /// The numeric addresses of a host, the preferred one first. Blocks, for many seconds if no DNS
@@ -15,8 +23,8 @@ package enum HostLookup {
         var first: UnsafeMutablePointer<addrinfo>?
         let code = unsafe getaddrinfo(name, nil, &hints, &first)
         guard code == 0 else {
-            if code == EAI_NONAME { throw Failure(text: "no such host") }
-            throw Failure(text: unsafe String(cString: gai_strerror(code)))
+            if code == EAI_NONAME { throw .unresolved("no such host") }
+            throw .unresolved(unsafe String(cString: gai_strerror(code)))
         }
         defer { unsafe freeaddrinfo(first) }
         var addresses: [String] = []

@@ -1,42 +1,48 @@
-import DequeModule
 import NIOCore
 import Platform
 
-/// Finds the addresses of host names. The system's resolver blocks, so that each name has a thread
-/// of its own meanwhile: one that nobody knows delays no other. Used only on its event loop.
+/// Finds the addresses of checks' hosts, and delivers them on the event loop. Used only there.
 final class HostNames {
     typealias Found = Result<[String], CheckError>
 
+    private struct Search: Hashable {
+        let name: String
+        let owner: ObjectIdentifier
+    }
+
     private let entry: LoopEntry
-    private let limits: HealthCheckLimits
-    private var known: [String: (addresses: [String], until: NIODeadline)] = [:]
-    /// Who waits for a name, by identity.
-    private var waiting: [String: [ObjectIdentifier: (Found) -> Void]] = [:]
-    /// Names whose search has not begun.
-    private var queue: Deque<String> = []
-    private var lookups = 0
+    private let resolver: HostResolver
+    /// Kept on the event loop, so that `cancel` also stops a result that is on its way there.
+    private var searches: [Search: (Found) -> Void] = [:]
 
     init(_ entry: LoopEntry, _ limits: HealthCheckLimits) {
         self.entry = entry
-        self.limits = limits
+        let caching = HostResolver.Caching(
+            milliseconds: limits.addressesMilliseconds,
+            namesMax: limits.hostNamesMax,
+            servesExpired: false
+        )
+        resolver = HostResolver(caching: caching, threadsMax: limits.lookupsMax)
     }
 
     /// Finds numeric addresses, the preferred one first. The result may come before this returns.
     /// - Parameter owner: who can `cancel`, and has to before it ends.
     func find(_ name: String, for owner: AnyObject, _ finish: @escaping (Found) -> Void) {
-        if let addresses = Self.addresses(in: name) { return finish(.success(addresses)) }
-        if let found = known[name], found.until > .now() {
-            return finish(.success(found.addresses))
+        if let addresses = Self.addresses(in: name) ?? resolver.cachedAddresses(of: name) {
+            return finish(.success(addresses))
         }
-        let isNew = waiting[name] == nil
-        waiting[name, default: [:]][ObjectIdentifier(owner)] = finish
-        guard isNew else { return }
-        queue.append(name)
-        startLookups()
+        let search = Search(name: name, owner: ObjectIdentifier(owner))
+        searches[search] = finish
+        let names = NIOLoopBound(self, eventLoop: entry.loop)
+        resolver.lookUp(name, for: search.owner) { [entry] found in
+            entry.execute { names.value.finish(search, with: found) }
+        }
     }
 
     func cancel(_ name: String, for owner: AnyObject) {
-        waiting[name]?[ObjectIdentifier(owner)] = nil
+        let search = Search(name: name, owner: ObjectIdentifier(owner))
+        guard searches.removeValue(forKey: search) != nil else { return }
+        resolver.cancel(name, for: search.owner)
     }
 
     /// The addresses that follow from the name itself. RFC 6761 reserves "localhost".
@@ -47,41 +53,12 @@ final class HostNames {
         return name.contains(":") && address.ipAddress == "::" ? [name, "0.0.0.0"] : [name]
     }
 
-    private func startLookups() {
-        while lookups < limits.lookupsMax, let name = queue.popFirst() {
-            guard waiting[name]?.isEmpty == false else {
-                waiting[name] = nil
-                continue
-            }
-            lookups += 1
-            do throws(DiskError) {
-                try entry.offload("roost-lookup", { Self.lookUp(name) }) { found in
-                    self.finish(name, found)
-                    self.startLookups()
-                }
-            } catch {
-                finish(name, .failure(CheckError("lookup \(name): \(error.reason)")))
-            }
+    private func finish(_ search: Search, with found: HostResolver.Found) {
+        guard let finish = searches.removeValue(forKey: search) else { return }
+        let result = found.mapError { failure in
+            let reason = if case .noThread(let error) = failure { error.reason } else { failure.text }
+            return CheckError("lookup \(search.name): \(reason)")
         }
-    }
-
-    private static func lookUp(_ name: String) -> Found {
-        do throws(HostLookup.Failure) {
-            return .success(try HostLookup.addresses(of: name))
-        } catch {
-            return .failure(CheckError("lookup \(name): \(error.text)"))
-        }
-    }
-
-    private func finish(_ name: String, _ found: Found) {
-        lookups -= 1
-        if case .success(let addresses) = found {
-            // Names of redirects come from services, and could be without end.
-            if known.count >= limits.hostNamesMax { known.removeAll() }
-            let until = NIODeadline.now() + .milliseconds(limits.addressesMilliseconds)
-            known[name] = (addresses: addresses, until: until)
-        }
-        let finishes = waiting.removeValue(forKey: name) ?? [:]
-        for finish in finishes.values { finish(found) }
+        finish(result)
     }
 }

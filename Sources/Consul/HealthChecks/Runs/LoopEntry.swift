@@ -1,5 +1,4 @@
 import NIOCore
-import Platform
 import Synchronization
 
 /// The way from other threads onto the event loop, closed before the loop ends.
@@ -26,20 +25,6 @@ final class LoopEntry: Sendable {
         isOpen.withLock { isOpen in
             defer { isOpen = false }
             return isOpen
-        }
-    }
-
-    /// Runs a blocking call on a thread of its own, and then `finish` on the event loop, which must
-    /// be the caller's.
-    func offload<Value: Sendable>(
-        _ name: String,
-        _ call: @escaping @Sendable () -> Value,
-        _ finish: @escaping (Value) -> Void
-    ) throws(DiskError) {
-        let finish = NIOLoopBound(finish, eventLoop: loop)
-        _ = try BlockingThread(named: name) {
-            let value = call()
-            self.execute { finish.value(value) }
         }
     }
 }

@@ -1,0 +1,141 @@
+internal import Synchronization
+
+/// Looks host names up without blocking the caller, and caches their addresses.
+///
+/// The system's resolver blocks, so each lookup has a thread of its own: a name without a response
+/// delays no other. Callers who ask for the same name share one lookup, and keep their own timeouts.
+package final class HostResolver: Sendable {
+    package typealias Lookup = @Sendable (String) throws(HostLookup.Failure) -> [String]
+    /// Numeric addresses, the preferred one first; at least one.
+    package typealias Found = Result<[String], HostLookup.Failure>
+
+    package struct Caching: Sendable {
+        let milliseconds: Int64
+        let namesMax: Int
+        let servesExpired: Bool
+
+        /// - Parameter servesExpired: whether addresses stay in use until a lookup finds new ones.
+        package init(milliseconds: Int64, namesMax: Int, servesExpired: Bool) {
+            self.milliseconds = milliseconds
+            self.namesMax = namesMax
+            self.servesExpired = servesExpired
+        }
+    }
+
+    private struct State {
+        var cache: [String: (addresses: [String], expiryNanoseconds: UInt64)] = [:]
+        /// Has an entry for each name that is queued or being looked up.
+        var waiters: [String: [ObjectIdentifier: @Sendable (Found) -> Void]] = [:]
+        /// Names that wait for a thread.
+        var queue: ArraySlice<String> = []
+        var threadCount = 0
+    }
+
+    private let state = Mutex(State())
+    private let caching: Caching?
+    private let threadsMax: Int
+    private let lookup: Lookup
+
+    package init(
+        caching: Caching?,
+        threadsMax: Int = .max,
+        lookup: @escaping Lookup = HostLookup.addresses
+    ) {
+        self.caching = caching
+        self.threadsMax = threadsMax
+        self.lookup = lookup
+    }
+
+    /// The addresses that can be used at once. Starts a lookup if it returns expired ones.
+    package func cachedAddresses(of name: String) -> [String]? {
+        guard let cached = state.withLock({ $0.cache[name] }) else { return nil }
+        if monotonicNanoseconds() < cached.expiryNanoseconds { return cached.addresses }
+        guard servesExpired else { return nil }
+        state.withLock { Self.enqueue(name, in: &$0) }
+        startLookups()
+        return cached.addresses
+    }
+
+    /// Starts a lookup, or joins the one in progress.
+    /// - Parameter completion: runs on any thread, perhaps before this returns.
+    package func lookUp(
+        _ name: String,
+        for waiter: ObjectIdentifier,
+        completion: @escaping @Sendable (Found) -> Void
+    ) {
+        state.withLock { state in
+            Self.enqueue(name, in: &state)
+            state.waiters[name]?[waiter] = completion
+        }
+        startLookups()
+    }
+
+    /// Drops the waiter's completion, unless the lookup has just ended.
+    package func cancel(_ name: String, for waiter: ObjectIdentifier) {
+        _ = state.withLock { $0.waiters[name]?.removeValue(forKey: waiter) }
+    }
+
+    private var servesExpired: Bool { caching?.servesExpired == true }
+
+    private static func enqueue(_ name: String, in state: inout State) {
+        guard state.waiters[name] == nil else { return }
+        state.waiters[name] = [:]
+        state.queue.append(name)
+    }
+
+    /// Reserves a thread for the next name whose addresses are still wanted.
+    private func dequeue() -> String? {
+        state.withLock { state in
+            while state.threadCount < threadsMax, let name = state.queue.popFirst() {
+                if servesExpired || state.waiters[name]?.isEmpty == false {
+                    state.threadCount += 1
+                    return name
+                }
+                state.waiters[name] = nil
+            }
+            return nil
+        }
+    }
+
+    private func startLookups() {
+        while let name = dequeue() {
+            do throws(DiskError) {
+                // The thread is detached, and ends with its body.
+                _ = try BlockingThread(named: "roost-lookup") {
+                    self.finish(name, with: self.resolve(name))
+                    self.startLookups()
+                }
+            } catch { finish(name, with: .failure(.noThread(error))) }
+        }
+    }
+
+    private func resolve(_ name: String) -> Found {
+        do throws(HostLookup.Failure) {
+            let addresses = try lookup(name)
+            return addresses.isEmpty ? .failure(.unresolved("no address")) : .success(addresses)
+        } catch { return .failure(error) }
+    }
+
+    private func finish(_ name: String, with found: Found) {
+        let waiters = state.withLock { state in
+            state.threadCount -= 1
+            store(found, for: name, in: &state)
+            return state.waiters.removeValue(forKey: name) ?? [:]
+        }
+        for completion in waiters.values { completion(found) }
+    }
+
+    private func store(_ found: Found, for name: String, in state: inout State) {
+        guard let caching else { return }
+        let expiry = monotonicNanoseconds() + UInt64(caching.milliseconds) * 1_000_000
+        if case .success(let addresses) = found {
+            // Names may come from other programs, as in redirects, and could be without end.
+            if state.cache.count >= caching.namesMax {
+                state.cache = state.cache.filter { state.waiters[$0.key] != nil }
+            }
+            state.cache[name] = (addresses, expiry)
+        } else if caching.servesExpired {
+            state.cache[name]?.expiryNanoseconds = expiry
+        }
+    }
+}
