@@ -1,6 +1,7 @@
 import Bytes
 import ConsulProtocol
 package import LogCommands
+import Retries
 
 /// All that an agent knows and decides: its services and checks, its tokens, what the catalog has
 /// of them, and whether the node is its own. Events go in, effects come out.
@@ -249,7 +250,7 @@ package struct AgentMachine {
             )
         }
         for place in replies.indices { replies[place].stored(files.batch, failures: failures) }
-        files.finish(failures: failures, retryAt: now.monotonic + limits.retryMillisecondsMax)
+        files.finish(failures: failures, retryAt: now.monotonic + limits.retry.millisecondsMax)
     }
 
     // MARK: Effects

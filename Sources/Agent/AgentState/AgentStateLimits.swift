@@ -1,4 +1,5 @@
 package import ConsulProtocol
+package import Retries
 
 /// Limits and timings of an agent's state, with the values of Consul's agent where it has them.
 package struct AgentStateLimits: Sendable {
@@ -30,9 +31,8 @@ package struct AgentStateLimits: Sendable {
     package var nodesPerInterval = 128
     /// Changes of `OwnedEntries` after which the catalog is compared at once.
     package var ownedChangesMax = 256
-    /// Pause after a failure: the first, and the longest.
-    package var retryMilliseconds: Int64 = 1_000
-    package var retryMillisecondsMax: Int64 = 15_000
+    /// Pauses after failures.
+    package var retry = Backoff(firstMilliseconds: 1_000, millisecondsMax: 15_000)
     /// How often the nodes of the cluster are counted.
     package var countMilliseconds: Int64 = 3_600_000
     /// How long after its timeout a write is still expected to arrive.

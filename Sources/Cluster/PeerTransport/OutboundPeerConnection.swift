@@ -7,6 +7,7 @@ import NIOPosix
 import PeerProtocol
 import Platform
 import Raft
+import Retries
 import Synchronization
 
 /// The connection to one peer that this node opened; reopened when it is lost, at the address that
@@ -31,7 +32,8 @@ final class OutboundPeerConnection: @unchecked Sendable {
     private var comparesStates = false
     private var exchangesHistory = false
     private var isStopped = false
-    private var delay: Int64
+    /// Since the peer was last reached.
+    private var redialCount = 0
     /// What was logged of each address since the peer was last reached.
     private var failures: [String: String] = [:]
     /// Since the peer was last reported dead.
@@ -45,7 +47,6 @@ final class OutboundPeerConnection: @unchecked Sendable {
         loop = shared.loop
         self.shared = shared
         self.node = node
-        delay = shared.limits.redialMilliseconds
     }
 
     var address: PeerAddress? { currentAddress.withLock { $0 } ?? nextAddress }
@@ -134,7 +135,7 @@ final class OutboundPeerConnection: @unchecked Sendable {
         currentAddress.withLock { $0 = address }
         comparesStates = welcome.comparesStates
         exchangesHistory = welcome.exchangesHistory
-        delay = shared.limits.redialMilliseconds
+        redialCount = 0
         failures = [:]
         wasReached = true
         shared.update { $0.connected(to: address.node, at: address.text, welcome) }
@@ -152,7 +153,7 @@ final class OutboundPeerConnection: @unchecked Sendable {
         shared.update { $0.disconnected(from: address.node) }
         reportLost()
         shared.logger.info("lost connection to peer", metadata: ["peer": "\(address.name)"])
-        dialLater(atMost: shared.limits.redialMillisecondsMax)
+        dialLater(atMost: shared.limits.redial.millisecondsMax)
     }
 
     private func reportLost() {
@@ -197,13 +198,14 @@ final class OutboundPeerConnection: @unchecked Sendable {
         }
         let limits = shared.limits
         dialLater(
-            atMost: isClosed ? limits.redialRefusedMillisecondsMax : limits.redialMillisecondsMax
+            atMost: isClosed ? limits.redialRefusedMillisecondsMax : limits.redial.millisecondsMax
         )
     }
 
     private func dialLater(atMost milliseconds: Int64) {
+        let delay = shared.limits.redial.milliseconds(afterRetries: redialCount)
         pause = loop.scheduleTask(in: .milliseconds(min(delay, milliseconds))) { self.dial() }
-        delay = min(delay * 2, shared.limits.redialMillisecondsMax)
+        redialCount += 1
     }
 }
 

@@ -1,3 +1,5 @@
+package import Retries
+
 /// Limits and timings of the transport.
 package struct PeerLimits: Sendable {
     /// Limit of a frame's body: a full append message, or one with the largest entry.
@@ -26,9 +28,8 @@ package struct PeerLimits: Sendable {
     package var unidentifiedPerAddressMax = 64
     /// Timeout of requests to join and of admin requests.
     package var requestMilliseconds: Int64 = 30_000
-    /// Pause before a connection is reopened: initial, and at most.
-    package var redialMilliseconds: Int64 = 20
-    package var redialMillisecondsMax: Int64 = 1_000
+    /// Pauses before a connection is reopened.
+    package var redial = Backoff(firstMilliseconds: 20, millisecondsMax: 1_000)
     /// The same while the peer's machine refuses connections. A node that lost its data directory
     /// listens longer than this before it founds a cluster.
     package var redialRefusedMillisecondsMax: Int64 = 100

@@ -1,10 +1,15 @@
+import Retries
+
 /// Limits and timings of watches. A watch has one query or one run of its handler at a time.
 enum WatchLimits {
     /// The response to a watch's query.
     static let responseBytesMax = 64 << 20
-    /// After n failures in a row a watch pauses for n times n of these, up to the longest pause.
-    static let retryMilliseconds: Int64 = 1_000
-    static let retryMillisecondsMax: Int64 = 30_000
+    /// Pauses after failures in a row.
+    static let retry = Backoff(
+        firstMilliseconds: 1_000,
+        millisecondsMax: 30_000,
+        growth: .quadratic
+    )
     /// The pause after a result that has not moved the index, so that no watch can spin.
     static let idleMilliseconds: Int64 = 250
     /// How long a command may go on after a reload has replaced its watch.

@@ -3,6 +3,7 @@ import ConsulConfiguration
 import ConsulProtocol
 import GoFormats
 import JSON
+import Retries
 
 /// Decides what a watch asks next, and whether a response is worth a run of its handler.
 struct WatchProgress {
@@ -18,7 +19,7 @@ struct WatchProgress {
     private var blocking: String?
     /// Of the last result.
     private var last: (index: UInt64, input: [UInt8])?
-    private var failureCount: Int64 = 0
+    private var failureCount = 0
 
     init(_ definition: WatchDefinition) { self.definition = definition }
 
@@ -30,12 +31,9 @@ struct WatchProgress {
     /// The last result is kept: unlike in Consul, a failure makes no handler see an event twice.
     mutating func failed(because reason: String) -> Action {
         blocking = nil
-        failureCount = min(failureCount + 1, 1_000)
-        let pause = WatchLimits.retryMilliseconds * failureCount * failureCount
-        return .retry(
-            afterMilliseconds: min(pause, WatchLimits.retryMillisecondsMax),
-            reason: reason
-        )
+        let pause = WatchLimits.retry.milliseconds(afterRetries: failureCount)
+        failureCount += 1
+        return .retry(afterMilliseconds: pause, reason: reason)
     }
 
     mutating func received(_ response: WatchResponse) -> Action {

@@ -1,10 +1,12 @@
+import Retries
+
 /// The limits of client commands.
 enum CommandLimits {
     /// The wait of a blocking query.
     static let blockingSeconds: Int64 = 300
     /// A server sends something on a stream every 10 s.
     static let streamSilenceSeconds: Int64 = 30
-    static let retryPauseSecondsMax = 10
+    static let retry = Backoff(firstMilliseconds: 1_000, millisecondsMax: 10_000)
     /// The longest page that a server gives.
     static let pageItemsMax = 1_000
     static let cellCharactersMax = 60

@@ -1,3 +1,5 @@
+import Retries
+
 /// Limits and timings of this module.
 package enum HistoryLimits {
     /// Records in a frame, and frames in one read, unless a single entry has more.
@@ -34,8 +36,8 @@ package enum HistoryLimits {
     /// since one entry may have megabytes.
     static let fetchMilliseconds: Int64 = 1_000
     static let fetchAttempts = 3
-    /// Pause before peers that had nothing are asked again; it doubles.
-    static let refetchMilliseconds: ClosedRange<Int64> = 1_000...30_000
+    /// Pauses before peers that had nothing are asked again.
+    static let refetch = Backoff(firstMilliseconds: 1_000, millisecondsMax: 30_000)
     /// How often the upkeep runs without being woken.
     package static let upkeepMilliseconds: Int64 = 250
     /// History is dropped while less of its disk is free. The log refuses writes much later.

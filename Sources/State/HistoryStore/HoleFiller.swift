@@ -1,3 +1,5 @@
+import Retries
+
 /// Decides which peer is asked for a hole's records, and when. One request is pending at a time.
 /// Times are monotonic milliseconds.
 struct HoleFiller {
@@ -18,7 +20,7 @@ struct HoleFiller {
     /// Keeps the rate.
     private var pacedUntil = Int64.min
     private var retryAt = Int64.min
-    private var retryPause = HistoryLimits.refetchMilliseconds.lowerBound
+    private var retryCount = 0
 
     /// When `next` may have another answer; nil without a hole.
     var deadline: Int64? {
@@ -35,8 +37,8 @@ struct HoleFiller {
         let peer = peers.min { rank(of: $0) < rank(of: $1) }
         guard let peer, failures[peer, default: 0] < HistoryLimits.fetchAttempts else {
             failures = [:]
-            retryAt = now + retryPause
-            retryPause = min(2 * retryPause, HistoryLimits.refetchMilliseconds.upperBound)
+            retryAt = now + HistoryLimits.refetch.milliseconds(afterRetries: retryCount)
+            retryCount += 1
             return .abandon
         }
         pending = (peer, now + (HistoryLimits.fetchMilliseconds << failures[peer, default: 0]))
@@ -59,7 +61,7 @@ struct HoleFiller {
 
     private mutating func beginAnew() {
         (pending, failures, retryAt) = (nil, [:], .min)
-        retryPause = HistoryLimits.refetchMilliseconds.lowerBound
+        retryCount = 0
     }
 
     private func rank(of peer: UInt64) -> (Int, Int) {

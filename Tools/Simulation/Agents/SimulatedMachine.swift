@@ -1,5 +1,6 @@
 import AgentState
 import Bytes
+import Retries
 
 /// A machine with an agent: everything that outlives its processes.
 final class SimulatedMachine: CustomStringConvertible {
@@ -73,7 +74,7 @@ final class SimulatedMachine: CustomStringConvertible {
 
     func failDisk(until time: Int64) {
         failsUntil = time
-        lag(until: time + AgentStateLimits().retryMillisecondsMax * 1_000)
+        lag(until: time + AgentStateLimits().retry.millisecondsMax * 1_000)
     }
 
     func stallDisk(until time: Int64) {

@@ -2,6 +2,7 @@ import Bytes
 import GoFormats
 import JSON
 import LogCommands
+import Retries
 
 /// Brings the catalog in line with the local state: each change at once, and everything at
 /// intervals (`SyncSchedule`), since others may write to the catalog too. One request is on its way
@@ -182,7 +183,7 @@ extension AgentMachine {
         let isLost = response.status == 404 && !sync.skipsNode
         if response.status == nil || !response.isOutage && !isLost { stopWaitingForCatalog() }
         if sync.isHurried, sync.comparesAt != nil, !isAwaited { return }
-        let pause = isAwaited ? limits.retryMilliseconds : sync.schedule.failed()
+        let pause = isAwaited ? limits.retry.firstMilliseconds : sync.schedule.failed()
         sync.comparesAt = now.monotonic + pause
         log(
             .warning,

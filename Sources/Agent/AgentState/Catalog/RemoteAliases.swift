@@ -2,6 +2,7 @@ import Bytes
 import ConsulProtocol
 import GoFormats
 import LogCommands
+import Retries
 
 /// Alias checks that stand for something on another node: blocking queries for that node's checks,
 /// and for its services, since one without checks comes and goes unseen otherwise.
@@ -143,7 +144,11 @@ extension AgentMachine {
     private mutating func aliasFailed(_ id: ByteString, response: CatalogResponse) {
         interrupt(alias: id)
         let failures = (aliases.watches[id]?.failures ?? 0) + 1
-        let pause = min(limits.aliasMilliseconds, limits.retryMilliseconds << min(failures, 16))
+        let backoff = Backoff(
+            firstMilliseconds: limits.retry.firstMilliseconds,
+            millisecondsMax: limits.aliasMilliseconds
+        )
+        let pause = backoff.milliseconds(afterRetries: failures)
         aliases.watches[id]?.failures = failures
         aliases.watches[id]?.retriesAt = now.monotonic + pause
         aliases.retriesAt = min(aliases.retriesAt ?? .max, now.monotonic + pause)

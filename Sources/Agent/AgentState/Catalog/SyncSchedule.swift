@@ -1,3 +1,5 @@
+import Retries
+
 /// When the local state is compared with the whole catalog, beside each change that is written at
 /// once. Large clusters compare less often, and never all at once (agent/ae/ae.go).
 struct SyncSchedule {
@@ -35,7 +37,7 @@ struct SyncSchedule {
 
     /// Milliseconds until the next attempt.
     mutating func failed() -> Int64 {
-        let pause = min(limits.retryMilliseconds << min(failures, 16), limits.retryMillisecondsMax)
+        let pause = limits.retry.milliseconds(afterRetries: failures)
         failures += 1
         return pause + spread(pause)
     }

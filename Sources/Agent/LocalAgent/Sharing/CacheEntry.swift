@@ -1,5 +1,6 @@
 import AgentState
 import NIOCore
+import Retries
 
 /// A whole response of a server.
 struct StoredResponse {
@@ -91,10 +92,7 @@ struct CacheEntry {
             guard response != nil else { return .remove }
             agesSince = agesSince ?? now
             defer { failures += 1 }
-            let pause = min(
-                limits.state.retryMilliseconds << min(failures, 16),
-                limits.state.retryMillisecondsMax
-            )
+            let pause = limits.state.retry.milliseconds(afterRetries: failures)
             return isRefreshed ? .fetch(afterMilliseconds: pause) : .rest
         }
         // Such as a token that was deleted.
@@ -104,7 +102,7 @@ struct CacheEntry {
         guard isRefreshed else { return .rest }
         // A server that does not wait must not be asked without a pause.
         let goesOn = hasChanged || isCatchingUp
-        let pause = goesOn ? 0 : max(0, sentAt + limits.state.retryMilliseconds - now)
+        let pause = goesOn ? 0 : max(0, sentAt + limits.state.retry.firstMilliseconds - now)
         isPaused = pause > 0
         return .fetch(afterMilliseconds: pause)
     }

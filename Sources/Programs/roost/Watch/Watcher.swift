@@ -1,3 +1,5 @@
+import Retries
+
 /// Follows a subject by a stream, or else by blocking queries, and goes on after failures.
 final class Watcher {
     enum Start: Equatable {
@@ -20,7 +22,7 @@ final class Watcher {
     private var position: String?
     private var hasBegun = false
     private var isDone = false
-    private var pauseSeconds = 1
+    private var retryCount = 0
 
     init(
         _ servers: [WatchedServer],
@@ -58,9 +60,10 @@ final class Watcher {
     }
 
     private func pause(after message: String) async throws {
+        let pauseSeconds = CommandLimits.retry.milliseconds(afterRetries: retryCount) / 1_000
         Terminal.printError("\(message) in \(pauseSeconds) s")
         try await Task.sleep(for: .seconds(pauseSeconds))
-        pauseSeconds = min(CommandLimits.retryPauseSecondsMax, 2 * pauseSeconds)
+        retryCount += 1
     }
 
     /// Asks each other server once for the changes that one lacks.
@@ -109,7 +112,7 @@ final class Watcher {
         switch event {
         case .start:
             if position == nil { try update(try await server.list()) }
-            (hasBegun, pauseSeconds) = (true, 1)
+            (hasBegun, retryCount) = (true, 0)
         case .change(let change):
             if !readsState || state.isNew(change) { isDone = try !show(change) }
         case .progress: break
@@ -123,7 +126,7 @@ final class Watcher {
             try update(listing)
             // An index that decreased, as after a restore, starts again.
             index = listing.index < index ?? 0 ? 1 : max(1, listing.index)
-            (hasBegun, pauseSeconds) = (true, 1)
+            (hasBegun, retryCount) = (true, 0)
         }
     }
 
