@@ -1,6 +1,6 @@
 public import Bytes
 
-/// Go's `base64.StdEncoding`.
+/// Go's `base64.StdEncoding`, and the form for URLs.
 public enum Base64 {
     private static let alphabet = Array(
         "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8
@@ -70,6 +70,30 @@ public enum Base64 {
         }
         guard digits == 0 else { throw illegal(text.count - digits) }
         return result
+    }
+
+    /// With the alphabet for URLs (RFC 4648, 5), and without padding.
+    public static func encodedForURL(_ data: RawSpan) -> [UInt8] {
+        encoded(data).prefix { $0 != UInt8(ascii: "=") }.map { digit in
+            switch digit {
+            case UInt8(ascii: "+"): UInt8(ascii: "-")
+            case UInt8(ascii: "/"): UInt8(ascii: "_")
+            default: digit
+            }
+        }
+    }
+
+    /// Accepts both alphabets, with or without padding.
+    public static func decodedFromURL(_ text: ArraySlice<UInt8>) throws(DecodeError) -> [UInt8] {
+        var standard = text.map { digit in
+            switch digit {
+            case UInt8(ascii: "-"): UInt8(ascii: "+")
+            case UInt8(ascii: "_"): UInt8(ascii: "/")
+            default: digit
+            }
+        }
+        while !standard.count.isMultiple(of: 4) { standard.append(UInt8(ascii: "=")) }
+        return try decoded(standard)
     }
 
     private static func next(_ text: [UInt8], _ offset: inout Int) -> (UInt8, Int)? {

@@ -28,7 +28,7 @@ package struct SignedToken: Sendable {
         guard parts.count == 3 else {
             throw DecodeError("compact JWS format must have three parts")
         }
-        let header = try JSONValue(document: try Self.decoded(parts[0]))
+        let header = try JSONValue(document: try Base64.decodedFromURL(parts[0]))
         // RFC 7515, 4.1.11: an extension that is not understood makes the token invalid.
         guard header[member: "crit"] == nil else { throw DecodeError("unsupported crit header") }
         algorithm = header[text: "alg"]
@@ -36,19 +36,9 @@ package struct SignedToken: Sendable {
             throw DecodeError("unsupported signature algorithm")
         }
         keyID = header[text: "kid"]
-        payload = try Self.decoded(parts[1])
-        signature = try Self.decoded(parts[2])
+        payload = try Base64.decodedFromURL(parts[1])
+        signature = try Base64.decodedFromURL(parts[2])
         signedPart = Array(bytes[..<parts[1].endIndex])
         text = String(decoding: bytes, as: UTF8.self)
-    }
-
-    private static func decoded(_ part: ArraySlice<UInt8>) throws(DecodeError) -> [UInt8] {
-        var standard = Array(part)
-        for index in standard.indices {
-            if standard[index] == UInt8(ascii: "-") { standard[index] = UInt8(ascii: "+") }
-            if standard[index] == UInt8(ascii: "_") { standard[index] = UInt8(ascii: "/") }
-        }
-        while !standard.count.isMultiple(of: 4) { standard.append(UInt8(ascii: "=")) }
-        return try Base64.decoded(standard)
     }
 }

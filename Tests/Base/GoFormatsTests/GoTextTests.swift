@@ -104,6 +104,9 @@ struct GoTextTests {
         for count in 0..<70 {
             let bytes = (0..<count).map { UInt8(truncatingIfNeeded: $0 &* 37 &+ 11) }
             #expect(try Base64.decoded(Base64.encoded(bytes.rawSpan)) == bytes)
+            let forURL = Base64.encodedForURL(bytes.rawSpan)
+            #expect(Set(forURL).isDisjoint(with: "+/=".utf8))
+            #expect(try Base64.decodedFromURL(forURL[...]) == bytes)
         }
         #expect(Base64.encoded(Array("he<>&llo".utf8).rawSpan) == Array("aGU8PiZsbG8=".utf8))
         #expect(

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Crypto
+internal import GoFormats
 internal import LogCommands
 
 /// Clients' identities without what is secret in them, remembered for the clients that write.
@@ -35,10 +36,8 @@ struct IdentityNames {
     }
 
     /// The first ten digits of SHA-1 in base 64.
-    private static func leadingDigits(ofHashOf secret: [UInt8]) -> [UInt8] {
-        let digits = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)
+    private static func leadingDigits(ofHashOf secret: [UInt8]) -> ArraySlice<UInt8> {
         let hash = Array(Insecure.SHA1.hash(data: secret))
-        let bits = hash.rawSpan[word: 0]
-        return (0..<10).map { (place: UInt64) in digits[Int((bits >> (58 - 6 * place)) & 63)] }
+        return Base64.encoded(hash.rawSpan).prefix(10)
     }
 }
