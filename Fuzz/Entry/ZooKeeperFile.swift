@@ -2,6 +2,7 @@ import ByteStreams
 import Bytes
 import Import
 import Platform
+import Zlib
 import ZooKeeperFiles
 
 /// A snapshot or a log of ZooKeeper: through its reader, and then into a state.

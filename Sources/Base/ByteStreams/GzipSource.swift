@@ -1,11 +1,10 @@
-internal import CZlib
+internal import Zlib
 
 /// Inflates gzip (RFC 1952) with zlib, which checks each member's checksum and length. Offsets in
 /// its errors are those of the compressed bytes.
-@safe
 package final class GzipSource: ByteSource {
     private let compressed: any ByteSource
-    private let stream: UnsafeMutablePointer<z_stream>
+    private let inflater: Inflater
     private var input: [UInt8] = []
     private var position = 0
     /// Compressed bytes before `input`.
@@ -15,15 +14,11 @@ package final class GzipSource: ByteSource {
     package var path: String { compressed.path }
 
     package init(_ compressed: any ByteSource) throws(SourceError) {
-        guard let opened = unsafe czlib_open_gzip() else {
+        guard let inflater = Inflater() else {
             throw SourceError(.unreadable, path: compressed.path, offset: nil, reason: "no memory")
         }
         self.compressed = compressed
-        unsafe stream = opened
-    }
-
-    deinit {
-        unsafe czlib_close(stream)
+        self.inflater = inflater
     }
 
     package func nextPiece() throws(SourceError) -> [UInt8] {
@@ -32,7 +27,7 @@ package final class GzipSource: ByteSource {
             let hasInput = try refill()
             if isAfterMember {
                 guard hasInput else { return [] }
-                _ = unsafe inflateReset(stream)
+                inflater.beginNextMember()
                 isAfterMember = false
             }
             let count = try inflate(into: &output)
@@ -53,24 +48,11 @@ package final class GzipSource: ByteSource {
     }
 
     private func inflate(into output: inout [UInt8]) throws(SourceError) -> Int {
-        let code = unsafe input[position...].withUnsafeBytes { source in
-            unsafe output.withUnsafeMutableBytes { target in
-                unsafe czlib_inflate(
-                    stream,
-                    source.baseAddress,
-                    UInt32(source.count),
-                    target.baseAddress,
-                    UInt32(target.count)
-                )
-            }
-        }
-        position = input.count - Int(unsafe stream.pointee.avail_in)
-        guard [Z_OK, Z_BUF_ERROR, Z_STREAM_END].contains(code) else {
-            let message = unsafe stream.pointee.msg.map { unsafe String(cString: $0) }
-            throw failure(.damaged, "gzip: \(message ?? "error \(code)")")
-        }
-        isAfterMember = code == Z_STREAM_END
-        return output.count - Int(unsafe stream.pointee.avail_out)
+        let progress = inflater.inflate(input[position...], into: &output)
+        position += progress.readBytes
+        if let error = progress.error { throw failure(.damaged, "gzip: \(error)") }
+        isAfterMember = progress.endsMember
+        return progress.writtenBytes
     }
 
     private func failure(_ kind: SourceError.Kind, _ reason: String) -> SourceError {

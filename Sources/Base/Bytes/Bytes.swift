@@ -5,9 +5,9 @@
 /// unseen, does no I/O and imports nothing.
 ///
 /// Map: `SpanReader` reads, `ByteWriter` and `OutputBytes` write, `KeyBuffer` builds LMDB keys,
-/// `XXH64` is the checksum of records and chunks, `CRC32` that of gzip, `ByteString` is a hashable
-/// byte string for paths and keys, `Hexadecimal` prints, `HostPort` parses network addresses,
-/// `PrintableText` escapes untrusted text.
+/// `XXH64` is the checksum of records and chunks, `ByteString` is a hashable byte string for paths
+/// and keys, `Hexadecimal` prints, `HostPort` parses network addresses, `PrintableText` escapes
+/// untrusted text.
 public enum BytesError: Error, Equatable, Sendable {
     /// The input ended: `wanted` bytes were expected at `offset`, `left` are there.
     case truncated(offset: Int, wanted: Int, left: Int)

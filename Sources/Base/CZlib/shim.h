@@ -1,6 +1,6 @@
 #ifndef ROOST_CZLIB_SHIM_H
 #define ROOST_CZLIB_SHIM_H
-// Debian's zlib1g-dev, for the gzip files of other programs.
+// Debian's zlib1g-dev, for gzip and checksums.
 #include <stdlib.h>
 #include <zlib.h>
 

@@ -1,5 +1,6 @@
 package import ByteStreams
 import Bytes
+import Zlib
 
 /// Reads a transaction log.
 ///

@@ -1,6 +1,7 @@
 package import ByteStreams
 package import Bytes
 package import LogCommands
+import Zlib
 import ZooKeeperProtocol
 
 /// Reads a snapshot, plain or packed with gzip or Snappy, record by record. What it returns is

@@ -1,5 +1,6 @@
 import Bytes
 package import LogCommands
+import Zlib
 
 /// Writes the layout of `SnapshotReader`: all sessions, then all access lists, then the znodes.
 ///

@@ -1,5 +1,6 @@
 import Bytes
 package import LogCommands
+import Zlib
 
 /// ZooKeeper's digest of a tree, version 2 (`DigestCalculator`): the sum of each znode's CRC-32 of
 /// path, data and stat. Access lists and the znodes below /zookeeper do not count.

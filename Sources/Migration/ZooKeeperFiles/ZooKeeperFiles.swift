@@ -5,7 +5,7 @@
 ///
 /// Map: `SnapshotReader` and `SnapshotWriter` read and write a snapshot, `SnapshotZnode` is its
 /// record of a znode, and `SnappySource` unpacks it. `LogReader` reads a log, `LoggedTransaction`
-/// is its record. Both readers use `SourceWindow` and `Adler32`. `TreeDigest` is ZooKeeper's digest
+/// is its record. Both readers use `SourceWindow`. `TreeDigest` is ZooKeeper's digest
 /// of a tree, `Zxid` has the arithmetic of transaction IDs, `StoredOwner` the marks of containers
 /// and TTLs, and `DataFileName` the files' names.
 package enum ZooKeeperFileLimits {

@@ -148,22 +148,6 @@ import Testing
         }
     }
 
-    @Test func `the checksum is gzip's, however it is fed`() {
-        let text = Array("123456789".utf8)
-        let long = Self.state(1_003)
-        var whole = CRC32()
-        whole.add(text.rawSpan)
-        #expect(whole.value == 0xcbf4_3926)
-        var once = CRC32()
-        once.add(long.rawSpan)
-        for cut in [0, 1, 7, 8, 9, 500, 1_003] {
-            var twice = CRC32()
-            twice.add(long.rawSpan.extracting(0..<cut))
-            twice.add(long.rawSpan.extracting(cut..<long.count))
-            #expect(twice.value == once.value, "cut at \(cut)")
-        }
-    }
-
     @Test func `only a node's own backups are counted and removed`() throws {
         let path = "/tmp/roost-shelf-\(Hexadecimal.text(UInt64.random(in: .min ... .max)))"
         try FileSystem.makeDirectory(path)

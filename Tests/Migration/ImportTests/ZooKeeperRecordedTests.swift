@@ -5,6 +5,7 @@ import Import
 import LogCommands
 import StateMachine
 import Testing
+import Zlib
 import ZooKeeperFiles
 
 /// Data directories that real servers left when they were killed.

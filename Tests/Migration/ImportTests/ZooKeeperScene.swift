@@ -4,6 +4,7 @@ import Import
 import LMDB
 import LogCommands
 import StateMachine
+import Zlib
 import ZooKeeperFiles
 
 /// A temporary data directory of ZooKeeper, and what an import makes of it.

@@ -86,8 +86,8 @@ import Testing
     }
 
     @Test func `unsafe code stays in the modules that wrap C`() throws {
-        let wrappers = try tree.files(ofModules: ["Bytes", "LMDB", "Platform", "GSSAPI"])
-        let allowed = Set(try (wrappers + [tree.file(named: "GzipSource")]).map(\.path))
+        let wrappers = try tree.files(ofModules: ["Bytes", "LMDB", "Platform", "GSSAPI", "Zlib"])
+        let allowed = Set(wrappers.map(\.path))
         let others = try tree.files(in: "Sources", "Tools").filter { !allowed.contains($0.path) }
         let found = others.lines { code in
             code.contains("unsafe ") || code.contains("Unsafe") && code.contains("Pointer")
@@ -98,10 +98,10 @@ import Testing
     @Test(arguments: [
         "AgentAPI", "AgentState", "Audit", "Backup", "Bytes", "ChangeRecords", "ClientFormats",
         "ConsulACL", "ConsulAudit", "ConsulConfiguration", "ConsulProtocol", "DNSProtocol",
-        "Filters", "GoFormats", "HCL", "HTTP", "JSON", "LMDB", "LogCommands", "LoginRules",
-        "Membership", "MetricTypes", "Platform", "PolicyLanguage", "Raft", "RaftStore", "Replica",
-        "Settings", "StateMachine", "Watches", "ZnodeAccess", "ZooKeeperAuth", "ZooKeeperFiles",
-        "ZooKeeperProtocol",
+        "Filters", "GoFormats", "HCL", "HTTP", "IPAddresses", "JSON", "LMDB", "LogCommands",
+        "LoginRules", "Membership", "MetricTypes", "Platform", "PolicyLanguage", "Raft",
+        "RaftStore", "Replica", "Retries", "Settings", "StateMachine", "Watches", "Zlib",
+        "ZnodeAccess", "ZooKeeperAuth", "ZooKeeperFiles", "ZooKeeperProtocol",
     ])
     func `a pure module imports no NIO, Foundation or Dispatch`(_ module: String) throws {
         let imported = try tree.files(ofModules: [module]).flatMap(\.importedModules)
