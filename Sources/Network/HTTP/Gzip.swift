@@ -1,31 +1,25 @@
+import Bytes
+import Zlib
+
 /// Compresses a response body: gzip (RFC 1952) around deflate (RFC 1951) with its fixed codes. The
-/// API's JSON repeats its names, so matches do nearly all of the work: dynamic codes would add
-/// little, and zlib needs 256 KiB of state per stream.
+/// API's JSON repeats its names, so matches do most of the work.
+///
+/// Go's clients ask for gzip on every request. zlib's deflate, at level 1, saves a fifth of the
+/// bytes but takes 1.5 to 2 times as long for small bodies and for long lists of Base64 values.
 public enum Gzip {
     public static func compressed(_ bytes: [UInt8]) -> [UInt8] {
         var deflater = Deflater(capacity: bytes.count / 2 + 64)
         deflater.out.append(contentsOf: [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff])
         deflater.deflate(bytes)
-        append(crc32(bytes), to: &deflater.out)
+        var checksum = CRC32()
+        checksum.add(bytes.rawSpan)
+        append(checksum.value, to: &deflater.out)
         append(UInt32(truncatingIfNeeded: bytes.count), to: &deflater.out)
         return deflater.out
     }
 
     private static func append(_ value: UInt32, to out: inout [UInt8]) {
         for shift in [0, 8, 16, 24] { out.append(UInt8(truncatingIfNeeded: value >> shift)) }
-    }
-
-    private static let crcTable: [UInt32] = (0..<256).map { index in
-        (0..<8).reduce(UInt32(index)) { value, _ in
-            value & 1 == 1 ? value >> 1 ^ 0xedb8_8320 : value >> 1
-        }
-    }
-
-    static func crc32(_ bytes: [UInt8]) -> UInt32 {
-        let table = crcTable
-        var crc: UInt32 = 0xffff_ffff
-        for byte in bytes { crc = table[Int(UInt8(truncatingIfNeeded: crc) ^ byte)] ^ crc >> 8 }
-        return ~crc
     }
 }
 
