@@ -10,21 +10,27 @@ import PackageDescription
 let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
     "Base": [
         "Audit": "Bytes",
-        "ByteStreams": "CZlib Platform",
+        "ByteStreams": "Platform Zlib",
         "Bytes": "",
         "Daemon": "Bytes Logging MetricTypes Platform",
         "GoFormats": "Bytes",
         "HCL": "",
+        "IPAddresses": "Bytes",
         "JSON": "Bytes GoFormats",
         "MetricTypes": "",
         "Platform": "CFileSystem CSpawn",
+        "Retries": "",
         "Settings": "",
+        "Zlib": "CZlib",
         "AuditTests": "ConsulAudit HTTP",
         "DaemonTests": "",
         "GoFormatsTests": "HTTP",
+        "IPAddressesTests": "",
         "JSONTests": "",
         "MetricTypesTests": "",
         "PlatformTests": "",
+        "RetriesTests": "",
+        "ZlibTests": "Bytes",
     ],
     "Consensus": [
         "LMDB": "Bytes CLMDB",
@@ -35,11 +41,13 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "RaftTests": "SeededRandom",
     ],
     "State": [
-        "ChangeRecords": "Bytes LogCommands",
+        "ChangeRecords": "Bytes IPAddresses LogCommands",
         "ConsulACL": "Bytes",
-        "HistoryStore": "Bytes ChangeRecords Platform Settings",
-        "LogCommands": "Bytes ConsulACL Crypto",
-        "StateMachine": "Bytes ChangeRecords ConsulACL Crypto DNSProtocol LMDB LogCommands",
+        "HistoryStore": "Bytes ChangeRecords Platform Retries Settings",
+        "LogCommands": "Bytes ConsulACL Crypto IPAddresses",
+        "StateMachine": """
+        Bytes ChangeRecords ConsulACL Crypto GoFormats IPAddresses LMDB LogCommands
+        """,
         "Watches": "Bytes LogCommands",
         "ChangeRecordsTests": "SeededRandom",
         "ConsulACLTests": "PolicyLanguage SeededRandom",
@@ -49,7 +57,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "WatchesTests": "",
     ],
     "Network": [
-        "HTTP": "Bytes GoFormats",
+        "HTTP": "Bytes GoFormats Zlib",
         "Listeners": "Bytes Logging NIOCore NIOPosix Platform",
         "Multiplexing": "NIOCore NIOHTTP2",
         "TransportSecurity": """
@@ -70,7 +78,8 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "PeerProtocol": "Bytes HistoryStore LogCommands Raft Replica StateMachine",
         "PeerTransport": """
         Bytes HistoryStore Listeners LogCommands Logging Membership NIOConcurrencyHelpers NIOCore
-        NIOPosix NIOSSL NIOTLS PeerProtocol Platform Raft RaftStore Replica TransportSecurity
+        NIOPosix NIOSSL NIOTLS PeerProtocol Platform Raft RaftStore Replica Retries
+        TransportSecurity
         """,
         "Replica": """
         Bytes DequeModule HeapModule HistoryStore LMDB LogCommands MetricTypes Raft RaftStore
@@ -91,7 +100,9 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
     ],
     "ZooKeeper": [
         "GSSAPI": "CGSSAPI ZooKeeperAuth",
-        "ZnodeAccess": "Bytes Crypto LogCommands Settings ZooKeeperAuth ZooKeeperProtocol",
+        "ZnodeAccess": """
+        Bytes Crypto GoFormats LogCommands Settings ZooKeeperAuth ZooKeeperProtocol
+        """,
         "ZooKeeperAdmin": """
         Bytes LogCommands MetricTypes NIOCore NIOHTTP1 StateMachine ZnodeAccess ZooKeeperProtocol
         """,
@@ -113,32 +124,32 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         """,
         "ConfiguredWatches": """
         AgentAPI Bytes ConsulConfiguration ConsulProtocol GoFormats HealthChecks JSON Logging
-        NIOCore NIOPosix Platform
+        NIOCore NIOPosix Platform Retries
         """,
         "ConsulAudit": "Audit Bytes ConsulProtocol HTTP JSON LogCommands",
         "ConsulConfiguration": """
-        Bytes ConsulProtocol DNSProtocol Filters GoFormats HCL JSON LogCommands Platform Settings
+        Bytes ConsulProtocol Filters GoFormats HCL IPAddresses JSON LogCommands Platform Settings
         """,
         "ConsulProtocol": """
-        Bytes ConsulACL Filters GoFormats HTTP JSON LogCommands MetricTypes Settings
+        Bytes ConsulACL Filters GoFormats HTTP IPAddresses JSON LogCommands MetricTypes Settings
         """,
         "ConsulServer": """
-        AgentAPI Audit Bytes ClusterOverview ConsulACL ConsulAudit ConsulProtocol Crypto DNSProtocol
-        DequeModule Discovery Filters GoFormats HTTP JSON LogCommands Logging LoginRules MetricTypes
+        AgentAPI Audit Bytes ClusterOverview ConsulACL ConsulAudit ConsulProtocol Crypto DequeModule
+        Discovery Filters GoFormats HTTP IPAddresses JSON LogCommands Logging LoginRules MetricTypes
         Multiplexing NIOCore NIOHPACK NIOHTTP2 PolicyLanguage Replica Settings StateMachine Watches
         WebConsole
         """,
-        "DNSProtocol": "Bytes",
+        "DNSProtocol": "Bytes IPAddresses",
         "DNSServer": """
-        Bytes ConsulACL ConsulProtocol DNSProtocol DequeModule Discovery LogCommands Logging
-        MetricTypes NIOCore NIOPosix Platform Replica Settings StateMachine Watches
+        Bytes ConsulACL ConsulProtocol DNSProtocol DequeModule Discovery IPAddresses LogCommands
+        Logging MetricTypes NIOCore NIOPosix Platform Replica Settings StateMachine Watches
         """,
         "Discovery": """
-        Bytes ConsulACL ConsulProtocol DNSProtocol GoFormats LogCommands StateMachine
+        Bytes ConsulACL ConsulProtocol GoFormats IPAddresses LogCommands StateMachine
         """,
         "Filters": "Bytes GoFormats JSON",
         "HealthChecks": """
-        Bytes ConsulProtocol DequeModule GoFormats HTTP LogCommands Logging NIOCore NIOHPACK
+        Bytes ConsulProtocol GoFormats HTTP IPAddresses LogCommands Logging NIOCore NIOHPACK
         NIOHTTP2 NIOPosix NIOSSL NIOTLS Platform Settings TransportSecurity
         """,
         "LoginProviders": """
@@ -152,7 +163,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         HTTP HistoryStore JSON LogCommands Logging NIOCore Replica Settings StateMachine WebConsole
         ZnodeAccess
         """,
-        "WebConsole": "Bytes CWebConsole HTTP JSON LogCommands",
+        "WebConsole": "Bytes CWebConsole HTTP IPAddresses JSON",
         "ConsulConfigurationTests": "SeededRandom",
         "ConsulProtocolTests": "",
         "ConsulServerTests": "HistoryStore NIOEmbedded Raft RoostAPI SeededRandom VirtualReplica",
@@ -165,18 +176,19 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "WebConsoleTests": "",
     ],
     "Agent": [
-        "AgentState": "Bytes ConsulProtocol GoFormats JSON LogCommands",
+        "AgentState": "Bytes ConsulProtocol GoFormats JSON LogCommands Retries",
         "LocalAgent": """
         AgentAPI AgentState Audit Bytes ClusterOverview ConfiguredWatches ConsulACL ConsulAudit
-        ConsulConfiguration ConsulProtocol DNSProtocol DNSServer Daemon Filters GoFormats HTTP
-        HealthChecks JSON KeyRotation Listeners LogCommands Logging MetricTypes Multiplexing NIOCore
-        NIOHPACK NIOHTTP2 NIOPosix NIOSSL NIOTLS Platform Settings TransportSecurity WebConsole
+        ConsulConfiguration ConsulProtocol DNSServer Daemon Filters GoFormats HTTP HealthChecks
+        IPAddresses JSON KeyRotation Listeners LogCommands Logging MetricTypes Multiplexing NIOCore
+        NIOHPACK NIOHTTP2 NIOPosix NIOSSL NIOTLS Platform Retries Settings TransportSecurity
+        WebConsole
         """,
         "AgentStateTests": "SeededRandom",
         "LocalAgentTests": "HCL NIOEmbedded",
     ],
     "Migration": [
-        "Backup": "Bytes Crypto GoFormats JSON LMDB Platform Raft RaftStore StateMachine",
+        "Backup": "Bytes Crypto GoFormats JSON LMDB Platform Raft RaftStore StateMachine Zlib",
         "ConsulSnapshot": """
         Backup ByteStreams Bytes ConsulProtocol Crypto GoFormats JSON LogCommands
         """,
@@ -185,15 +197,16 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         HeapModule LMDB LogCommands LoginRules Platform PolicyLanguage Raft RaftStore StateMachine
         ZooKeeperFiles ZooKeeperProtocol
         """,
-        "ZooKeeperFiles": "ByteStreams Bytes LogCommands ZooKeeperProtocol",
+        "ZooKeeperFiles": "ByteStreams Bytes LogCommands Zlib ZooKeeperProtocol",
         "BackupTests": "",
-        "ImportTests": "SeededRandom",
+        "ImportTests": "SeededRandom Zlib",
     ],
     "Programs": [
         "CatalogChecks": """
         AgentState Bytes ConfiguredWatches ConsulACL ConsulConfiguration ConsulProtocol ConsulServer
-        Daemon GoFormats HealthChecks LogCommands Logging MembershipDriver NIOCore NIOPosix
-        NodeRuntime Platform ProcessConfiguration Raft Replica ServerPorts StateMachine Watches
+        Daemon GoFormats HealthChecks IPAddresses LogCommands Logging MembershipDriver NIOCore
+        NIOPosix NodeRuntime Platform ProcessConfiguration Raft Replica ServerPorts StateMachine
+        Watches
         """,
         "ClientFormats": "Bytes GoFormats JSON",
         "NodeRuntime": """
@@ -209,8 +222,8 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         ServerBackups ServerMetrics Settings StateMachine TransportSecurity
         """,
         "ProcessConfiguration": """
-        ByteStreams Bytes ConsulConfiguration ConsulProtocol ConsulServer Crypto DNSProtocol
-        DNSServer GoFormats HCL HTTP Import KeyRotation Listeners LogCommands Logging Membership
+        ByteStreams Bytes ConsulConfiguration ConsulProtocol ConsulServer Crypto DNSServer GoFormats
+        HCL HTTP IPAddresses Import KeyRotation Listeners LogCommands Logging Membership
         MembershipDriver NIOCore NodeRuntime PeerTransport Platform ProcessOutputs RaftStore
         Settings StateMachine TransportSecurity WebConsole ZnodeAccess ZooKeeperAuth
         ZooKeeperConfiguration ZooKeeperServer
@@ -242,17 +255,18 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         """,
         "roost": """
         AgentState ArgumentParser AsyncHTTPClient Audit Backup ByteStreams Bytes ClientFormats
-        ConsulACL ConsulConfiguration ConsulProtocol CoreMetrics Crypto GoFormats HCL HTTP Import
-        JSON LocalAgent LogCommands Logging NIOCore NIOHTTP1 NIOPosix NIOSSL NodeRuntime Platform
-        ProcessConfiguration ProcessOutputs Raft RaftStore RequestTracing RoostServer ServerMetrics
-        Settings SwiftASN1 TransportSecurity X509 ZooKeeperFiles ZooKeeperProtocol
+        ConsulACL ConsulConfiguration ConsulProtocol CoreMetrics Crypto GoFormats HCL HTTP
+        IPAddresses Import JSON LocalAgent LogCommands Logging NIOCore NIOHTTP1 NIOPosix NIOSSL
+        NodeRuntime Platform ProcessConfiguration ProcessOutputs Raft RaftStore RequestTracing
+        Retries RoostServer ServerMetrics Settings SwiftASN1 TransportSecurity X509 ZooKeeperFiles
+        ZooKeeperProtocol
         """,
         "CatalogChecksTests": "VirtualReplica",
         "ClientFormatsTests": "",
         "CommandLineTests": "",
         "NodeRuntimeTests": "",
         "NodeServicesTests": "InMemoryLogging",
-        "ProcessConfigurationTests": "PeerProtocol Replica",
+        "ProcessConfigurationTests": "DNSProtocol PeerProtocol Replica",
         "ServerMetricsTests": "",
         "ServerPortsTests": "",
     ],
@@ -260,16 +274,16 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "FuzzEntry": """
         Backup ByteStreams Bytes ChangeRecords ClientFormats ConsulACL ConsulConfiguration
         ConsulProtocol ConsulSnapshot DNSProtocol Filters GoFormats HCL HTTP HealthChecks
-        HistoryStore Import JSON LocalAgent LogCommands LoginRules Membership NIOCore PeerProtocol
-        Platform PolicyLanguage RaftStore Settings StateMachine ZooKeeperAuth ZooKeeperConfiguration
-        ZooKeeperFiles ZooKeeperProtocol
+        HistoryStore IPAddresses Import JSON LocalAgent LogCommands LoginRules Membership NIOCore
+        PeerProtocol Platform PolicyLanguage RaftStore Settings StateMachine Zlib ZooKeeperAuth
+        ZooKeeperConfiguration ZooKeeperFiles ZooKeeperProtocol
         """,
         "SeededRandom": "",
         "Simulation": """
         AgentAPI AgentState Bytes ChangeRecords ConsulProtocol ConsulServer GoFormats HeapModule
         HistoryStore LMDB LogCommands Logging LoginRules Membership MetricTypes NIOCore NIOEmbedded
-        PeerProtocol Platform Raft RaftStore Replica RoostAPI SeededRandom StateMachine Watches
-        ZooKeeperProtocol ZooKeeperServer
+        PeerProtocol Platform Raft RaftStore Replica Retries RoostAPI SeededRandom StateMachine
+        Watches ZooKeeperProtocol ZooKeeperServer
         """,
         "roost-bench": "ArgumentParser Bytes HTTP NIOCore NIOPosix Platform",
         "roost-churn": "ArgumentParser Platform Raft RaftStore SeededRandom",

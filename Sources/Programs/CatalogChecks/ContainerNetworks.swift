@@ -34,7 +34,9 @@ package struct ContainerNetworks: Sendable {
     package static func current(advertised: String) -> ContainerNetworks {
         let devices = (try? System.enumerateDevices()) ?? []
         let interfaces = devices.compactMap { device -> Interface? in
-            guard let address = ip(device.address), let mask = ip(device.netmask) else { return nil }
+            guard let address = ip(device.address), let mask = ip(device.netmask) else {
+                return nil
+            }
             return Interface(
                 network: IPNetwork(address, prefixLength: mask.bits.nonzeroBitCount),
                 isBridge: FileSystem.exists("/sys/class/net/\(device.name)/bridge")

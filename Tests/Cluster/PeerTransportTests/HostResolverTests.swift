@@ -32,7 +32,9 @@ import Testing
         async throws
     {
         let responses = Responses()
-        let resolver = HostResolver(caching: caching) { _ throws(HostLookup.Failure) in responses.next() }
+        let resolver = HostResolver(caching: caching) { _ throws(HostLookup.Failure) in
+            responses.next()
+        }
         var seen: [[String]] = []
         while seen.last != ["127.0.0.2"] {
             let found = try await resolver.addresses(of: "name", on: loop, PeerLimits()).get()

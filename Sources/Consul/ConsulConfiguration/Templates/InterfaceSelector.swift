@@ -133,7 +133,8 @@ enum InterfaceSelector: String, CaseIterable {
         let kinds = names.compactMap { addressKinds[$0] }
         return { interface in
             let hasFlags = !flags.isEmpty && flags.allSatisfy { interface.flags.contains($0) }
-            return hasFlags || kinds.contains { interface.block.address.isInside($0.blocks) == $0.isInside }
+            return hasFlags
+                || kinds.contains { interface.block.address.isInside($0.blocks) == $0.isInside }
         }
     }
 }

@@ -56,7 +56,8 @@ final class HostNames {
     private func finish(_ search: Search, with found: HostResolver.Found) {
         guard let finish = searches.removeValue(forKey: search) else { return }
         let result = found.mapError { failure in
-            let reason = if case .noThread(let error) = failure { error.reason } else { failure.text }
+            let reason =
+                if case .noThread(let error) = failure { error.reason } else { failure.text }
             return CheckError("lookup \(search.name): \(reason)")
         }
         finish(result)
