@@ -1,4 +1,3 @@
-import ConsulProtocol
 import GoFormats
 package import HTTP
 package import IPAddresses
