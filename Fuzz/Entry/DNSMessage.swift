@@ -6,7 +6,7 @@ import IPAddresses
 package enum DNSMessageEntry {
     package static func run(_ input: [UInt8]) {
         if let name = DomainName("a.example") {
-            var relayed = Response()
+            var relayed = DNSResponse()
             relayed.add(input.rawSpan, of: name, recordsMax: .max)
             _ = Query(name: name, type: .a).reply(in: input.rawSpan)
         }
@@ -24,7 +24,7 @@ package enum DNSMessageEntry {
         let limit = max(payload, 512)
         for isDivisible in [true, false] {
             let response = response(query, isDivisible: isDivisible)
-            let bounds = Response.DatagramBounds(plainAnswersMax: 3, saysTruncated: true)
+            let bounds = DNSResponse.DatagramBounds(plainAnswersMax: 3, saysTruncated: true)
             let datagram = response.datagram(to: query, bounds)
             // Must hold even if the name leaves hardly any room for records.
             precondition(datagram.count <= limit, "\(datagram.count) of \(limit) bytes")
@@ -33,8 +33,8 @@ package enum DNSMessageEntry {
         }
     }
 
-    private static func response(_ query: Query, isDivisible: Bool) -> Response {
-        var response = Response()
+    private static func response(_ query: Query, isDivisible: Bool) -> DNSResponse {
+        var response = DNSResponse()
         response.isDivisible = isDivisible
         for number in 0..<UInt16(40) {
             let target = DomainName(ByteString("n\(number).node.consul")) ?? query.name

@@ -1,7 +1,7 @@
 import Bytes
 
 /// The response to a query.
-public struct Response: Sendable {
+public struct DNSResponse: Sendable {
     public var code: ResponseCode
     public var isAuthoritative = true
     public var offersRecursion = false
@@ -43,7 +43,7 @@ public struct Response: Sendable {
         public func answersMax(for query: Query) -> Int {
             let bytes = bytesMax(for: query)
             return bytes == Self.plainBytes
-                ? plainAnswersMax : bytes / Response.bytesMin(query.type)
+                ? plainAnswersMax : bytes / DNSResponse.bytesMin(query.type)
         }
 
         fileprivate func bytesMax(for query: Query) -> Int {
@@ -115,7 +115,7 @@ public struct Response: Sendable {
     }
 
     /// The longest message that `encode` accepts, with 1 to `count` answers.
-    private func longest(of count: Int, _ encode: (Response) -> [UInt8]?) -> [UInt8]? {
+    private func longest(of count: Int, _ encode: (DNSResponse) -> [UInt8]?) -> [UInt8]? {
         var best: [UInt8]?
         let targets = targets
         var (least, most) = (1, count)
@@ -137,7 +137,7 @@ public struct Response: Sendable {
         to count: Int,
         _ saysTruncated: Bool,
         _ targets: [DomainName: Record]
-    ) -> Response {
+    ) -> DNSResponse {
         var part = self
         part.answers = Array(answers.prefix(count))
         part.isTruncated = saysTruncated

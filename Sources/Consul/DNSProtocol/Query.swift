@@ -5,7 +5,7 @@ public import IPAddresses
 /// The module is pure: values in, bytes out. It does not know the catalog, and trusts no length
 /// that a client sent.
 ///
-/// Map: `Query` parses a message, `Response` and `MessageWriter` encode one, `Record` is its
+/// Map: `Query` parses a message, `DNSResponse` and `MessageWriter` encode one, `Record` is its
 /// content, `DomainName` is a name, `ReverseName` that of an address; `Recursion` has the queries
 /// to recursors and what they respond.
 public struct Query: Sendable {

@@ -77,7 +77,7 @@ extension Query {
     /// - Parameter message: a response by `reply`.
     public func response(_ message: [UInt8], bytesMax: Int) -> [UInt8] {
         guard message.count <= bytesMax else {
-            var truncated = Response()
+            var truncated = DNSResponse()
             truncated.isAuthoritative = false
             truncated.offersRecursion = true
             truncated.isTruncated = true
@@ -91,7 +91,7 @@ extension Query {
     }
 }
 
-extension Response {
+extension DNSResponse {
     /// Adds what a recursor responded for a name of another zone that a record leads to: to the
     /// answers behind an alias, else to the additional records.
     /// - Parameter recordsMax: for a client without EDNS.

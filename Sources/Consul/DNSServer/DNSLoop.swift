@@ -152,7 +152,7 @@ package final class DNSLoop {
     }
 
     private func failure(of query: Query, by transport: Transport) -> [UInt8] {
-        var response = Response.failure
+        var response = DNSResponse.failure
         response.offersRecursion = recursors != nil
         counts.add(response.code)
         return response.message(to: query, by: transport, settings)
@@ -164,7 +164,7 @@ package final class DNSLoop {
         let zone = Zone(of: query.name, settings)
         // Recursors are also asked while this node does not serve: it needs no state for that.
         if case .foreign = zone, query.isForwardable,
-            let pending = pending(query, by: transport, .query, Response())
+            let pending = pending(query, by: transport, .query, DNSResponse())
         {
             return .pending(.recursors(pending))
         }
@@ -201,7 +201,7 @@ package final class DNSLoop {
         let answersMax =
             switch lookup.transport {
             case .datagram: settings.datagram.answersMax(for: lookup.query)
-            case .stream: Response.streamAnswersMax(for: lookup.query)
+            case .stream: DNSResponse.streamAnswersMax(for: lookup.query)
             }
         var domain = settings.domain
         if case .own(_, let own) = zone { domain = own }
@@ -224,7 +224,7 @@ package final class DNSLoop {
         _ query: Query,
         by transport: Transport,
         _ recursion: Resolver.Recursion,
-        _ response: Response
+        _ response: DNSResponse
     ) -> PendingResponse? {
         guard let recursors else { return nil }
         let targets: [DomainName]?
@@ -329,8 +329,8 @@ package final class DNSLoop {
     }
 }
 
-extension Response {
-    static var failure: Response { Response(.serverFailure) }
+extension DNSResponse {
+    static var failure: DNSResponse { DNSResponse(.serverFailure) }
 
     func message(
         to query: Query,

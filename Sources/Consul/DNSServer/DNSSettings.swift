@@ -21,7 +21,7 @@ package struct DNSSettings: Sendable {
     /// metadata have them as additional records.
     package var addsMetadata = true
     /// `udp_answer_limit` and `enable_truncate`.
-    package var datagram = Response.DatagramBounds(plainAnswersMax: 3, saysTruncated: false)
+    package var datagram = DNSResponse.DatagramBounds(plainAnswersMax: 3, saysTruncated: false)
     /// `a_record_limit`: instances in a response with addresses; 0: all.
     package var addressAnswersMax = 0
     /// False for Consul's `disable_compression`.

@@ -20,7 +20,7 @@ extension DNSSettings {
             else { throw .value(.dnsAltDomain, alternate, wanted: "a domain name, or nothing") }
         }
         isPassingOnly = settings.bool(.dnsOnlyPassing)
-        datagram = Response.DatagramBounds(
+        datagram = DNSResponse.DatagramBounds(
             plainAnswersMax: settings.number(.dnsUdpAnswerLimit),
             saysTruncated: settings.bool(.dnsEnableTruncate)
         )

@@ -101,7 +101,7 @@ final class PendingResponse {
     private let query: Query
     private let transport: DNSLoop.Transport
     /// What the catalog has of it.
-    private var response: Response
+    private var response: DNSResponse
     /// Names of other zones that its records lead to; nil: recursors are asked the query itself.
     private let targets: [DomainName]?
     private let recursors: Recursors
@@ -110,7 +110,7 @@ final class PendingResponse {
     init(
         _ query: Query,
         _ transport: DNSLoop.Transport,
-        _ response: Response,
+        _ response: DNSResponse,
         _ targets: [DomainName]?,
         _ recursors: Recursors,
         _ settings: DNSSettings

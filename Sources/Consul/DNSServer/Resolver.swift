@@ -37,16 +37,16 @@ struct Resolver {
         case targets([DomainName])
     }
 
-    mutating func answer(_ query: Query, _ zone: Zone) -> Response {
+    mutating func answer(_ query: Query, _ zone: Zone) -> DNSResponse {
         switch zone {
         case .foreign:
-            var response = Response(.refused)
+            var response = DNSResponse(.refused)
             response.isAuthoritative = false
             response.speaksEDNS = false
             return response
         case .reverse: return reverse(query)
         case .own(let labels, _):
-            var response = Response()
+            var response = DNSResponse()
             switch query.type {
             case .soa:
                 response.answers = [startOfAuthority]
@@ -55,7 +55,7 @@ struct Resolver {
             case .ns:
                 (response.answers, response.additional) = nameServers()
                 return response
-            case .axfr: return Response(.notImplemented)
+            case .axfr: return DNSResponse(.notImplemented)
             default:
                 let depth = settings.limits.aliasDepthMax
                 return lookUp(labels, query.name, query.type, depth: depth)
@@ -86,7 +86,7 @@ struct Resolver {
         _ name: DomainName,
         _ type: RecordType,
         depth: Int
-    ) -> Response {
+    ) -> DNSResponse {
         guard let subject = Subject(labels, type, datacenter: settings.datacenter) else {
             return nothing(.nameError)
         }
@@ -98,7 +98,7 @@ struct Resolver {
         case .address(let address):
             let seconds = settings.nodeSecondsToLive
             let record = Record(name.lowercased, secondsToLive: seconds, .address(address))
-            var response = Response()
+            var response = DNSResponse()
             if type == .any || type == record.data.type {
                 response.answers = [record]
             } else {
@@ -106,7 +106,7 @@ struct Resolver {
             }
             return response
         // As Consul for a service without such an address.
-        case .virtualAddress: return Response()
+        case .virtualAddress: return DNSResponse()
         }
     }
 
@@ -115,11 +115,11 @@ struct Resolver {
         _ name: DomainName,
         _ type: RecordType,
         _ depth: Int
-    ) -> Response {
-        guard [.any, .a, .aaaa, .txt].contains(type) else { return Response() }
+    ) -> DNSResponse {
+        guard [.any, .a, .aaaa, .txt].contains(type) else { return DNSResponse() }
         let answer = read(.node(node))
         guard case .node(let found) = answer else { return absent(answer) }
-        var response = Response()
+        var response = DNSResponse()
         let seconds = settings.nodeSecondsToLive
         let text = AddressChoice.of(found.address, found.taggedAddresses, for: type)
         if type != .txt {
@@ -157,7 +157,7 @@ struct Resolver {
         _ name: DomainName,
         _ type: RecordType,
         _ depth: Int
-    ) -> Response {
+    ) -> DNSResponse {
         let answer = read(.service(service))
         guard case .instances(let list) = answer else { return absent(answer) }
         let asked = ServiceLookup(
@@ -174,7 +174,7 @@ struct Resolver {
         _ name: DomainName,
         _ type: RecordType,
         _ depth: Int
-    ) -> Response {
+    ) -> DNSResponse {
         let client = subnet?.first ?? sender?.ipAddress.flatMap { IPAddress(ByteString($0)) }
         let answer = read(.query(query, client: client))
         guard case .prepared(let found) = answer else { return absent(answer) }
@@ -190,7 +190,7 @@ struct Resolver {
         return response
     }
 
-    private mutating func response(with instances: [Instance], _ asked: ServiceLookup) -> Response {
+    private mutating func response(with instances: [Instance], _ asked: ServiceLookup) -> DNSResponse {
         guard !instances.isEmpty else { return nothing(.nameError) }
         var response =
             asked.type == .srv
@@ -212,8 +212,8 @@ struct Resolver {
 
     /// Address records without duplicates. A CNAME is returned only if there is no address, and
     /// only one.
-    private mutating func addresses(_ found: [Instance], _ asked: ServiceLookup) -> Response {
-        var response = Response()
+    private mutating func addresses(_ found: [Instance], _ asked: ServiceLookup) -> DNSResponse {
+        var response = DNSResponse()
         var alias: DomainName?
         var told: Set<IPAddress> = []
         var count = 0
@@ -242,8 +242,8 @@ struct Resolver {
     }
 
     /// SRV records without duplicates, and the addresses of their targets.
-    private mutating func targets(_ found: [Instance], _ asked: ServiceLookup) -> Response {
-        var response = Response()
+    private mutating func targets(_ found: [Instance], _ asked: ServiceLookup) -> DNSResponse {
+        var response = DNSResponse()
         var told: Set<Instance.Identity> = []
         /// Resolved aliases, which several instances may share.
         var ends: [DomainName: [Record]] = [:]
@@ -351,13 +351,13 @@ struct Resolver {
         return Record(domain.name, secondsToLive: seconds, .soa(authority))
     }
 
-    private func nothing(_ code: ResponseCode) -> Response {
-        var response = Response(code)
+    private func nothing(_ code: ResponseCode) -> DNSResponse {
+        var response = DNSResponse(code)
         response.authority = [startOfAuthority]
         return response
     }
 
-    private func absent(_ answer: CatalogAnswer) -> Response {
+    private func absent(_ answer: CatalogAnswer) -> DNSResponse {
         if case .failure = answer { .failure } else { nothing(.nameError) }
     }
 
@@ -394,14 +394,14 @@ struct Resolver {
     // MARK: Reverse look-ups
 
     /// The first node with this address, else the first service, else what recursors know.
-    private mutating func reverse(_ query: Query) -> Response {
+    private mutating func reverse(_ query: Query) -> DNSResponse {
         var answer = CatalogAnswer.nothing
         if let address = IPAddress(reverse: query.name.labels) { answer = read(.owner(address)) }
         guard case .name(let name) = answer else {
             if isRecursive { recursion = .query }
             return absent(answer)
         }
-        var response = Response()
+        var response = DNSResponse()
         response.answers = [Record(query.name, secondsToLive: 0, .ptr(name))]
         if query.type == .soa { response.authority = [startOfAuthority] }
         return response

@@ -22,7 +22,7 @@ struct RecursionTests {
         _ code: ResponseCode = .noError,
         to query: Query
     ) -> [UInt8] {
-        var response = Response(code)
+        var response = DNSResponse(code)
         response.answers = records
         return response.stream(to: query)
     }
@@ -60,7 +60,7 @@ struct RecursionTests {
     /// A service's alias, and what a recursor says of the name behind it.
     private func resolved(_ records: [Record], recordsMax: Int = .max) throws -> [UInt8] {
         let service = try #require(DomainName("web.service.consul"))
-        var response = Response()
+        var response = DNSResponse()
         response.answers = [Record(service, secondsToLive: 30, .cname(name))]
         let found = message(records, to: query)
         response.add(found.rawSpan, of: name, recordsMax: recordsMax)
@@ -95,7 +95,7 @@ struct RecursionTests {
         let six = Record(target, secondsToLive: 60, .address(.v6(high: 1, low: 2)))
         let whole = message([alias, six, address(target, 5)], to: query)
         func read(_ bytes: [UInt8]) {
-            var response = Response()
+            var response = DNSResponse()
             response.add(bytes.rawSpan, of: name, recordsMax: .max)
             #expect(response.additional.count <= 3)
             _ = query.reply(in: bytes.rawSpan)

@@ -17,8 +17,8 @@ struct ResponseTests {
     }
 
     /// Instances with their addresses.
-    private func instances(_ count: Int) throws -> Response {
-        var response = Response()
+    private func instances(_ count: Int) throws -> DNSResponse {
+        var response = DNSResponse()
         response.isDivisible = true
         for number in 0..<count {
             let target = try #require(DomainName(ByteString("n\(number).node.dc1.consul")))
@@ -40,8 +40,8 @@ struct ResponseTests {
         )
     }
 
-    private let silent = Response.DatagramBounds(plainAnswersMax: 3, saysTruncated: false)
-    private let frank = Response.DatagramBounds(plainAnswersMax: 3, saysTruncated: true)
+    private let silent = DNSResponse.DatagramBounds(plainAnswersMax: 3, saysTruncated: false)
+    private let frank = DNSResponse.DatagramBounds(plainAnswersMax: 3, saysTruncated: true)
 
     @Test("without EDNS: three answers, each with one record of its target, and TC if enabled")
     func plain() throws {
@@ -52,7 +52,7 @@ struct ResponseTests {
             #expect(message.count <= 512)
         }
         // Head and query take 37 bytes, each record 87: without compression six do not fit.
-        let eight = Response.DatagramBounds(plainAnswersMax: 8, saysTruncated: true)
+        let eight = DNSResponse.DatagramBounds(plainAnswersMax: 8, saysTruncated: true)
         let message = response.datagram(to: query(), eight)
         #expect(head(message) == (5, 5, true))
         #expect(message.count <= 512)
@@ -79,7 +79,7 @@ struct ResponseTests {
 
     @Test("an indivisible response drops additional records, then is truncated")
     func indivisible() throws {
-        var response = Response()
+        var response = DNSResponse()
         let address = Record(name, secondsToLive: 0, .address(.v4(1)))
         let long = ByteString([UInt8](repeating: 97, count: 600))
         let text = Record(name, secondsToLive: 0, .txt(long))
@@ -94,7 +94,7 @@ struct ResponseTests {
 
     @Test("one answer that does not fit makes a client ask again over TCP")
     func longTarget() throws {
-        var response = Response()
+        var response = DNSResponse()
         response.isDivisible = true
         let label = ByteString([UInt8](repeating: 97, count: 63))
         for number in 0..<2 {
@@ -122,7 +122,7 @@ struct ResponseTests {
 
     @Test("a text of more than 255 bytes is split into several strings")
     func longText() throws {
-        var response = Response()
+        var response = DNSResponse()
         let text = [UInt8](repeating: 97, count: 300)
         response.answers = [Record(name, secondsToLive: 0, .txt(ByteString(text)))]
         let message = response.stream(to: query())

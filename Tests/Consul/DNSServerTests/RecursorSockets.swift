@@ -73,7 +73,7 @@ extension RecursorSockets.Socket {
         code: ResponseCode = .noError,
         to query: Query
     ) throws {
-        var response = Response(code)
+        var response = DNSResponse(code)
         response.isAuthoritative = false
         response.answers = records
         try respond(response.stream(to: query))

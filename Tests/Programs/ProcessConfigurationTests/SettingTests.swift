@@ -95,7 +95,7 @@ import Testing
             #expect(setting.range?.upperBound == ReplicaLimits.requestBytesMax)
         }
         #expect(Setting.firstIndex.range?.upperBound == Int(Founding.firstIndexMax))
-        #expect(Setting.dnsUdpAnswerLimit.range == Response.DatagramBounds.plainAnswers)
+        #expect(Setting.dnsUdpAnswerLimit.range == DNSResponse.DatagramBounds.plainAnswers)
     }
 
     @Test(arguments: Role.allCases)
