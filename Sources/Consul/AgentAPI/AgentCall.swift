@@ -2,7 +2,7 @@ package import Bytes
 package import ConsulProtocol
 package import Filters
 import GoFormats
-import HTTP
+package import HTTP
 import JSON
 package import LogCommands
 
@@ -27,7 +27,7 @@ package enum AgentCall {
     case maintenance(service: ByteString?, isEnabled: Bool, reason: ByteString)
     case operate(AgentOperation)
     /// An error that Consul reports only to a client with the route's right.
-    case refuse(AgentResponse)
+    case refuse(Response)
 
     package static let noOtherDatacenters = "there are no other datacenters to join"
 
@@ -64,7 +64,7 @@ extension AgentRequest {
         body: RawSpan,
         at node: ByteString,
         limits: ConsulLimits
-    ) throws(AgentResponse) -> AgentCall {
+    ) throws(Response) -> AgentCall {
         switch route {
         case .identity: return .identity
         case .version: return .version
@@ -110,7 +110,7 @@ extension AgentRequest {
         }
     }
 
-    private func name(orElse error: @autoclosure () -> AgentResponse) throws(AgentResponse)
+    private func name(orElse error: @autoclosure () -> Response) throws(Response)
         -> ByteString
     {
         if suffix.bytes.isEmpty { throw error() }
@@ -122,7 +122,7 @@ extension AgentRequest {
         _ body: RawSpan,
         limits: ConsulLimits,
         with decode: (JSONValue) throws(DecodeError) -> Value
-    ) throws(AgentResponse) -> Value {
+    ) throws(Response) -> Value {
         do throws(DecodeError) {
             guard body.byteCount > 0 else { throw DecodeError("EOF") }
             return try decode(try JSONParser.parse(body, depthMax: limits.jsonDepthMax))
@@ -142,7 +142,7 @@ extension AgentRequest {
 
     // MARK: Reads
 
-    private func filter(for schema: FilterSchema, limits: ConsulLimits) throws(AgentResponse)
+    private func filter(for schema: FilterSchema, limits: ConsulLimits) throws(Response)
         -> Filter?
     {
         let text = parameters.first("filter")
@@ -152,7 +152,7 @@ extension AgentRequest {
         }
     }
 
-    private func waitOptions(limits: ConsulLimits) throws(AgentResponse) -> ReadOptions {
+    private func waitOptions(limits: ConsulLimits) throws(Response) -> ReadOptions {
         do throws(DecodeError) { return try ReadOptions(waiting: parameters, limits: limits) } catch
         {
             throw .text(400, error.text)
@@ -167,7 +167,7 @@ extension AgentRequest {
         return .operate(.stream(.log(level, asJSON: parameters.has("logjson"))))
     }
 
-    private func members(limits: ConsulLimits) throws(AgentResponse) -> AgentCall {
+    private func members(limits: ConsulLimits) throws(Response) -> AgentCall {
         // `consul members` sends "_all".
         let segment = parameters.first("segment")
         let isWAN = !parameters.first("wan").isEmpty
@@ -182,7 +182,7 @@ extension AgentRequest {
 
     // MARK: Registrations
 
-    private func serviceRegistration(body: RawSpan, limits: ConsulLimits) throws(AgentResponse)
+    private func serviceRegistration(body: RawSpan, limits: ConsulLimits) throws(Response)
         -> AgentCall
     {
         let (service, token) = try Self.parse(body, limits: limits) { json throws(DecodeError) in
@@ -203,7 +203,7 @@ extension AgentRequest {
         )
     }
 
-    private func checkRegistration(body: RawSpan, limits: ConsulLimits) throws(AgentResponse)
+    private func checkRegistration(body: RawSpan, limits: ConsulLimits) throws(Response)
         -> AgentCall
     {
         let (given, token) = try Self.parse(body, limits: limits) { json throws(DecodeError) in
@@ -216,14 +216,14 @@ extension AgentRequest {
         return .registerCheck(check, token: token)
     }
 
-    private static func validate(checkID id: ByteString) throws(AgentResponse) {
+    private static func validate(checkID id: ByteString) throws(Response) {
         guard id.equalsIgnoringCase(CheckDefinition.ofAgent) else { return }
         throw .text(400, "check ID \"serfHealth\" is the agent's own")
     }
 
     /// `begin-on` and `end-on` name the node, for clients behind a load balancer. They take the
     /// place of `enable`, so that a version that does not know them refuses too.
-    private func maintenance(of service: ByteString?, at node: ByteString) throws(AgentResponse)
+    private func maintenance(of service: ByteString?, at node: ByteString) throws(Response)
         -> AgentCall
     {
         let reason = ByteString(parameters.first("reason"))
@@ -250,7 +250,7 @@ extension AgentRequest {
 
     private var note: ByteString { ByteString(parameters.first("note")) }
 
-    private func update(body: RawSpan, limits: ConsulLimits) throws(AgentResponse) -> AgentCall {
+    private func update(body: RawSpan, limits: ConsulLimits) throws(Response) -> AgentCall {
         let given = try Self.parse(body, limits: limits, with: CheckUpdateBody.init(json:))
         guard CheckStatus.isName(given.status) else {
             throw .text(400, "Invalid check status: '\(given.status)'")
@@ -279,7 +279,7 @@ extension AgentRequest {
     }
 
     private func token(body: RawSpan, limits: ConsulLimits) -> AgentCall {
-        do throws(AgentResponse) {
+        do throws(Response) {
             let secret = try Self.parse(body, limits: limits) { json throws(DecodeError) in
                 Self.secret(in: json)
             }

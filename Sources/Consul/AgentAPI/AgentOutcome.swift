@@ -6,7 +6,7 @@ package import LogCommands
 
 /// What an allowed call leads to.
 package enum AgentOutcome {
-    case respond(AgentResponse)
+    case respond(Response)
     /// Describe the service when its hash is another, or when the wait is over.
     case wait(ServiceRecord, hash: String, options: ReadOptions)
     /// Respond with an empty 200 when the store has it.

@@ -26,9 +26,9 @@ package struct AgentRequest {
 
     /// The response to a method or query that no route takes; nil: none. A server's router makes
     /// these checks for all of its endpoints.
-    package func refusal(method: String) -> AgentResponse? {
+    package func refusal(method: String) -> Response? {
         guard method == route.method.rawValue else {
-            var response: AgentResponse =
+            var response: Response =
                 method == "OPTIONS" ? .empty(200) : .text(405, "method \(method) not allowed")
             response.head.extra = .allow("OPTIONS,\(route.method.rawValue)")
             return response
@@ -46,53 +46,21 @@ package struct AgentRequest {
     }
 }
 
-/// A complete response. The decoder throws the one to an invalid request.
-package struct AgentResponse: Error, Equatable {
-    package var head: ResponseHead
-    package var body: [UInt8]
-
-    package init(head: ResponseHead, body: [UInt8] = []) {
-        self.head = head
-        self.body = body
-    }
-
-    package static func json(_ body: [UInt8], status: Int = 200) -> AgentResponse {
-        AgentResponse(head: ResponseHead(status: status, content: .json), body: body)
-    }
-
-    /// Text whose type Go guesses.
-    package static func text(_ status: Int, _ text: String) -> AgentResponse {
-        AgentResponse(
-            head: ResponseHead(status: status, content: .guessedText),
-            body: Array(text.utf8)
-        )
-    }
-
-    package static func empty(_ status: Int) -> AgentResponse {
-        AgentResponse(head: ResponseHead(status: status))
-    }
-
-    /// A response of the router, which reaches no handler.
-    package static func unrouted(_ status: Int) -> AgentResponse {
-        var response = empty(status)
-        response.head.varies = false
-        return response
-    }
-
-    package static func unknownService(_ id: ByteString) -> AgentResponse {
+extension Response {
+    package static func unknownService(_ id: ByteString) -> Response {
         .text(404, ErrorTexts.unknownService(id))
     }
 
-    package static func unknownCheck(_ id: ByteString) -> AgentResponse {
+    package static func unknownCheck(_ id: ByteString) -> Response {
         .text(404, ErrorTexts.unknownCheck(id))
     }
 
-    package static func withoutTTL(check id: ByteString) -> AgentResponse {
+    package static func withoutTTL(check id: ByteString) -> Response {
         .text(500, ErrorTexts.text(.unknownCheck(id)))
     }
 
     /// To the registration of a check.
-    static func withoutService(_ id: ByteString) -> AgentResponse {
+    static func withoutService(_ id: ByteString) -> Response {
         .text(404, "ServiceID \(Strconv.quoted(id.text)) does not exist")
     }
 }

@@ -1,6 +1,7 @@
 package import Bytes
 package import ConsulACL
 import ConsulProtocol
+package import HTTP
 import LogCommands
 
 /// What a client needs for one call, as Consul's agent decides it (agent/acl.go).
@@ -9,10 +10,10 @@ package enum AgentRequirement: Equatable {
     case rights([AccessRight])
     /// The call names what does not exist, so there is no name to decide on. A client without the
     /// right to the whole resource gets `otherwise`.
-    case missing(AccessRight, otherwise: AgentResponse)
+    case missing(AccessRight, otherwise: Response)
 
     /// The response to a client that may not make the call; nil: it may.
-    package func denial(of caller: AgentCaller) -> AgentResponse? {
+    package func denial(of caller: AgentCaller) -> Response? {
         switch self {
         case .rights(let rights):
             guard let lacking = rights.first(where: { !caller.rights.allows($0) }) else {
@@ -75,7 +76,7 @@ extension AgentStore {
         }
     }
 
-    private static func response(to call: AgentCall, withoutService id: ByteString) -> AgentResponse
+    private static func response(to call: AgentCall, withoutService id: ByteString) -> Response
     {
         switch call {
         case .service: ServiceDescription.notFound(id)
@@ -96,7 +97,7 @@ extension AgentStore {
             var own = AccessRight(.node, .write, on: node)
             if !body.serviceID.bytes.isEmpty {
                 guard let found = try service(body.serviceID) else {
-                    let response = AgentResponse.withoutService(body.serviceID)
+                    let response = Response.withoutService(body.serviceID)
                     return .missing(AccessRight(.service, .write), otherwise: response)
                 }
                 own = AccessRight(.service, .write, on: found.definition.name)

@@ -11,7 +11,7 @@ package import LogCommands
 ///
 /// It must never change a store, resolve a token, or read a clock.
 ///
-/// Map: `AgentRoute` (one row per route), `AgentRequest` and `AgentResponse`, `AgentCall` (parsing
+/// Map: `AgentRoute` (one row per route), `AgentRequest`, `AgentCall` (parsing
 /// and validation), `AgentRequirement` (rights), `AgentOutcome` (what a call leads to), `Responses`
 /// (lists, health, members, `host` and `self`), `Events` (what a node receives and lists),
 /// `Streams` (log and metrics for clients that listen), `AgentAPILimits`.

@@ -1,5 +1,6 @@
 import ConsulACL
 import ConsulServer
+import HTTP
 import NIOCore
 import StateMachine
 import WebConsole

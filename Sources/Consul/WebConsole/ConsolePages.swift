@@ -67,7 +67,7 @@ package struct ConsolePages: Sendable {
     /// Nil if the request is not for the console.
     /// - Parameter refusal: what a browser that is refused gets in place of the facts. The files
     ///   hold no data, and are what shows it the reason.
-    func response(to request: RequestHead, refusal: SiteResponse? = nil) -> SiteResponse? {
+    func response(to request: RequestHead, refusal: Response? = nil) -> Response? {
         // Most requests are for the API, and need no parsing here.
         guard request.acceptsPage || request.target.starts(with: stem),
             case .path(let asked, _) = RequestTarget.parse(request.target.rawSpan)
@@ -93,7 +93,7 @@ package struct ConsolePages: Sendable {
             return Self.redirect(302, to: Self.upwards(levels) + ConsulBookmark.view(for: rest))
         }
         guard isRead else {
-            var response = SiteResponse.text(405, "method \(request.method) not allowed")
+            var response = Response.refusal(405, reason: "method \(request.method) not allowed")
             response.head.extra = .allow("GET,HEAD")
             return response
         }
@@ -104,24 +104,24 @@ package struct ConsolePages: Sendable {
         name == Self.factsName ? facts : ConsoleFile.embedded[name.isEmpty ? "index.html" : name]
     }
 
-    private static func response(with file: ConsoleFile, to request: RequestHead) -> SiteResponse {
+    private static func response(with file: ConsoleFile, to request: RequestHead) -> Response {
         var head = ResponseHead()
         head.fields = safetyFields + [HeaderField("Etag", file.tag)]
         if request.fields("if-none-match").contains(where: file.isKnown(by:)) {
             (head.status, head.framing) = (304, .unstated)
-            return SiteResponse(head: head)
+            return Response(head: head)
         }
         head.fields.append(HeaderField("Content-Type", file.mediaType))
-        return SiteResponse(head: head, body: file.content)
+        return Response(head: head, body: file.content)
     }
 
     /// Never stored: it may depend on Accept, and on settings.
-    private static func redirect(_ status: Int, to location: String) -> SiteResponse {
+    private static func redirect(_ status: Int, to location: String) -> Response {
         var head = ResponseHead(status: status)
         head.varies = false
         head.extra = .location(location)
         head.fields = [HeaderField("Cache-Control", "no-store")]
-        return SiteResponse(head: head)
+        return Response(head: head)
     }
 
     private static func upwards(_ levels: Int) -> String {

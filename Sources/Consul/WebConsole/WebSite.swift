@@ -21,25 +21,18 @@ package struct WebSite: Sendable {
 
     /// Nil if the request is for the API, and may go there.
     /// - Parameter isSecure: whether the connection has TLS.
-    package func response(to request: RequestHead, isSecure: Bool) -> SiteResponse? {
+    package func response(to request: RequestHead, isSecure: Bool) -> Response? {
         let reason = browsers.refusal(of: request, isSecure: isSecure)
-        let refusal = reason.map { SiteResponse.text(403, $0) }
+        let refusal = reason.map { Response.refusal(403, reason: $0) }
         return console?.response(to: request, refusal: refusal) ?? refusal
     }
 }
 
-/// A response of `WebSite`.
-package struct SiteResponse: Equatable, Sendable {
-    package var head: ResponseHead
-    package var body: [UInt8] = []
-
-    static func text(_ status: Int, _ text: String) -> SiteResponse {
-        var head = ResponseHead(status: status, content: .guessedText)
-        head.fields = [.noSniffing]
-        return SiteResponse(head: head, body: Array(text.utf8))
+extension Response {
+    /// Text that may quote the request, so a browser must not take it for a page.
+    static func refusal(_ status: Int, reason: String) -> Response {
+        var response = Response.text(status, reason)
+        response.head.fields = [.noSniffing]
+        return response
     }
-}
-
-extension HeaderField {
-    static let noSniffing = HeaderField("X-Content-Type-Options", "nosniff")
 }

@@ -1,9 +1,9 @@
 /// HTTP/1 messages as Go's net/http reads and writes them, with the header fields of Consul and
 /// Roost. The module is pure: bytes in, values or bytes out. It knows no connection and no route.
 ///
-/// Map: `RequestHead` with `RequestTarget`, `QueryParameters` and `AcceptedFormats`; `ResponseHead`
-/// with `ResponseHeaders`, `HTTPDate`, `Consistency` and `ClusterTag`; `BodyReader` finds the end
-/// of a body; `Gzip` compresses one. `HTTPLimits` limits the parsers.
+/// Map: `RequestHead` with `RequestTarget`, `QueryParameters` and `AcceptedFormats`; `Response` and
+/// `ResponseHead` with `ResponseHeaders`, `HTTPDate`, `Consistency` and `ClusterTag`;
+/// `BodyReader` finds the end of a body; `Gzip` compresses one. `HTTPLimits` limits the parsers.
 package enum HTTPLimits {
     /// The request line and headers together; 1 MiB in Go, which no request of the API needs.
     package static let headBytesMax = 81_920

@@ -7,4 +7,7 @@ public struct HeaderField: Equatable, Sendable {
         self.name = name
         self.value = value
     }
+
+    /// Forbids a browser to guess another content type.
+    public static let noSniffing = HeaderField("X-Content-Type-Options", "nosniff")
 }

@@ -1,3 +1,4 @@
+import HTTP
 import LogCommands
 package import NIOCore
 import NIOHTTP1
@@ -5,10 +6,10 @@ import Synchronization
 
 /// One of the two ports.
 package final class AdminPort: Sendable {
-    private let respond: @Sendable (PortRequest) async -> PortResponse
+    private let respond: @Sendable (PortRequest) async -> PortAction
     private let connectionCount = Atomic(0)
 
-    private init(respond: @escaping @Sendable (PortRequest) async -> PortResponse) {
+    private init(respond: @escaping @Sendable (PortRequest) async -> PortAction) {
         self.respond = respond
     }
 
@@ -22,7 +23,7 @@ package final class AdminPort: Sendable {
 
     package static func metrics(sources: @escaping @Sendable () -> AdminSources) -> AdminPort {
         let page = MetricsPage()
-        return AdminPort { await page.respond(to: $0, from: sources()) }
+        return AdminPort { .respond(await page.respond(to: $0, from: sources())) }
     }
 
     /// Adds the handlers to an accepted channel, on its loop.
@@ -75,29 +76,26 @@ struct PortRequest: Sendable {
     }
 
     /// The response to another method, as Jetty's.
-    func refusal(unless methods: [String]) -> PortResponse? {
+    func refusal(unless methods: [String]) -> Response? {
         guard !methods.contains(method) else { return nil }
-        var response = PortResponse.status(["OPTIONS": 200, "TRACE": 403][method] ?? 405)
-        response.headers.append(("Allow", (methods + ["OPTIONS"]).joined(separator: ", ")))
+        var response = Response(status: ["OPTIONS": 200, "TRACE": 403][method] ?? 405)
+        let allowed = (methods + ["OPTIONS"]).joined(separator: ", ")
+        response.head.fields.append(HeaderField("Allow", allowed))
         return response
     }
 }
 
-struct PortResponse: Sendable {
-    let status: Int
-    var headers: [(String, String)]
-    let text: String
-    /// Sent in place of the text.
-    var file: AdminSnapshot?
+/// What a port sends. Of a head it sends the status and `fields`, and none of Go's headers.
+enum PortAction: Sendable {
+    case respond(Response)
+    /// The body is the snapshot's file, which is read in pieces.
+    case download(AdminSnapshot, ResponseHead)
+}
 
-    init(status: Int, type: String, text: String) {
-        self.status = status
-        headers = [("Content-Type", type), ("X-Content-Type-Options", "nosniff")]
-        self.text = text
-    }
-
-    static func status(_ status: Int) -> PortResponse {
-        PortResponse(status: status, type: "text/plain", text: "")
+extension Response {
+    init(status: Int, type: String = "text/plain", text: String = "") {
+        self.init(head: ResponseHead(status: status), body: Array(text.utf8))
+        head.fields = [HeaderField("Content-Type", type), .noSniffing]
     }
 }
 
@@ -105,13 +103,13 @@ struct PortResponse: Sendable {
 private final class AdminConnection: ChannelInboundHandler {
     typealias InboundIn = HTTPServerRequestPart
 
-    private let respond: @Sendable (PortRequest) async -> PortResponse
+    private let respond: @Sendable (PortRequest) async -> PortAction
     private var isComplete = false
     private var held: [UInt8] = []
     private var waiter: EventLoopPromise<[UInt8]?>?
     private var timeout: Scheduled<Void>?
 
-    init(respond: @escaping @Sendable (PortRequest) async -> PortResponse) {
+    init(respond: @escaping @Sendable (PortRequest) async -> PortAction) {
         self.respond = respond
     }
 
@@ -179,9 +177,9 @@ private final class AdminConnection: ChannelInboundHandler {
         )
         // A response that fails is cut short, which its length shows.
         channel.eventLoop.makeFutureWithTask { [respond] in
-            let response = await respond(request)
+            let action = await respond(request)
             try await request.body.drop()
-            try await channel.send(response, hasBody: request.method != "HEAD")
+            try await channel.perform(action, hasBody: request.method != "HEAD")
         }.whenComplete { _ in channel.close(promise: nil) }
     }
 }
@@ -193,21 +191,31 @@ extension Channel {
         }
     }
 
-    fileprivate func send(_ response: PortResponse, hasBody: Bool) async throws {
-        let byteCount = response.file?.byteCount ?? response.text.utf8.count
-        let headers =
-            response.headers + [("Content-Length", "\(byteCount)"), ("Connection", "close")]
-        let status = HTTPResponseStatus(statusCode: response.status)
-        try await send(.head(.init(version: .http1_1, status: status, headers: .init(headers))))
-        if hasBody, let file = response.file {
-            for start in stride(from: 0, to: byteCount, by: AdminLimits.pieceBytes) {
-                let piece = try await file.read((start..<byteCount).prefix(AdminLimits.pieceBytes))
-                try await send(.body(.byteBuffer(ByteBuffer(bytes: piece))))
-            }
-        } else if hasBody {
-            try await send(.body(.byteBuffer(ByteBuffer(string: response.text))))
+    fileprivate func perform(_ action: PortAction, hasBody: Bool) async throws {
+        switch action {
+        case .respond(let response):
+            try await send(response.head, bodyBytes: response.body.count)
+            if hasBody { try await send(.body(.byteBuffer(ByteBuffer(bytes: response.body)))) }
+        case .download(let file, let head):
+            try await send(head, bodyBytes: file.byteCount)
+            if hasBody { try await send(contentsOf: file) }
         }
         try await send(.end(nil))
+    }
+
+    private func send(_ head: ResponseHead, bodyBytes: Int) async throws {
+        var headers = HTTPHeaders(head.fields.map { ($0.name, $0.value) })
+        headers.add(name: "Content-Length", value: "\(bodyBytes)")
+        headers.add(name: "Connection", value: "close")
+        let status = HTTPResponseStatus(statusCode: head.status)
+        try await send(.head(.init(version: .http1_1, status: status, headers: headers)))
+    }
+
+    private func send(contentsOf file: AdminSnapshot) async throws {
+        for start in stride(from: 0, to: file.byteCount, by: AdminLimits.pieceBytes) {
+            let piece = try await file.read((start..<file.byteCount).prefix(AdminLimits.pieceBytes))
+            try await send(.body(.byteBuffer(ByteBuffer(bytes: piece))))
+        }
     }
 
     private func send(_ part: HTTPServerResponsePart) async throws {

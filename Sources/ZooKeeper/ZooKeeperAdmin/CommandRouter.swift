@@ -1,3 +1,4 @@
+import HTTP
 import LogCommands
 import ZooKeeperProtocol
 
@@ -9,33 +10,31 @@ struct CommandRouter: Sendable {
 
     private static let notServing = "This ZooKeeper instance is not currently serving requests"
 
-    func respond(to request: PortRequest) async -> PortResponse {
+    func respond(to request: PortRequest) async -> PortAction {
         guard request.path == path || request.path.hasPrefix(path + "/") else {
-            return .status(404)
+            return .respond(Response(status: 404))
         }
-        if let refusal = request.refusal(unless: ["GET", "HEAD", "POST"]) { return refusal }
+        if let refusal = request.refusal(unless: ["GET", "HEAD", "POST"]) { return .respond(refusal) }
         let name = String(request.path.dropFirst(path.count + 1))
         guard !name.isEmpty else {
             let links = AdminCommand.all.map {
                 "<a href=\"\(path)/\($0.name)\">\($0.name)</a>\n<br/>\n"
             }
-            return PortResponse(status: 200, type: "text/html", text: links.joined())
+            return .respond(Response(status: 200, type: "text/html", text: links.joined()))
         }
         guard let command = AdminCommand.named(name) else {
-            return Self.response(
-                name,
-                failure: AdminFailure(status: 200, "Unknown command: \(name)")
-            )
+            let failure = AdminFailure(status: 200, "Unknown command: \(name)")
+            return .respond(Self.response(name, failure: failure))
         }
         do throws(AdminFailure) { return try await perform(command, for: request) } catch {
-            return Self.response(command.name, failure: error)
+            return .respond(Self.response(command.name, failure: error))
         }
     }
 
     private func perform(
         _ command: AdminCommand,
         for request: PortRequest
-    ) async throws(AdminFailure) -> PortResponse {
+    ) async throws(AdminFailure) -> PortAction {
         if let right = command.right {
             // A backup's script would take the usual 200 for success.
             let rootList = try await facts(.ruok, failingWith: right == .all ? 503 : 200).rootList
@@ -70,25 +69,26 @@ struct CommandRouter: Sendable {
             let zxid = try await restore(request.body, request.client)
             members = [("last_zxid", .number(Int64(clamping: zxid)))]
         }
-        return Self.response(command.name, members)
+        return .respond(Self.response(command.name, members))
     }
 
     private func snapshot(
         _ name: String,
         for request: PortRequest
-    ) async throws(AdminFailure) -> PortResponse {
+    ) async throws(AdminFailure) -> PortAction {
         guard let command = sources.snapshot else {
             throw AdminFailure(status: 503, "disabled; see --zookeeper-admin-snapshot")
         }
         let snapshot = try await command.take()
-        var response = Self.response(name)
-        if (request.parameter("streaming") ?? "true").lowercased() == "true" {
-            response = PortResponse(status: 200, type: "application/octet-stream", text: "")
-            response.file = snapshot
-        }
-        response.headers.append(("last_zxid", "0x" + String(snapshot.zxid, radix: 16)))
-        response.headers.append(("snapshot_size", "\(snapshot.byteCount)"))
-        return response
+        let isStreamed = (request.parameter("streaming") ?? "true").lowercased() == "true"
+        var response =
+            isStreamed
+            ? Response(status: 200, type: "application/octet-stream") : Self.response(name)
+        response.head.fields += [
+            HeaderField("last_zxid", "0x" + String(snapshot.zxid, radix: 16)),
+            HeaderField("snapshot_size", "\(snapshot.byteCount)"),
+        ]
+        return isStreamed ? .download(snapshot, response.head) : .respond(response)
     }
 
     private func facts(_ word: FourLetterWord, failingWith status: Int = 200)
@@ -119,11 +119,11 @@ struct CommandRouter: Sendable {
         _ name: String,
         _ members: AdminValue.Members = [],
         failure: AdminFailure? = nil
-    ) -> PortResponse {
+    ) -> Response {
         let end: AdminValue.Members = [
             ("command", .text(name)), ("error", failure.map { .text($0.text) } ?? .null),
         ]
         let json = AdminValue.object(members + end).json
-        return PortResponse(status: failure?.status ?? 200, type: "application/json", text: json)
+        return Response(status: failure?.status ?? 200, type: "application/json", text: json)
     }
 }

@@ -1,3 +1,4 @@
+import HTTP
 import MetricTypes
 import Synchronization
 import ZooKeeperProtocol
@@ -13,12 +14,12 @@ final class MetricsPage: Sendable {
 
     private let baselines = Mutex(Baselines())
 
-    func respond(to request: PortRequest, from sources: AdminSources) async -> PortResponse {
-        guard request.path == "/metrics" else { return .status(404) }
+    func respond(to request: PortRequest, from sources: AdminSources) async -> Response {
+        guard request.path == "/metrics" else { return Response(status: 404) }
         if let refusal = request.refusal(unless: ["GET", "HEAD", "POST"]) { return refusal }
         var text = PrometheusText.text(sources.processMetrics())
         if let facts = await sources.facts(.mntr) { text += self.text(of: facts) }
-        return PortResponse(
+        return Response(
             status: 200,
             type: "text/plain; version=0.0.4; charset=utf-8",
             text: text

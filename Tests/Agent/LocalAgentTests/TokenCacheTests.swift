@@ -14,7 +14,7 @@ import Testing
         accessor: "a",
         rights: Rights(PolicyTemplate.service.rules(name: "web"), allowsByDefault: false)
     )
-    private let unknown = AgentResponse.text(403, ErrorTexts.unknownToken)
+    private let unknown = Response.text(403, ErrorTexts.unknownToken)
 
     private func cache(_ policy: DownPolicy = .extendCache, expiresAt: Int64? = nil) -> TokenCache {
         var cache = TokenCache(limits: limits, downPolicy: policy, defaultPolicy: .deny)

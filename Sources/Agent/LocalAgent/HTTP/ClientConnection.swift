@@ -196,7 +196,7 @@ final class ClientConnection: ChannelInboundHandler {
         receivingSince = nil
         head = request.head
         if let own = agent.configuration.site.response(to: request.head, isSecure: false) {
-            return respond(AgentResponse(head: own.head, body: own.body), closes: !request.isWhole)
+            return respond(own, closes: !request.isWhole)
         }
         guard mayWrite || request.isRead else {
             beginAudit(request, as: nil)?.finish(status: 403)
@@ -245,7 +245,7 @@ final class ClientConnection: ChannelInboundHandler {
 
     func begin(_ stream: AgentStream) {
         context?.channel.limitUnsentBytes(to: agent.configuration.limits.http.changePieceBytesMax)
-        write(AgentResponse(head: stream.head(isChunked: isChunked, isVersion10: !isChunked)))
+        write(Response(head: stream.head(isChunked: isChunked, isVersion10: !isChunked)))
         context?.flush()
     }
 
@@ -343,7 +343,7 @@ final class ClientConnection: ChannelInboundHandler {
     }
 
     /// The response if no server has given one. The overview is there to tell of just that.
-    private func failure(_ reason: String) -> AgentResponse {
+    private func failure(_ reason: String) -> Response {
         guard let head, head.method == "GET",
             head.target.prefix(while: { $0 != UInt8(ascii: "?") }).elementsEqual(Overview.path.utf8)
         else { return .text(500, reason) }
@@ -401,7 +401,7 @@ final class ClientConnection: ChannelInboundHandler {
         finish(closes: true)
     }
 
-    private func respond(_ response: AgentResponse, closes: Bool = false) {
+    private func respond(_ response: Response, closes: Bool = false) {
         var response = response
         if isPretty, response.head.content == .json {
             response.body = JSONIndent.indented(response.body)
@@ -415,7 +415,7 @@ final class ClientConnection: ChannelInboundHandler {
         finish(closes: !isKeptAlive)
     }
 
-    private func write(_ response: AgentResponse) {
+    private func write(_ response: Response) {
         var writer = ByteWriter(reserving: 512 + response.body.count)
         response.head.write(
             to: &writer,

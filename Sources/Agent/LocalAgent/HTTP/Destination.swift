@@ -9,7 +9,7 @@ enum Destination {
     /// - Parameter token: the secret that the client showed; "": none.
     case agent(AgentRequest, token: ByteString)
     /// The router, for a request that reaches no route.
-    case router(AgentResponse)
+    case router(Response)
 
     private static let word = Array("agent".utf8)
     /// Servers answer for the mesh that is off.
@@ -49,14 +49,14 @@ enum Destination {
             let location = RequestTarget.location(path + [UInt8(ascii: "/")], query.rawSpan)
             self = .router(Self.moved(to: location, method: head.method))
         case .none:
-            var response = AgentResponse.text(404, ErrorTexts.unknownPath(isOfAPI: true))
+            var response = Response.text(404, ErrorTexts.unknownPath(isOfAPI: true))
             response.head.varies = false
             self = .router(response)
         }
     }
 
-    private static func moved(to location: String, method: String) -> AgentResponse {
-        var response = AgentResponse.unrouted(301)
+    private static func moved(to location: String, method: String) -> Response {
+        var response = Response.unrouted(301)
         response.head.extra = .location(location)
         if method == "GET" || method == "HEAD" { response.head.content = .html }
         if method == "GET" { response.body = Array(RequestTarget.movedBody(location).utf8) }

@@ -19,7 +19,7 @@ final class LocalExchange {
     private let agent: AgentLoop
     private var audit: RequestAudit?
     /// Nil once the response is given, or no longer wanted.
-    private var respond: ((AgentResponse) -> Void)?
+    private var respond: ((Response) -> Void)?
     /// Ends the wait for the token's rights, for a change of a service, or for an event.
     private var stopWaiting: (() -> Void)?
     /// Of a list of events that has waited; monotonic milliseconds.
@@ -39,9 +39,9 @@ final class LocalExchange {
 
     /// - Returns: the response if it needs no wait; otherwise `later` gets it, unless the exchange
     ///   is cancelled.
-    func start(content: ByteBuffer, later: @escaping (AgentResponse) -> Void) -> AgentResponse? {
+    func start(content: ByteBuffer, later: @escaping (Response) -> Void) -> Response? {
         let call: AgentCall
-        do throws(AgentResponse) {
+        do throws(Response) {
             call = try request.decode(
                 body: content.readableBytesSpan,
                 at: store.node,
@@ -55,9 +55,9 @@ final class LocalExchange {
         return run(later: later) { authorize(call) }
     }
 
-    private func run(later: @escaping (AgentResponse) -> Void, _ work: () -> Void) -> AgentResponse?
+    private func run(later: @escaping (Response) -> Void, _ work: () -> Void) -> Response?
     {
-        var immediate: AgentResponse?
+        var immediate: Response?
         respond = { immediate = $0 }
         work()
         if immediate == nil { respond = later }
@@ -72,7 +72,7 @@ final class LocalExchange {
         stopWaiting.take()?()
     }
 
-    private func finish(_ response: AgentResponse) {
+    private func finish(_ response: Response) {
         audit.take()?.finish(status: response.head.status)
         respond.take()?(response)
     }
@@ -85,7 +85,7 @@ final class LocalExchange {
 
     private func resolveToken(
         then proceed: @escaping (AgentCaller) -> Void,
-        otherwise refuse: @escaping (AgentResponse) -> Void
+        otherwise refuse: @escaping (Response) -> Void
     ) {
         guard agent.configuration.checksTokens, !request.route.isPublic else {
             return proceed(.unrestricted)
@@ -239,7 +239,7 @@ final class LocalExchange {
     }
 
     /// Without a server the agent knows only of itself, and it is no member of the WAN.
-    private func ownMember(isWAN: Bool, filter: Filter?, for caller: AgentCaller) -> AgentResponse {
+    private func ownMember(isWAN: Bool, filter: Filter?, for caller: AgentCaller) -> Response {
         let node = agent.node
         let own = AgentMember(name: node.name, address: node.address, id: node.id)
         let tags = MemberTags(
@@ -251,11 +251,11 @@ final class LocalExchange {
         return tags.list(members, isWAN: isWAN, filter: filter, for: caller, limits: store.limits)
     }
 
-    private func metrics(asPrometheus: Bool) -> AgentResponse {
+    private func metrics(asPrometheus: Bool) -> Response {
         let metrics = agent.counts.metrics(agent)
         if asPrometheus {
             let text = PrometheusText.text(metrics)
-            return AgentResponse(head: ResponseHead(content: .prometheus), body: Array(text.utf8))
+            return Response(head: ResponseHead(content: .prometheus), body: Array(text.utf8))
         }
         let (began, now) = (agent.began, agent.now().wall)
         let all = MetricsInterval(began: began, ended: now, metrics: metrics, changes: metrics)

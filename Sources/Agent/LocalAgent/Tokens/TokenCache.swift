@@ -24,7 +24,7 @@ package enum DownPolicy: String, Sendable {
 struct TokenCache {
     enum Decision: Equatable {
         case granted(AgentCaller)
-        case refused(AgentResponse)
+        case refused(Response)
     }
 
     /// How a query about a token ended.
@@ -36,7 +36,7 @@ struct TokenCache {
         /// The servers have no ACLs, or know no other rights than all and none.
         case unrestricted
         /// The token does not exist, or the server will not say.
-        case refused(AgentResponse)
+        case refused(Response)
         /// No server answered, or none has a leader.
         case down
     }

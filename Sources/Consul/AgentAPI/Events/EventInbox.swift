@@ -42,12 +42,12 @@ package struct EventInbox: Sendable {
         named name: ByteString,
         rights: Rights,
         reportsFiltering: Bool
-    ) -> (response: AgentResponse, index: UInt64) {
+    ) -> (response: Response, index: UInt64) {
         let named = events.filter { name.bytes.isEmpty || $0.name == name }
         let shown = named.filter { rights.allows(AccessRight(.event, .read, on: $0.name)) }
         // A client does not block at 0.
         let index = max(1, shown.last?.listIndex ?? 1)
-        var response = AgentResponse.json(UserEvent.json(of: shown))
+        var response = Response.json(UserEvent.json(of: shown))
         response.head.metadata = ResponseMetadata(index: index)
         response.head.metadata?.tellsLeader = false
         response.head.isFiltered = reportsFiltering && shown.count < named.count

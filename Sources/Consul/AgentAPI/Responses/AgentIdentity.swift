@@ -1,5 +1,6 @@
 import Bytes
 package import ConsulProtocol
+import HTTP
 import JSON
 package import LogCommands
 
@@ -27,7 +28,7 @@ package struct AgentIdentity {
     fileprivate static let buildDate: ByteString = "1970-01-01T00:00:01Z"
 
     /// /v1/agent/version, as since Consul 1.11.
-    static var version: AgentResponse {
+    static var version: Response {
         var json = JSONWriter()
         json.beginObject()
         json.member("SHA", "" as ByteString)
@@ -40,7 +41,7 @@ package struct AgentIdentity {
 }
 
 extension AgentStore {
-    func identityResponse() throws(Failure) -> AgentResponse {
+    func identityResponse() throws(Failure) -> Response {
         let own = try identity()
         let tables = try statistics(of: own)
         var json = JSONWriter(reserving: 4_096)

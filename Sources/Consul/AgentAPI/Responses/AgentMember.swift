@@ -2,6 +2,7 @@ package import Bytes
 import ConsulACL
 package import ConsulProtocol
 package import Filters
+package import HTTP
 import JSON
 
 /// A server or an agent, as Serf describes it.
@@ -47,7 +48,7 @@ package struct MemberTags {
         filter: Filter?,
         for caller: AgentCaller,
         limits: ConsulLimits
-    ) -> AgentResponse {
+    ) -> Response {
         var list = RowList(filter: filter, for: caller, limits: limits)
         var json = JSONWriter()
         json.beginArray()

@@ -1,5 +1,6 @@
 import Bytes
 import ConsulProtocol
+import HTTP
 import JSON
 
 /// What /v1/agent/host says of the machine, under gopsutil's names, as Consul does.
@@ -30,7 +31,7 @@ package struct HostFacts: Sendable {
     package init() {}
 
     /// - Parameter time: milliseconds since 1970.
-    func response(at time: Int64) -> AgentResponse {
+    func response(at time: Int64) -> Response {
         var json = JSONWriter()
         json.beginObject()
         Self.write(memory, as: "Memory", rest: "available", to: &json)

@@ -37,15 +37,15 @@ struct RowList {
         return filter.matches(value) ? bytes : nil
     }
 
-    func response(_ json: JSONWriter) -> AgentResponse {
-        var response = AgentResponse.json(json.bytes)
+    func response(_ json: JSONWriter) -> Response {
+        var response = Response.json(json.bytes)
         response.head.isFiltered = hasHidden && caller.reportsFiltering
         return response
     }
 }
 
 extension AgentStore {
-    func serviceList(filter: Filter?, for caller: AgentCaller) throws(Failure) -> AgentResponse {
+    func serviceList(filter: Filter?, for caller: AgentCaller) throws(Failure) -> Response {
         var list = RowList(filter: filter, for: caller, limits: limits)
         var json = JSONWriter()
         json.beginObject()
@@ -61,7 +61,7 @@ extension AgentStore {
         return list.response(json)
     }
 
-    func checkList(filter: Filter?, for caller: AgentCaller) throws(Failure) -> AgentResponse {
+    func checkList(filter: Filter?, for caller: AgentCaller) throws(Failure) -> Response {
         var list = RowList(filter: filter, for: caller, limits: limits)
         var json = JSONWriter()
         json.beginObject()

@@ -1,18 +1,18 @@
 package import Bytes
 import ConsulProtocol
-import HTTP
+package import HTTP
 import JSON
 package import LogCommands
 
 /// /v1/agent/service/: a service, with the hash by which a client waits for its next change.
 package enum ServiceDescription {
     package static func response(_ service: ServiceDefinition, datacenter: ByteString?)
-        -> AgentResponse
+        -> Response
     {
         let contentHash = hash(of: service)
         var json = JSONWriter()
         json.agentService(service, contentHash: contentHash, datacenter: datacenter)
-        var response = AgentResponse.json(json.bytes)
+        var response = Response.json(json.bytes)
         response.head.extra = .contentHash(contentHash)
         return response
     }
@@ -23,7 +23,7 @@ package enum ServiceDescription {
         return Hexadecimal.text(XXH64.hash(contents.bytes))
     }
 
-    package static func notFound(_ id: ByteString) -> AgentResponse {
+    package static func notFound(_ id: ByteString) -> Response {
         .text(404, "unknown service ID: \(id)")
     }
 }

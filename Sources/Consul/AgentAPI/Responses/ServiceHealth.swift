@@ -59,7 +59,7 @@ struct ServiceHealth {
     }
 
     /// In text format the reason is a JSON string, as in Consul.
-    static func notFound(_ id: ByteString, asText: Bool) -> AgentResponse {
+    static func notFound(_ id: ByteString, asText: Bool) -> Response {
         let reason = "ServiceId \(id) not found"
         var json = JSONWriter()
         if asText {
@@ -77,16 +77,16 @@ struct ServiceHealth {
     }
 
     static func response(_ json: JSONWriter, status: Int, reason: String, asText: Bool)
-        -> AgentResponse
+        -> Response
     {
         var head = ResponseHead(status: status, content: asText ? .text : .json)
         head.extra = .reason(reason)
-        return AgentResponse(head: head, body: asText ? Array(reason.utf8) : json.bytes)
+        return Response(head: head, body: asText ? Array(reason.utf8) : json.bytes)
     }
 }
 
 extension AgentStore {
-    func health(id: ByteString, asText: Bool) throws(Failure) -> AgentResponse {
+    func health(id: ByteString, asText: Bool) throws(Failure) -> Response {
         guard let found = try service(id) else { return ServiceHealth.notFound(id, asText: asText) }
         let all = try checks(on: found.node, of: [id])
         var json = JSONWriter()
@@ -100,7 +100,7 @@ extension AgentStore {
         )
     }
 
-    func health(name: ByteString, asText: Bool) throws(Failure) -> AgentResponse {
+    func health(name: ByteString, asText: Bool) throws(Failure) -> Response {
         let found = try services(named: name).sorted { $0.id < $1.id }
         let all = try checks(on: node, of: found.map(\.id))
         let health = ServiceHealth(checks: all, datacenter: datacenter)

@@ -1,3 +1,5 @@
+package import HTTP
+
 /// Sends one client its `AgentStream`, a piece at a time. Use it on the connection's thread.
 package final class StreamPump {
     /// The client's connection. Callbacks may come before the call returns.
@@ -20,7 +22,7 @@ package final class StreamPump {
         }
     }
 
-    package static var tooMany: AgentResponse {
+    package static var tooMany: Response {
         .text(429, "too many streams of log and metrics are open; close one")
     }
 

@@ -61,13 +61,8 @@ enum AgentHandler {
             accept: request.accept
         )
         let body = request.body ?? ByteBuffer()
-        do throws(AgentResponse) {
-            let node = loop.place.node
-            let call = try own.decode(body: body.readableBytesSpan, at: node, limits: loop.limits)
-            return (own, call)
-        } catch {
-            throw Response(error)
-        }
+        let node = loop.place.node
+        return (own, try own.decode(body: body.readableBytesSpan, at: node, limits: loop.limits))
     }
 
     private static func requirement(
@@ -82,7 +77,7 @@ enum AgentHandler {
         case .missing(let right, let response):
             // A follower may not have yet what another server has just registered.
             let wait = input.call.isChange ? request.wait(for: .leader, on: loop) : nil
-            return .missing(right, otherwise: wait ?? .respond(Response(response)))
+            return .missing(right, otherwise: wait ?? .respond(response))
         }
     }
 
@@ -96,7 +91,7 @@ enum AgentHandler {
         if input.call.isChange, let wait = request.wait(for: .leader, on: loop) { return wait }
         let catalog = AgentCatalog(client: request.client, loop: loop)
         switch try catalog.outcome(of: input.call, for: request.caller) {
-        case .respond(let response): return .respond(Response(response))
+        case .respond(let response): return .respond(response)
         case .wait(let service, _, var options):
             let subject = StateQuery.Subject.agentService(
                 node: service.node,
@@ -140,8 +135,4 @@ extension Request {
     var caller: AgentCaller {
         authorizer.map { AgentCaller(accessor: $0.accessor, rights: $0.rights) } ?? .unrestricted
     }
-}
-
-extension Response {
-    init(_ response: AgentResponse) { self.init(head: response.head, body: response.body) }
 }

@@ -19,7 +19,7 @@ final class ProcessStream: StreamSource {
     var awaitsEvents: Bool { pump?.isBusy == false }
 
     func start(_ output: ResponseStream) {
-        guard open(output) else { return output.refuse(with: Response(StreamPump.tooMany)) }
+        guard open(output) else { return output.refuse(with: StreamPump.tooMany) }
         output.begin(with: kind.head(isChunked: output.isChunked, isVersion10: output.isVersion10))
     }
 

@@ -1,3 +1,4 @@
+import HTTP
 import IPAddresses
 
 /// /v1/internal/address/, where agents look up reverse names.

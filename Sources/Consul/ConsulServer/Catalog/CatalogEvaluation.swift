@@ -206,7 +206,7 @@ enum CatalogEvaluation {
         let index = try view.nodeIndex(node)
         guard let service = try AgentPlacement.service(id, on: node, in: view) else {
             return QueryResult(
-                response: Response(ServiceDescription.notFound(id)),
+                response: ServiceDescription.notFound(id),
                 index: index,
                 isMissing: true
             )
@@ -217,7 +217,7 @@ enum CatalogEvaluation {
         }
         let datacenter = try view.node(node)?.definition.datacenter
         let response = ServiceDescription.response(service.definition, datacenter: datacenter)
-        return QueryResult(response: Response(response), index: index)
+        return QueryResult(response: response, index: index)
     }
 
     /// /v1/operator/usage, as since Consul 1.14. Its counts of mesh services are those of services

@@ -1,3 +1,5 @@
+import HTTP
+
 /// What the peer port serves to agents: the cluster's data, as Consul's RPC port does. What
 /// concerns this server alone, and its membership, stays with the HTTP ports, which the
 /// operator may have closed to others. A new route is refused until it is listed here.

@@ -1,3 +1,5 @@
+import HTTP
+
 /// A request whose response is made over several turns of the loop.
 package struct DeferredResponse {
     private let connection: ConsulConnection

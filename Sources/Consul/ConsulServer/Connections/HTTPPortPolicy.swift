@@ -105,8 +105,9 @@ package final class HTTPPortPolicy: Sendable {
     func siteResponse(to head: RequestHead, isStream: Bool = false) -> Response? {
         // Agents before 0.8.0 pass a browser's headers on.
         if isStream, head.clusterTag != nil { return nil }
-        guard let own = site.response(to: head, isSecure: isSecure) else { return nil }
-        return Response(head: own.head, body: own.body, omitsBody: head.method == "HEAD")
+        guard var response = site.response(to: head, isSecure: isSecure) else { return nil }
+        response.omitsBody = head.method == "HEAD"
+        return response
     }
 
     /// Refuses what the port does not serve, and a write from an address that may not write. As in

@@ -95,12 +95,12 @@ final class IncomingRequest {
         }
         switch RequestTarget.parse(head.target.rawSpan) {
         case .malformed: return .bare(status: "400 Bad Request")
-        case .unprintable: response = Self.unrouted(400)
+        case .unprintable: response = Response.unrouted(400)
         case .asterisk:
             guard method == .options else {
-                return .refuse(Self.unrouted(400))
+                return .refuse(Response.unrouted(400))
             }
-            response = Self.unrouted(200)
+            response = Response.unrouted(200)
         case .moved(let location): response = moved(location)
         case .path(let path, let query): route(path, query, head, in: routes)
         }
@@ -114,7 +114,7 @@ final class IncomingRequest {
         in routes: RouteTable
     ) {
         switch routes.match(path) {
-        case .none: response = Self.unrouted(404)
+        case .none: response = Response.unrouted(404)
         case .needsSlash:
             let slashed = path + [UInt8(ascii: "/")]
             response = moved(RequestTarget.location(slashed, query.rawSpan))
@@ -139,14 +139,8 @@ final class IncomingRequest {
         }
     }
 
-    private static func unrouted(_ status: Int) -> Response {
-        var response = Response.empty(status)
-        response.head.varies = false
-        return response
-    }
-
     private func moved(_ location: String) -> Response {
-        var response = Self.unrouted(301)
+        var response = Response.unrouted(301)
         response.head.extra = .location(location)
         if method == .get || method == .head { response.head.content = .html }
         if method == .get { response.body = Array(RequestTarget.movedBody(location).utf8) }

@@ -1,5 +1,6 @@
 import Bytes
 import ConsulProtocol
+import HTTP
 import JSON
 package import LogCommands
 package import Replica

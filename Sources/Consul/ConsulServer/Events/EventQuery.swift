@@ -30,7 +30,7 @@ enum EventQuery: Hashable {
                 reportsFiltering: query.reportsFiltering
             )
             return QueryResult(
-                response: Response(list.response),
+                response: list.response,
                 index: Self.unchanged + (list.index == known ? 0 : 1),
                 hasHiddenRows: list.response.head.isFiltered
             )

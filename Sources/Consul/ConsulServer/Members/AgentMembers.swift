@@ -1,6 +1,7 @@
 import AgentAPI
 import Bytes
 import Filters
+import HTTP
 import LogCommands
 import Replica
 import StateMachine
@@ -18,9 +19,8 @@ enum AgentMembers {
         var members = isWAN ? servers : servers + (try agents(loop))
         let names = Set(members.map(\.name))
         members += try released(loop).filter { !names.contains($0.name) }
-        let response = tags(loop.settings, hasOneServer: servers.count == 1)
+        return tags(loop.settings, hasOneServer: servers.count == 1)
             .list(members, isWAN: isWAN, filter: filter, for: request.caller, limits: loop.limits)
-        return Response(response)
     }
 
     /// The JSON of servers that have no cluster yet.

@@ -1,4 +1,5 @@
 import ConsulProtocol
+import HTTP
 import LogCommands
 import Logging
 import Replica

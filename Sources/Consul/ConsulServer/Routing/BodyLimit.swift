@@ -1,4 +1,5 @@
 import ConsulProtocol
+import HTTP
 
 /// How long a request's body may be.
 package struct BodyLimit {

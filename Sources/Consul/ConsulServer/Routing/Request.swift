@@ -127,39 +127,7 @@ package struct Request {
     }
 }
 
-/// A complete response. A decoder throws the one to an invalid request.
-package struct Response: Error {
-    package var head: ResponseHead
-    var body: [UInt8] = []
-    /// HEAD: Content-Length is sent, the body is not.
-    var omitsBody = false
-    /// Length of a body that is sent separately.
-    var followingBytes: Int?
-
-    package static func json(_ body: [UInt8], metadata: ResponseMetadata? = nil, status: Int = 200)
-        -> Response
-    {
-        var head = ResponseHead(status: status, content: .json)
-        head.metadata = metadata
-        return Response(head: head, body: body)
-    }
-
-    /// An error, or other plain text whose content type Go guesses.
-    package static func text(_ status: Int, _ text: String) -> Response {
-        Response(head: ResponseHead(status: status, content: .guessedText), body: Array(text.utf8))
-    }
-
-    /// An error of a read. Consul sends the index headers of a result that it never got.
-    static func textWithIndex(_ status: Int, _ text: String) -> Response {
-        var response = Response.text(status, text)
-        response.head.metadata = ResponseMetadata(index: 1, knowsLeader: false)
-        return response
-    }
-
-    static func empty(_ status: Int) -> Response {
-        Response(head: ResponseHead(status: status))
-    }
-
+extension Response {
     /// Appends the headers about the state to the body, which is an object.
     mutating func repeatMetadata() {
         guard let metadata = head.metadata, body.last == UInt8(ascii: "}") else { return }

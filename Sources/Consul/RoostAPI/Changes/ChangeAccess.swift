@@ -3,6 +3,7 @@ import ChangeRecords
 import ConsulACL
 import ConsulProtocol
 import ConsulServer
+import HTTP
 import LogCommands
 import Replica
 import StateMachine

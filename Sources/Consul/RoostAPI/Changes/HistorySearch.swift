@@ -2,6 +2,7 @@ import Bytes
 import ChangeRecords
 import ConsulProtocol
 import ConsulServer
+import HTTP
 import HistoryStore
 import JSON
 import LogCommands

@@ -2,6 +2,7 @@ import Bytes
 import ChangeRecords
 import ConsulProtocol
 import ConsulServer
+import HTTP
 
 /// Why a stream or a search of history ends.
 enum StreamEnd: Error {
