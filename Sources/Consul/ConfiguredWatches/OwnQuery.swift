@@ -1,4 +1,6 @@
+import Bytes
 import GoFormats
+import HTTP
 package import NIOCore
 import NIOPosix
 import Platform
@@ -29,23 +31,13 @@ extension WatchResponse {
     /// Nil if there is no whole head. A body that was cut short is no JSON.
     /// - Parameter bytes: all that this process has answered to a request of HTTP/1.0.
     init?(_ bytes: [UInt8]) {
-        var lines: [[Substring]] = []
-        var rest = bytes[...]
-        while lines.last?.isEmpty != true {
-            guard let end = rest.firstIndex(of: UInt8(ascii: "\n")) else { return nil }
-            let line = String(decoding: rest[..<end].dropLast(), as: UTF8.self)
-            lines.append(line.split(separator: " "))
-            rest = rest[(end + 1)...]
-        }
-        func field(_ name: String) -> String {
-            String(lines.first { $0.first?.lowercased() == name }?.last ?? "")
-        }
-        guard let status = lines[0].dropFirst().first.flatMap({ Int($0) }) else { return nil }
+        var parser = ResponseParser(from: .api)
+        guard let head = try? parser.parse(bytes.rawSpan) else { return nil }
         self.init(
-            status: status,
-            index: UInt64(field("x-consul-index:")) ?? 0,
-            contentHash: field("x-consul-contenthash:"),
-            body: Array(rest)
+            status: head.status,
+            index: head.index ?? 0,
+            contentHash: String(decoding: bytes[head.contentHash], as: UTF8.self),
+            body: Array(bytes[head.byteCount...])
         )
     }
 }

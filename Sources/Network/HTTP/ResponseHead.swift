@@ -109,6 +109,12 @@ public struct ResponseHead: Equatable, Sendable {
         self.content = content
     }
 
+    /// Whether a response of this status can have a body.
+    @inlinable
+    public static func hasBody(status: Int) -> Bool {
+        status >= 200 && status != 204 && status != 304
+    }
+
     /// X-Consul-Contenthash, for requests with `?hash=`.
     public var contentHash: String? {
         if case .contentHash(let hash) = extra { hash } else { nil }

@@ -86,7 +86,7 @@ struct HTTP2Response {
             }
             fields.append(name: name, value: value)
         }
-        if isOfHead || !ResponseFraming.hasBody(status: status) { body = .length(0) }
+        if isOfHead || !ResponseHead.hasBody(status: status) { body = .length(0) }
         if body == .chunked { fields.append(name: "transfer-encoding", value: "chunked") }
         fields.end()
         self.fields = fields

@@ -203,7 +203,7 @@ final class ServerExchange {
 
     // MARK: Response
 
-    func received(_ part: ResponseReader.Part) {
+    func received(_ part: ResponsePart) {
         switch part {
         case .head(let fields, let framing, let bytes):
             timeout.take()?.cancel()

@@ -79,14 +79,14 @@ final class ServerStream {
         if head.framing.status < 200 { return }
         framing = head.framing
         let bytes = ByteBuffer(bytes: head.fields.bytes)
-        let part = ResponseReader.Part.head(head.fields, head.framing, bytes)
+        let part = ResponsePart.head(head.fields, head.framing, bytes)
         if isLast { end(exchange, after: [part]) } else { exchange.received(part) }
     }
 
     func received(_ content: ByteBuffer, isLast: Bool) {
         guard let exchange, let framing else { return }
         let count = content.readableBytes
-        var parts: [ResponseReader.Part] = []
+        var parts: [ResponsePart] = []
         if count > 0 { parts.append(.body(BodyPiece(bytes: content, isContent: true))) }
         if count > 0, framing.body == .chunked {
             parts = [Self.lines("\(String(count, radix: 16))\r\n"), parts[0], Self.lines("\r\n")]
@@ -97,12 +97,12 @@ final class ServerStream {
         openWindow()
     }
 
-    private static func lines(_ text: String) -> ResponseReader.Part {
+    private static func lines(_ text: String) -> ResponsePart {
         .body(BodyPiece(bytes: ByteBuffer(string: text), isContent: false))
     }
 
     /// Leaves the connection first: whoever gets the parts may begin the next request.
-    private func end(_ exchange: ServerExchange, after parts: [ResponseReader.Part]) {
+    private func end(_ exchange: ServerExchange, after parts: [ResponsePart]) {
         if !isRequestEnded { connection.write(.rstStream(.cancel), on: id) }
         connection.remove(self)
         for part in parts where self.exchange != nil { exchange.received(part) }

@@ -15,22 +15,14 @@ package struct HTTPResponse {
     package private(set) var isComplete = false
 
     private let limits: HealthCheckLimits
-    private let hasBody: Bool
     private let endsAtRedirect: Bool
-    private var line = ByteWriter()
-    private var expected = Line.status
-    /// The last field, which the next line may continue.
-    private var field: (name: String, value: String)?
+    private var parser: ResponseParser
+    /// The head, as far as it has arrived.
+    private var received = ByteWriter()
     /// Bytes of lines since the beginning of the head, or of the body.
     private var lineBytes = 0
     private var bodyReader = BodyReader(.length(0))
-    private var contentLength: Int?
-    private var isChunked = false
     private var informationalResponses = 0
-
-    private enum Line {
-        case status, field
-    }
 
     /// - Parameters:
     ///   - hasBody: false for the response to a HEAD.
@@ -41,7 +33,7 @@ package struct HTTPResponse {
         outputBytesMax: Int,
         _ limits: HealthCheckLimits
     ) {
-        self.hasBody = hasBody
+        parser = ResponseParser(from: .service, isOfHead: !hasBody)
         self.endsAtRedirect = endsAtRedirect
         self.limits = limits
         body = OutputTail(bytesMax: outputBytesMax)
@@ -65,17 +57,24 @@ package struct HTTPResponse {
     package mutating func end() throws(CheckError) {
         isComplete = true
         if hasHead { return }
-        if expected == .status, line.count > 0 {
-            throw Self.broken("malformed HTTP response", quoting: line.bytes, limits)
+        if received.count > 0, !received.bytes.contains(UInt8(ascii: "\n")) {
+            throw broken(.notHTTP(received.bytes))
         }
         throw CheckError(lineBytes == 0 ? "EOF" : "unexpected EOF")
     }
 
-    private static func broken(
-        _ reason: String,
-        quoting bytes: some Collection<UInt8>,
-        _ limits: HealthCheckLimits
-    ) -> CheckError {
+    /// In the words of Go's client.
+    private func broken(_ error: ResponseError) -> CheckError {
+        switch error {
+        case .notHTTP(let bytes): broken("malformed HTTP response", quoting: bytes)
+        case .statusLine(let line): broken("malformed HTTP response", quoting: line.utf8)
+        case .statusCode(let code): broken("malformed HTTP status code", quoting: code.utf8)
+        case .fieldLine(let line): broken("malformed MIME header line:", quoting: line.utf8)
+        case .contentLength(let value): broken("bad Content-Length", quoting: value.utf8)
+        }
+    }
+
+    private func broken(_ reason: String, quoting bytes: some Collection<UInt8>) -> CheckError {
         let text = String(decoding: bytes.prefix(limits.quotedBytesMax), as: UTF8.self)
         return CheckError(
             "net/http: HTTP/1.x transport connection broken: \(reason) \(Strconv.quoted(text))"
@@ -108,108 +107,37 @@ package struct HTTPResponse {
         _ bytes: RawSpan,
         from offset: Int
     ) throws(CheckError) -> Int {
-        let end = bytes.firstOffset(of: UInt8(ascii: "\n"), from: offset)
-        let piece = bytes.extracting(offset..<(end ?? bytes.byteCount))
-        lineBytes += piece.byteCount + (end == nil ? 0 : 1)
+        let last = bytes.firstOffset(of: UInt8(ascii: "\n"), from: offset) ?? bytes.byteCount - 1
+        let piece = bytes.extracting(offset..<(last + 1))
+        lineBytes += piece.byteCount
         guard lineBytes <= limits.headBytesMax else {
             let limit = limits.headBytesMax
             throw CheckError("net/http: server response headers exceeded \(limit) bytes; aborted")
         }
-        line.append(piece)
-        // What is not HTTP may never end its line.
-        let protocolName = "HTTP/".utf8.prefix(line.count)
-        if expected == .status, !line.bytes.starts(with: protocolName) {
-            throw Self.broken("malformed HTTP response", quoting: line.bytes, limits)
+        received.append(piece)
+        let lines = received.bytes
+        let head: ReceivedHead?
+        do throws(ResponseError) { head = try parser.parse(lines.rawSpan) } catch {
+            throw broken(error)
         }
-        guard let end else { return bytes.byteCount }
-        if line.bytes.last == UInt8(ascii: "\r") { line.bytes.removeLast() }
-        let text = String(decoding: line.bytes, as: UTF8.self)
-        line.bytes.removeAll(keepingCapacity: true)
-        try handle(text)
-        return end + 1
+        if let head { try begin(head) }
+        return last + 1
     }
 
-    private mutating func handle(_ line: String) throws(CheckError) {
-        switch expected {
-        case .status: try readStatus(line)
-        case .field: if line.isEmpty { try endHead() } else { try readField(line) }
-        }
-    }
-
-    private mutating func readStatus(_ line: String) throws(CheckError) {
-        guard let space = line.firstIndex(of: " ") else {
-            throw Self.broken("malformed HTTP response", quoting: line.utf8, limits)
-        }
-        let text = line[space...].drop { $0 == " " }
-        let digits = text.prefix { $0 != " " }
-        guard digits.utf8.count == 3, let code = UInt16(digits) else {
-            throw Self.broken("malformed HTTP status code", quoting: digits.utf8, limits)
-        }
-        self.code = Int(code)
-        status = String(text.prefix(limits.quotedBytesMax))
-        expected = .field
-        // The fields of an informational response say nothing of this one.
-        (location, contentLength, isChunked) = ("", nil, false)
-    }
-
-    private mutating func readField(_ line: String) throws(CheckError) {
-        // A line that begins with a blank continues the field (RFC 9112, 5.2).
-        if field != nil, line.first.map(Self.isBlank) == true {
-            field?.value += " \(Self.trimmed(line[...]))"
-            return
-        }
-        try endField()
-        guard let colon = line.firstIndex(of: ":") else {
-            throw Self.broken("malformed MIME header line:", quoting: line.utf8, limits)
-        }
-        let value = Self.trimmed(line[line.index(after: colon)...])
-        field = (name: line[..<colon].lowercased(), value: String(value))
-    }
-
-    private mutating func endField() throws(CheckError) {
-        guard let field = field.take() else { return }
-        let value = Self.trimmed(field.value[...])
-        switch field.name {
-        case "content-length":
-            guard let length = Int(value.prefix { $0 != " " }), length >= 0 else {
-                throw Self.broken("bad Content-Length", quoting: value.utf8, limits)
-            }
-            contentLength = length
-        case "transfer-encoding": isChunked = value.lowercased().contains("chunked")
-        case "location": if location.isEmpty { location = String(value) }
-        default: break
-        }
-    }
-
-    private static func isBlank(_ character: Character) -> Bool {
-        character == " " || character == "\t"
-    }
-
-    private static func trimmed(_ text: Substring) -> Substring {
-        var text = text.drop(while: isBlank)
-        while text.last.map(isBlank) == true { text.removeLast() }
-        return text
-    }
-
-    private mutating func endHead() throws(CheckError) {
-        try endField()
-        if code < 200, code != 101 {
+    private mutating func begin(_ head: ReceivedHead) throws(CheckError) {
+        received = ByteWriter()
+        if head.status < 200, head.status != 101 {
             informationalResponses += 1
             guard informationalResponses <= limits.informationalResponsesMax else {
                 throw CheckError("net/http: too many 1xx informational responses")
             }
-            expected = .status
             return
         }
+        (code, location) = (head.status, head.location)
+        status = String(head.statusText.prefix(limits.quotedBytesMax))
         hasHead = true
         lineBytes = 0
-        let isBodyless = !hasBody || code < 200 || code == 204 || code == 304
-        if !isBodyless, !(endsAtRedirect && isRedirect) { bodyReader.begin(framing) }
+        if !(endsAtRedirect && isRedirect) { bodyReader.begin(head.body) }
         isComplete = bodyReader.isEnded
-    }
-
-    private var framing: BodyReader.Framing {
-        if isChunked { return .chunked }
-        return contentLength.map { .length($0) } ?? .untilClose
     }
 }
