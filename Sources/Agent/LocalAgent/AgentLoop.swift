@@ -22,7 +22,7 @@ final class AgentLoop {
     let pool: ServerPool
     private(set) lazy var driver = StateDriver(self, identity: identity, files: files)
     private(set) lazy var dns = configuration.dns.map { AgentDNS(self, settings: $0) }
-    private(set) lazy var tokenWatches = TokenWatches(self)
+    private(set) lazy var rightsQueries = RightsQueries(self)
     private(set) lazy var probe = CoordinateProbe(self)
     private(set) lazy var events = EventReceiver(self)
     private lazy var metrics = MetricsTicker(self)
@@ -120,7 +120,7 @@ final class AgentLoop {
         probe.stop()
         sweep?.cancel()
         for client in Array(clients.values) { client.close() }
-        tokenWatches.stop()
+        rightsQueries.stop()
         events.stop()
         keyFollower.stop()
         metrics.stop()

@@ -10,7 +10,7 @@
 /// `KeyRelay` between servers and agents; they have no clock, disk or socket. `KeyMessages` has
 /// what they exchange, `KeyOutcome` Consul's responses, and `LocalKeys` a node's file.
 package struct KeyCommand: Sendable {
-    private let change: KeyChange?
+    private let change: KeyringChange?
     /// For all servers, again and again until `endStep`; nil: the command has ended.
     package private(set) var order: KeyOrder?
     package private(set) var outcome = KeyOutcome()
@@ -21,7 +21,7 @@ package struct KeyCommand: Sendable {
     private var keyless: Set<String> = []
 
     /// - Parameter change: nil: list the keys.
-    package init(_ change: KeyChange?, id: UInt64, servers: [String], agents: [String]) {
+    package init(_ change: KeyringChange?, id: UInt64, servers: [String], agents: [String]) {
         self.change = change
         order = KeyOrder(command: id, step: change == nil ? .list : .claim, change: change)
         awaited = Set(KeyOutcome.Node.all(servers: servers, agents: agents))

@@ -2,7 +2,7 @@ import Foundation
 package import TransportSecurity
 
 /// What `consul keyring` asks of every node.
-package struct KeyChange: Codable, Sendable {
+package struct KeyringChange: Codable, Sendable {
     package enum Kind: String, Codable, Sendable {
         case install, use, remove
     }
@@ -17,7 +17,7 @@ package struct KeyChange: Codable, Sendable {
     }
 
     /// Whether one undoes the other. The steps of one rotation do not, so all nodes may run them.
-    func conflicts(with other: KeyChange) -> Bool {
+    func conflicts(with other: KeyringChange) -> Bool {
         if key == other.key { return (kind == .remove) != (other.kind == .remove) }
         return kind == .use && other.kind == .use
     }
@@ -66,7 +66,7 @@ package struct KeyOrder: SealedMessage {
     let command: UInt64
     let step: Step
     /// Nil for `list`.
-    let change: KeyChange?
+    let change: KeyringChange?
 }
 
 /// A node's response to an order.

@@ -32,7 +32,7 @@ struct NodeKeys {
 
     private struct Claim {
         let command: UInt64
-        let change: KeyChange
+        let change: KeyringChange
         /// Its last one here; nil: the claim has ended.
         var step: KeyOrder.Step?
     }
@@ -49,7 +49,7 @@ struct NodeKeys {
         if keys != former { endClaims { _ in true } }
     }
 
-    private mutating func endClaims(where ends: (KeyChange) -> Bool) {
+    private mutating func endClaims(where ends: (KeyringChange) -> Bool) {
         for index in claims.indices where ends(claims[index].change) { claims[index].step = nil }
     }
 

@@ -37,7 +37,7 @@ package struct Bootstrap: Sendable {
     package internal(set) var stored: StoredMembership
     /// Why the node waits.
     package private(set) var reason = "starting"
-    var survey = Survey()
+    var survey = SeedInquiries()
     /// This node's own; forgetting it withdraws it.
     var proposal: Founding?
     /// The survey's last request when the promise was made: earlier responses say nothing of it.
@@ -106,7 +106,7 @@ package struct Bootstrap: Sendable {
     }
 
     /// The other servers of this datacenter.
-    var views: [Survey.View] {
+    var views: [SeedInquiries.View] {
         survey.views.filter {
             !$0.server.isSame(as: own) && settings.isOwn(datacenter: $0.introduction.datacenter)
         }
@@ -290,7 +290,7 @@ package struct Bootstrap: Sendable {
     }
 
     /// A server that is added to an ensemble has a longer list than its members.
-    private func isListed(_ view: Survey.View) -> Bool {
+    private func isListed(_ view: SeedInquiries.View) -> Bool {
         settings.isListedByName && settings.listed.contains { $0.name == view.server.name }
     }
 

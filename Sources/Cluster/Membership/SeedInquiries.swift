@@ -26,7 +26,7 @@ package struct InquiryResponse: Equatable, Sendable {
 
 /// The addresses that a new node asks, and their latest responses. Each is asked by itself, so a
 /// slow one holds up no other.
-struct Survey {
+struct SeedInquiries {
     /// A server as it introduced itself.
     struct View {
         let introduction: Introduction

@@ -17,7 +17,7 @@ final class InboundPeerHandler: ChannelInboundHandler {
     private let certificate: CertificateFacts?
     private(set) var decoder: FrameDecoder
     private var peer: PeerHello?
-    private var receiver: SnapshotReceiver?
+    private var receiver: PeerSnapshotReceiver?
     private var timeout: Scheduled<Void>?
     private var isClosed = false
     private var hasAskedForFullForm = false
@@ -222,7 +222,7 @@ final class InboundPeerHandler: ChannelInboundHandler {
         guard peer.purpose == .snapshot, receiver == nil, let snapshots = shared.snapshots else {
             return close(context)
         }
-        receiver = SnapshotReceiver(
+        receiver = PeerSnapshotReceiver(
             offer,
             from: peer.from,
             into: snapshots,

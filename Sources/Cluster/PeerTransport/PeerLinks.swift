@@ -22,7 +22,7 @@ import Synchronization
 /// Map: `PeerLinks` sends for the replica. `OutboundPeerConnection` is a connection that this node
 /// opened, `InboundPeerHandler` one that it accepted, `Dialler` opens them, `PeerRequests` has
 /// single requests, `FrameWriter` sends frames, `FrameDecoder` finds them. `SnapshotSender` and
-/// `SnapshotReceiver` transfer snapshots. `SharedRoster` has the members, and decides whom to
+/// `PeerSnapshotReceiver` transfer snapshots. `SharedRoster` has the members, and decides whom to
 /// accept; `PeerHosts` looks their names up. `PeerSecurity` adds TLS. `AgentHandOver` passes
 /// the connections of agents on.
 package final class PeerLinks: ReplicaPeers, Sendable {
@@ -48,7 +48,7 @@ package final class PeerLinks: ReplicaPeers, Sendable {
         /// Transfers started per peer. Only the newest one reports its end.
         let transfers = NIOLockedValueBox<[NodeID: UInt64]>([:])
         /// The transfer in progress; a newer offer replaces it.
-        let receiving = NIOLockedValueBox<SnapshotReceiver?>(nil)
+        let receiving = NIOLockedValueBox<PeerSnapshotReceiver?>(nil)
         let logger: Logger
     }
 

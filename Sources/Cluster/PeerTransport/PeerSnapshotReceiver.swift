@@ -15,7 +15,7 @@ import Synchronization
 ///
 /// `@unchecked Sendable`: `isEnded` is atomic; other mutable state is used only on the channel's
 /// event loop. Jobs on the thread get copies.
-final class SnapshotReceiver: @unchecked Sendable {
+final class PeerSnapshotReceiver: @unchecked Sendable {
     private let offer: SnapshotOffer
     private let leader: NodeID
     private let store: SnapshotStore

@@ -18,7 +18,7 @@ import Testing
 
     private func cache(_ policy: DownPolicy = .extendCache, expiresAt: Int64? = nil) -> TokenCache {
         var cache = TokenCache(limits: limits, downPolicy: policy, defaultPolicy: .deny)
-        _ = cache.learn(.rights(web, expiresAt: expiresAt, index: 7), of: "web", now: .after(0))
+        _ = cache.record(.rights(web, expiresAt: expiresAt, index: 7), of: "web", now: .after(0))
         return cache
     }
 
@@ -30,15 +30,15 @@ import Testing
         var cache = cache()
         let watched = cache.lookUp("web", isReachable: true, now: .after(50_000))
         #expect(watched == TokenCache.Lookup(decision: .granted(web)))
-        let revoked = cache.learn(.refused(unknown), of: "web", now: .after(50_001))
-        #expect(revoked == TokenCache.Lesson(decision: .refused(unknown)))
-        let afterwards = cache.learn(.down, of: "web", now: .after(50_002))
+        let revoked = cache.record(.refused(unknown), of: "web", now: .after(50_001))
+        #expect(revoked == TokenCache.Update(decision: .refused(unknown)))
+        let afterwards = cache.record(.down, of: "web", now: .after(50_002))
         #expect(caller(afterwards.decision) == nil)
     }
 
     @Test func `a token expires also while no server answers`() {
         var cache = cache(expiresAt: Moment.after(9_000).wall)
-        let before = cache.learn(.down, of: "web", now: .after(8_999))
+        let before = cache.record(.down, of: "web", now: .after(8_999))
         let after = cache.lookUp("web", isReachable: false, now: .after(9_000))
         #expect(before.decision == .granted(web))
         #expect(after.decision == .refused(unknown))
@@ -47,8 +47,8 @@ import Testing
     @Test(arguments: [DownPolicy.allow, .deny, .extendCache, .asyncCache])
     func `the down policy decides while no server answers`(policy: DownPolicy) {
         var cache = cache(policy)
-        let known = cache.learn(.down, of: "web", now: .after(1_000))
-        let other = cache.learn(.down, of: "other", now: .after(1_000))
+        let known = cache.record(.down, of: "web", now: .after(1_000))
+        let other = cache.record(.down, of: "other", now: .after(1_000))
         let later = cache.lookUp("web", isReachable: false, now: .after(900_000))
         let expected: [DownPolicy: AgentCaller] = [
             .allow: .unrestricted, .extendCache: web, .asyncCache: web,
@@ -65,7 +65,7 @@ import Testing
         for number in 0..<(3 * limits.tokensMax) {
             let secret = ByteString("guess-\(number)")
             _ = cache.lookUp(secret, isReachable: true, now: .after(1))
-            _ = cache.learn(number % 2 == 0 ? .refused(unknown) : .down, of: secret, now: .after(1))
+            _ = cache.record(number % 2 == 0 ? .refused(unknown) : .down, of: secret, now: .after(1))
         }
         #expect(cache.count == 1 && cache.knows("web"))
     }
@@ -83,8 +83,8 @@ import Testing
         for number in 1...limits.tokensMax {
             let now = Moment.after(Int64(number))
             _ = cache.lookUp("web", isReachable: true, now: now)
-            let lesson = cache.learn(.unrestricted, of: ByteString("t\(number)"), now: now)
-            if let secret = lesson.evicted { evicted.append(secret) }
+            let update = cache.record(.unrestricted, of: ByteString("t\(number)"), now: now)
+            if let secret = update.evicted { evicted.append(secret) }
         }
         #expect(evicted == ["t1"] && cache.count == limits.tokensMax)
     }
@@ -94,9 +94,9 @@ import Testing
         let idle = limits.tokenIdleMilliseconds
         for (time, watches) in [(1, false), (idle - 1, true), (idle, false)] {
             var cache = cache()
-            let lesson = cache.learn(same, of: "web", now: .after(time))
+            let update = cache.record(same, of: "web", now: .after(time))
             let later = cache.lookUp("web", isReachable: true, now: .after(time + 1_000))
-            #expect(lesson.watchIndex == (watches ? 7 : nil))
+            #expect(update.watchIndex == (watches ? 7 : nil))
             #expect((later.decision != nil) == watches)
         }
     }
@@ -108,8 +108,8 @@ import Testing
     ) {
         var cache = TokenCache(limits: limits, downPolicy: .deny, defaultPolicy: own)
         let plain = AgentCaller(accessor: "a", rights: Rights([], allowsByDefault: serversAllow))
-        let lesson = cache.learn(.rights(plain, expiresAt: nil, index: 1), of: "t", now: .after(0))
-        let allows = caller(lesson.decision)?.rights.allows(AccessRight(.agent, .write, on: "m1"))
+        let update = cache.record(.rights(plain, expiresAt: nil, index: 1), of: "t", now: .after(0))
+        let allows = caller(update.decision)?.rights.allows(AccessRight(.agent, .write, on: "m1"))
         #expect(allows == (serversAllow && own == .allow))
     }
 }

@@ -18,7 +18,7 @@ private struct World {
     var disks: [StoredKeys?] = [nil, nil, nil]
     var relays = [KeyRelay(), KeyRelay()]
     var orders: [(order: KeyOrder, server: Int)] = []
-    var commands: [(command: KeyCommand, change: KeyChange, isAlone: Bool)] = []
+    var commands: [(command: KeyCommand, change: KeyringChange, isAlone: Bool)] = []
     /// Keys whose removal was acknowledged, and that nobody has tried to install since.
     var removed: [PeerKey] = []
     var successes = 0
@@ -40,7 +40,7 @@ private struct World {
         if index != Self.agent { relays[index] = KeyRelay() }
     }
 
-    mutating func begin(_ change: KeyChange) {
+    mutating func begin(_ change: KeyringChange) {
         if change.kind == .install { removed.removeAll { $0 == change.key } }
         for index in commands.indices { commands[index].isAlone = false }
         let command = KeyCommand(change, id: random.next(), servers: Self.servers, agents: ["a"])
@@ -99,8 +99,8 @@ private struct World {
         if commands.count < 3, fails(oneIn: commands.isEmpty ? 2 : 100) {
             let key = testKeys[pick(2)]
             for _ in 0...pick(2) {
-                let kinds: [KeyChange.Kind] = [.install, .use, .remove]
-                begin(KeyChange(kinds[pick(3)], key))
+                let kinds: [KeyringChange.Kind] = [.install, .use, .remove]
+                begin(KeyringChange(kinds[pick(3)], key))
             }
         }
         if fails(oneIn: 200) { restart(pick(3)) }
@@ -139,11 +139,11 @@ private struct World {
             try #require(world.isSound, "\(world.rings)")
             successes += world.successes
             world.settle()
-            let rotation: [(KeyChange.Kind, Int)] = [
+            let rotation: [(KeyringChange.Kind, Int)] = [
                 (.install, 2), (.use, 2), (.remove, 0), (.remove, 1),
             ]
             for (kind, key) in rotation {
-                world.begin(KeyChange(kind, testKeys[key]))
+                world.begin(KeyringChange(kind, testKeys[key]))
                 world.settle()
             }
             #expect(world.rings.allSatisfy { $0 == [testKeys[2]] })
@@ -153,8 +153,8 @@ private struct World {
 
     @Test func `the steps of one rotation may overlap`() {
         var world = World(seed: 1)
-        let (install, use) = (KeyChange(.install, testKeys[1]), KeyChange(.use, testKeys[1]))
-        let remove = KeyChange(.remove, testKeys[0])
+        let (install, use) = (KeyringChange(.install, testKeys[1]), KeyringChange(.use, testKeys[1]))
+        let remove = KeyringChange(.remove, testKeys[0])
         for changes in [[install, install, install], [use, install, use], [remove, use, remove]] {
             for change in changes { world.begin(change) }
             world.settle()
@@ -168,7 +168,7 @@ private struct World {
         let agents = ["keyless", "silent"]
         for agent in agents { relay.receiveHeartbeat(of: agent, usesKey: false, now: 0) }
         relay.receive(KeyPoll(agent: "silent", nonce: 0, reply: nil), now: 0)
-        let change = KeyChange(.use, testKeys[1])
+        let change = KeyringChange(.use, testKeys[1])
         var command = KeyCommand(change, id: 1, servers: ["s"], agents: agents)
         let order = try #require(command.order)
         command.receive(relay.report(with: node.handle(order) { _ in }), from: "s")

@@ -91,7 +91,7 @@ final class LocalExchange {
             return proceed(.unrestricted)
         }
         let secret = token.bytes.isEmpty ? agent.tokens.fallback : token
-        let stop = agent.tokenWatches.resolve(secret) { [self] decision in
+        let stop = agent.rightsQueries.resolve(secret) { [self] decision in
             stopWaiting = nil
             switch decision {
             case .granted(let caller):

@@ -8,7 +8,7 @@ import LogCommands
 
 /// Finds out what clients' tokens allow: asks the servers as `TokenCache` says, with at most one
 /// query for each token.
-final class TokenWatches {
+final class RightsQueries {
     private unowned let agent: AgentLoop
     private var cache: TokenCache
     private var queries: [ByteString: Query] = [:]
@@ -156,19 +156,19 @@ final class TokenWatches {
             hasEnded = true
             query.exchange = nil
             guard let self, queries[secret] === query else { return }
-            guard case .success(let response) = result else { return learn(.down, of: secret) }
-            if let reply = read(response) { learn(reply, of: secret) }
+            guard case .success(let response) = result else { return record(.down, of: secret) }
+            if let reply = read(response) { record(reply, of: secret) }
         }
         if !hasEnded { query.exchange = exchange }
     }
 
-    private func learn(_ reply: TokenCache.Reply, of secret: ByteString) {
+    private func record(_ reply: TokenCache.Reply, of secret: ByteString) {
         guard let query = queries.removeValue(forKey: secret) else { return }
-        let lesson = cache.learn(reply, of: secret, now: agent.now())
-        if let evicted = lesson.evicted { endUnusedQuery(of: evicted) }
-        if let index = lesson.watchIndex { ask(secret, index: index, as: Query()) }
+        let update = cache.record(reply, of: secret, now: agent.now())
+        if let evicted = update.evicted { endUnusedQuery(of: evicted) }
+        if let index = update.watchIndex { ask(secret, index: index, as: Query()) }
         for number in query.waiters.keys.sorted() {
-            query.waiters.removeValue(forKey: number)?(lesson.decision)
+            query.waiters.removeValue(forKey: number)?(update.decision)
         }
     }
 }

@@ -16,7 +16,7 @@ package enum DownPolicy: String, Sendable {
     case asyncCache = "async-cache"
 }
 
-/// What the servers said of the tokens that clients use. A pure state machine; `TokenWatches` makes
+/// What the servers said of the tokens that clients use. A pure state machine; `RightsQueries` makes
 /// its queries.
 ///
 /// A token in use is watched by a blocking query, and its rights hold until that ends. Unknown
@@ -48,7 +48,7 @@ struct TokenCache {
         var asks = false
     }
 
-    struct Lesson: Equatable {
+    struct Update: Equatable {
         /// For the requests that waited.
         var decision: Decision
         /// The index of the blocking query to make now; nil: none.
@@ -114,7 +114,7 @@ struct TokenCache {
         }
     }
 
-    mutating func learn(_ reply: Reply, of secret: ByteString, now: Moment) -> Lesson {
+    mutating func record(_ reply: Reply, of secret: ByteString, now: Moment) -> Update {
         switch reply {
         case .rights(let token, let expiresAt, let index):
             let caller = AgentCaller(accessor: token.accessor, rights: narrowed(token.rights))
@@ -123,10 +123,10 @@ struct TokenCache {
             return keep(.unrestricted, expiresAt: nil, index: 0, of: secret, now: now)
         case .refused(let response):
             entries[secret] = nil
-            return Lesson(decision: .refused(response))
+            return Update(decision: .refused(response))
         case .down:
             entries[secret]?.standing = .down(at: now.monotonic)
-            return Lesson(decision: decisionWhileDown(by: entries[secret], now: now))
+            return Update(decision: decisionWhileDown(by: entries[secret], now: now))
         }
     }
 
@@ -141,7 +141,7 @@ struct TokenCache {
         index: UInt64,
         of secret: ByteString,
         now: Moment
-    ) -> Lesson {
+    ) -> Update {
         let time = now.monotonic
         let old = entries[secret]
         let usedAt = old?.usedAt ?? time
@@ -159,7 +159,7 @@ struct TokenCache {
             standing: watches ? .watched(index: index, since: time) : .confirmed(at: time)
         )
         entries[secret] = entry
-        return Lesson(
+        return Update(
             decision: decision(by: entry, now: now),
             watchIndex: watches ? index : nil,
             evicted: evicted

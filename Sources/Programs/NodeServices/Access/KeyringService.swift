@@ -118,12 +118,12 @@ package final class KeyringService: Service, Sendable {
         do { key = PeerKey(bytes: try Base64.decoded(call.key)) } catch {
             return .failure(500, KeyOutcome.errorText(error.text, of: pools))
         }
-        let change: KeyChange? =
+        let change: KeyringChange? =
             switch call.verb {
             case .list: nil
-            case .install: KeyChange(.install, key)
-            case .use: KeyChange(.use, key)
-            case .remove: KeyChange(.remove, key)
+            case .install: KeyringChange(.install, key)
+            case .use: KeyringChange(.use, key)
+            case .remove: KeyringChange(.remove, key)
             }
         let servers = status.current.servers
         let outcome = await outcome(of: change, servers: servers, agents: call.liveAgents)
@@ -141,7 +141,7 @@ package final class KeyringService: Service, Sendable {
     }
 
     private func outcome(
-        of change: KeyChange?,
+        of change: KeyringChange?,
         servers: [ReplicaStatus.Server],
         agents: [String]
     ) async -> KeyOutcome {
