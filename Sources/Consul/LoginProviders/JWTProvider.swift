@@ -12,11 +12,11 @@ actor JWTProvider {
     /// Logins that need keys share one.
     private var loading: Task<Void, Never>?
     /// The error of the last one.
-    private var failure: DecodeError?
+    private var failure: LoginError?
     private var age = KeyAge()
     private let began = ContinuousClock.now
 
-    init(_ config: JWTConfig) throws(DecodeError) {
+    init(_ config: JWTConfig) throws(LoginError) {
         self.config = config
         guard config.publicKeys.isEmpty else {
             client = nil
@@ -31,13 +31,13 @@ actor JWTProvider {
     }
 
     /// - Throws: if the keys cannot be had.
-    func check() async throws(DecodeError) {
+    func check() async throws(LoginError) {
         await load()
         if let failure { throw failure }
     }
 
     /// - Parameter now: milliseconds since 1970.
-    func verdict(on token: SignedToken, now: Int64) async throws(DecodeError) -> Verdict {
+    func verdict(on token: SignedToken, now: Int64) async throws(LoginError) -> Verdict {
         if client == nil ? keys.isEmpty : age.isDue(at: elapsed) { await load() }
         var isValid = isSigned(token)
         if !isValid, client != nil, age.mayFetchAgain(at: elapsed) {
@@ -46,15 +46,15 @@ actor JWTProvider {
         }
         guard isValid else {
             if let failure { throw failure }
-            return .failure(DecodeError("no known key successfully validated the token signature"))
+            return .failure(LoginError("no known key successfully validated the token signature"))
         }
         let configured = config.supportedAlgorithms
         guard (configured.isEmpty ? discoveredAlgorithms : configured).contains(token.algorithm)
-        else { return .failure(DecodeError("the auth method does not support \(token.algorithm)")) }
+        else { return .failure(LoginError("the auth method does not support \(token.algorithm)")) }
         do throws(DecodeError) {
             let claims = try JWTClaims(of: token, config: config)
             return .success(try claims.identity(at: Double(now / 1_000)))
-        } catch { return .failure(error) }
+        } catch { return .failure(LoginError(error)) }
     }
 
     private func isSigned(_ token: SignedToken) -> Bool {
@@ -72,7 +72,7 @@ actor JWTProvider {
     }
 
     private func replaceKeys() async {
-        do throws(DecodeError) {
+        do throws(LoginError) {
             if let client { try await fetchKeys(with: client) } else { try await parseKeys() }
             failure = nil
         } catch { failure = error }
@@ -80,11 +80,11 @@ actor JWTProvider {
         loading = nil
     }
 
-    private func parseKeys() async throws(DecodeError) {
+    private func parseKeys() async throws(LoginError) {
         var parsed: [SigningKey] = []
         for (index, pem) in config.publicKeys.enumerated() {
             guard let key = await SigningKey.parse(pem: pem.text) else {
-                throw DecodeError(
+                throw LoginError(
                     "error parsing public key JWTValidationPubKeys[\(index)]: data does not "
                         + "contain any valid RSA (2048 bits or more), ECDSA, or ED25519 public keys"
                 )
@@ -94,21 +94,27 @@ actor JWTProvider {
         keys = parsed
     }
 
-    private func fetchKeys(with client: ProviderClient) async throws(DecodeError) {
+    private func fetchKeys(with client: ProviderClient) async throws(LoginError) {
         var url = config.keySetURL.text
         let field = url.isEmpty ? "OIDCDiscoveryURL" : "JWKSURL"
-        do throws(DecodeError) {
+        do throws(LoginError) {
             if url.isEmpty {
                 let issuer = config.discoveryURL
                 let document = try await client.send(to: Discovery.url(ofIssuer: issuer))
-                let discovery = try Discovery(document: document, issuer: issuer)
+                let discovery = try LoginError.wrapping { () throws(DecodeError) in
+                    try Discovery(document: document, issuer: issuer)
+                }
                 (url, discoveredAlgorithms) = (discovery.keySetURL, discovery.algorithms)
             }
+            let keySet = try await client.send(to: url)
+            let webKeys = try LoginError.wrapping { () throws(DecodeError) in
+                try WebKey.keys(inSet: keySet)
+            }
             var fetched: [SigningKey] = []
-            for webKey in try WebKey.keys(inSet: try await client.send(to: url)) {
+            for webKey in webKeys {
                 if let key = await SigningKey.parse(webKey) { fetched.append(key) }
             }
             keys = fetched
-        } catch { throw DecodeError("error checking \(field): \(error.text)") }
+        } catch { throw LoginError("error checking \(field): \(error.text)") }
     }
 }

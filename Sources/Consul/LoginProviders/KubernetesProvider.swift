@@ -6,7 +6,7 @@ struct KubernetesProvider: Sendable {
     private let config: KubernetesConfig
     private let client: ProviderClient
 
-    init(_ config: KubernetesConfig) throws(DecodeError) {
+    init(_ config: KubernetesConfig) throws(LoginError) {
         self.config = config
         // A redirect would take the client's token elsewhere.
         client = try ProviderClient(
@@ -16,25 +16,28 @@ struct KubernetesProvider: Sendable {
         )
     }
 
-    func verdict(on token: SignedToken) async throws(DecodeError) -> Verdict {
+    func verdict(on token: SignedToken) async throws(LoginError) -> Verdict {
         let body = TokenReview.request(for: token)
         let response = try await send(body, to: TokenReview.path, for: "token review")
         let review: TokenReview
         do throws(DecodeError) { review = try TokenReview(response: response) } catch {
-            guard TokenReview.hasVerdict(response) else { throw error }
-            return .failure(error)
+            guard TokenReview.hasVerdict(response) else { throw LoginError(error) }
+            return .failure(LoginError(error))
         }
         let account = try await send(nil, to: review.accountPath, for: "annotation lookup")
-        return .success(try review.identity(account: account))
+        let identity = try LoginError.wrapping { () throws(DecodeError) in
+            try review.identity(account: account)
+        }
+        return .success(identity)
     }
 
     private func send(
         _ body: [UInt8]?,
         to path: String,
         for purpose: String
-    ) async throws(DecodeError) -> [UInt8] {
-        do throws(DecodeError) {
+    ) async throws(LoginError) -> [UInt8] {
+        do throws(LoginError) {
             return try await client.send(body, to: config.url + path, bearer: config.reviewerToken)
-        } catch { throw DecodeError("\(purpose) failed: \(error.text)") }
+        } catch { throw LoginError("\(purpose) failed: \(error.text)") }
     }
 }

@@ -26,7 +26,7 @@ package actor LoginVerifier {
 
     /// - Parameter now: milliseconds since 1970.
     package func verify(_ verification: Verification, now: Int64) async -> VerificationResult {
-        do throws(DecodeError) {
+        do throws(LoginError) {
             switch verification {
             case .method(let method):
                 if case .jwt(let provider) = try Self.provider(of: method) {
@@ -43,7 +43,7 @@ package actor LoginVerifier {
         by method: AuthMethodDefinition,
         with bearerToken: ByteString,
         now: Int64
-    ) async throws(DecodeError) -> VerificationResult {
+    ) async throws(LoginError) -> VerificationResult {
         let id = method.id
         guard pendingCount < LoginLimits.pendingMax,
             pending[id, default: 0] < LoginLimits.pendingPerMethodMax
@@ -54,10 +54,10 @@ package actor LoginVerifier {
             pendingCount -= 1
             pending[id] = pending[id].flatMap { $0 > 1 ? $0 - 1 : nil }
         }
-        if bearerToken.bytes.isEmpty { return .refused(DecodeError("missing jwt")) }
+        if bearerToken.bytes.isEmpty { return .refused(LoginError("missing jwt")) }
         let token: SignedToken
         do throws(DecodeError) { token = try SignedToken(bearerToken) } catch {
-            return .refused(DecodeError("error parsing token: \(error.text)"))
+            return .refused(LoginError("error parsing token: \(error.text)"))
         }
         let verdict: Verdict
         switch try cachedProvider(of: method) {
@@ -70,7 +70,7 @@ package actor LoginVerifier {
         }
     }
 
-    private func cachedProvider(of method: AuthMethodDefinition) throws(DecodeError) -> Provider {
+    private func cachedProvider(of method: AuthMethodDefinition) throws(LoginError) -> Provider {
         if let known = providers[method.id], known.method == method { return known.provider }
         let provider = try Self.provider(of: method)
         if providers.count >= LoginLimits.cachedMethodsMax, let id = providers.keys.first {
@@ -80,8 +80,9 @@ package actor LoginVerifier {
         return provider
     }
 
-    private static func provider(of method: AuthMethodDefinition) throws(DecodeError) -> Provider {
-        switch try MethodConfig(method) {
+    private static func provider(of method: AuthMethodDefinition) throws(LoginError) -> Provider {
+        let config = try LoginError.wrapping { () throws(DecodeError) in try MethodConfig(method) }
+        switch config {
         case .jwt(let config): return .jwt(try JWTProvider(config))
         case .kubernetes(let config): return .kubernetes(try KubernetesProvider(config))
         }
@@ -89,4 +90,4 @@ package actor LoginVerifier {
 }
 
 /// Whose a credential is, or why it is refused. A provider that cannot tell throws.
-typealias Verdict = Result<LoginIdentity, DecodeError>
+typealias Verdict = Result<LoginIdentity, LoginError>

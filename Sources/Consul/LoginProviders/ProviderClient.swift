@@ -1,6 +1,5 @@
 import AsyncHTTPClient
 import Bytes
-import GoFormats
 import LoginRules
 import NIOCore
 import NIOHTTP1
@@ -11,11 +10,11 @@ final class ProviderClient: Sendable {
     private let http: HTTPClient
 
     /// - Parameter authorities: PEM; empty: the system's.
-    init(authorities: ByteString, followsRedirects: Bool, errorPrefix: String) throws(DecodeError) {
+    init(authorities: ByteString, followsRedirects: Bool, errorPrefix: String) throws(LoginError) {
         var tls = TLSConfiguration.makeClientConfiguration()
         if !authorities.bytes.isEmpty {
             guard let roots = try? NIOSSLCertificate.fromPEMBytes(authorities.bytes), !roots.isEmpty
-            else { throw DecodeError("\(errorPrefix): could not parse CA PEM value successfully") }
+            else { throw LoginError("\(errorPrefix): could not parse CA PEM value successfully") }
             tls.trustRoots = .certificates(roots)
         }
         var configuration = HTTPClient.Configuration()
@@ -40,9 +39,9 @@ final class ProviderClient: Sendable {
         _ json: [UInt8]? = nil,
         to url: String,
         bearer: String? = nil
-    ) async throws(DecodeError) -> [UInt8] {
+    ) async throws(LoginError) -> [UInt8] {
         guard ["http://", "https://"].contains(where: { url.lowercased().hasPrefix($0) }) else {
-            throw DecodeError("the URL must begin with https:// or http://")
+            throw LoginError("the URL must begin with https:// or http://")
         }
         var request = HTTPClientRequest(url: url)
         request.headers.add(name: "Accept", value: "application/json")
@@ -53,7 +52,7 @@ final class ProviderClient: Sendable {
             request.body = .bytes(ByteBuffer(bytes: json))
         }
         do { return try await bodyInTime(of: request) } catch {
-            throw error as? DecodeError ?? DecodeError(Self.reason(of: error))
+            throw error as? LoginError ?? LoginError(Self.reason(of: error))
         }
     }
 
@@ -64,14 +63,14 @@ final class ProviderClient: Sendable {
             group.addTask {
                 let response = try await http.execute(request, timeout: .milliseconds(limit))
                 guard (200..<300).contains(response.status.code) else {
-                    throw DecodeError("the provider responded with status \(response.status.code)")
+                    throw LoginError("the provider responded with status \(response.status.code)")
                 }
                 let body = try await response.body.collect(upTo: LoginLimits.documentBytesMax)
                 return Array(body.readableBytesView)
             }
             group.addTask {
                 try await Task.sleep(for: .milliseconds(limit))
-                throw DecodeError("the provider did not respond in time")
+                throw LoginError("the provider did not respond in time")
             }
             defer { group.cancelAll() }
             return try await group.next() ?? []

@@ -1,5 +1,5 @@
 package import Bytes
-package import GoFormats
+import GoFormats
 import JSON
 package import LogCommands
 
@@ -12,7 +12,7 @@ package import LogCommands
 /// Map: `MethodConfig` (an auth method's settings), `SignedToken` (the form of a JWT), `JWTClaims`
 /// (times, issuer, audience, mappings), `KeyAge` (how long fetched keys count),
 /// `ProviderDocuments` (key sets, discovery, Kubernetes),
-/// `LoginIdentity` (who has logged in), `Binding` (what a rule grants).
+/// `LoginIdentity` (who has logged in), `Binding` (what a rule grants), `LoginError`.
 package enum LoginLimits {
     /// A JWT; Go's client sends it in the body, so no limit of headers applies.
     package static let bearerBytesMax = 65_536
@@ -53,9 +53,9 @@ package indirect enum VerificationResult: Sendable {
     /// The identity counts only while the method is as given here.
     case identified(LoginIdentity, by: AuthMethodDefinition)
     /// The credential proves nothing.
-    case refused(DecodeError)
+    case refused(LoginError)
     /// There is no verdict: the method is unusable, or its provider is.
-    case failed(DecodeError)
+    case failed(LoginError)
     case overloaded
 }
 

@@ -328,7 +328,7 @@ extension TestNode {
             write: { line in self.lines.withLock { $0.append(line) } }
         )
         services.verify = { _, _, finish in
-            finish(isRefused ? .refused(DecodeError("no")) : .failed(DecodeError("no")))
+            finish(isRefused ? .refused(LoginError("no")) : .failed(LoginError("no")))
         }
         let node = try securedNode(services: services)
         try node.raiseLevel()

@@ -1,7 +1,6 @@
 import AgentAPI
 import Bytes
 import ConsulServer
-import GoFormats
 import LoginRules
 import MetricTypes
 import Replica
@@ -19,7 +18,7 @@ extension ServerServices {
             defaultToken: { "" },
             setToken: { $2(refusal) },
             bootstrapReset: { 0 },
-            verify: { $2(.failed(DecodeError("logins are not available"))) },
+            verify: { $2(.failed(LoginError("logins are not available"))) },
             runChecks: {},
             isOnMachine: { _ in false },
             inquire: { _ in refusal },
