@@ -37,10 +37,10 @@ package struct Bootstrap: Sendable {
     package internal(set) var stored: StoredMembership
     /// Why the node waits.
     package private(set) var reason = "starting"
-    var survey = SeedInquiries()
+    var inquiries = SeedInquiries()
     /// This node's own; forgetting it withdraws it.
     var proposal: Founding?
-    /// The survey's last request when the promise was made: earlier responses say nothing of it.
+    /// The last inquiry when the promise was made: earlier responses say nothing of it.
     var promisedAfter = 0
     var promisedAt: Int64?
     var joining = Joining()
@@ -80,7 +80,7 @@ package struct Bootstrap: Sendable {
         listensUntil = now + settings.listenMilliseconds
         let listed = settings.listed.filter { $0.name != settings.name }.map(\.address)
         for address in listed + settings.seeds + self.stored.claimants {
-            survey.add(address, isGiven: true)
+            inquiries.add(address, isGiven: true)
         }
         for voter in stored.founding?.voters ?? [] { learn(voter.address) }
     }
@@ -107,7 +107,7 @@ package struct Bootstrap: Sendable {
 
     /// The other servers of this datacenter.
     var views: [SeedInquiries.View] {
-        survey.views.filter {
+        inquiries.views.filter {
             !$0.server.isSame(as: own) && settings.isOwn(datacenter: $0.introduction.datacenter)
         }
     }
@@ -128,10 +128,10 @@ package struct Bootstrap: Sendable {
     }
 
     /// An operator names another server.
-    package mutating func add(seed address: String) { survey.add(address, isGiven: true) }
+    package mutating func add(seed address: String) { inquiries.add(address, isGiven: true) }
 
     package mutating func record(_ responses: [InquiryResponse], from address: String) {
-        survey.record(responses, from: address)
+        inquiries.record(responses, from: address)
         for case .introduction(let introduction) in responses.map(\.body)
         where follows(introduction) {
             for server in [introduction.server] + introduction.others { learn(server.address) }
@@ -144,11 +144,11 @@ package struct Bootstrap: Sendable {
             return introduction
         }
         learn(other.server.address)
-        let known = survey.views.first { $0.server.isSame(as: other.server) }?.introduction
+        let known = inquiries.views.first { $0.server.isSame(as: other.server) }?.introduction
         if known?.founding != other.founding || known?.foundingID != other.foundingID
             || known == nil
         {
-            survey.hurry(other.server.address)
+            inquiries.hurry(other.server.address)
         }
         return introduction
     }
@@ -160,7 +160,7 @@ package struct Bootstrap: Sendable {
     }
 
     mutating func learn(_ address: String) {
-        if address != settings.address { survey.add(address, isGiven: false) }
+        if address != settings.address { inquiries.add(address, isGiven: false) }
     }
 
     /// A member greets this node: of the cluster that it has promised to found, or of one that had
@@ -188,7 +188,7 @@ package struct Bootstrap: Sendable {
         else { return }
         greeters.append(hello.address)
         if settings.foundsAlone { stored.claimants = greeters }
-        survey.add(hello.address, isGiven: true)
+        inquiries.add(hello.address, isGiven: true)
     }
 
     package mutating func joinEnded(_ result: JoinResult, now: Int64) {
@@ -240,9 +240,9 @@ package struct Bootstrap: Sendable {
             proposal == nil || stored.founding == nil,
             "a node that has promised proposes nothing"
         )
-        if told != stored.founding ?? proposal { survey.hurry() }
+        if told != stored.founding ?? proposal { inquiries.hurry() }
         let introduction = self.introduction
-        for address in survey.takeDue(now: now) {
+        for address in inquiries.takeDue(now: now) {
             actions.append(.inquire(address, introduction, greeting: olderGreeting(at: address)))
         }
         return actions
@@ -274,7 +274,7 @@ package struct Bootstrap: Sendable {
             proposal = nil
             return obstacle
         }
-        guard now >= listensUntil, survey.isComplete else { return nil }
+        guard now >= listensUntil, inquiries.isComplete else { return nil }
         return negotiate(now: now, random: &random)
     }
 
@@ -337,7 +337,7 @@ package struct Bootstrap: Sendable {
         if let memberMetAt, now < memberMetAt + MembershipLimits.memberMetMilliseconds {
             return .wait("the cluster that was found does not respond")
         }
-        let foreign = survey.views.first {
+        let foreign = inquiries.views.first {
             $0.introduction.foundingID != nil
                 && !settings.isOwn(datacenter: $0.introduction.datacenter)
         }
@@ -346,7 +346,7 @@ package struct Bootstrap: Sendable {
                 settings.otherDatacenter(of: foreign.server.name, foreign.introduction.datacenter)
             )
         }
-        for response in survey.responses {
+        for response in inquiries.responses {
             guard case .notReady(let text) = response.body else { continue }
             return .wait("\(response.address) may be in a cluster, and is not ready: \(text)")
         }

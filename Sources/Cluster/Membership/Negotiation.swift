@@ -23,18 +23,18 @@ extension Bootstrap {
                 choice.allows(founding, proposedBy: view.introduction)
             else { continue }
             stored.founding = founding
-            promisedAfter = survey.lastRequest
+            promisedAfter = inquiries.lastRequest
             promisedAt = now
             for voter in founding.voters { learn(voter.address) }
             return nil
         }
         guard case .wait(let reason) = choice.outcome else { return nil }
-        return .wait(([reason] + survey.failures + unusable).joined(separator: "; "))
+        return .wait(([reason] + inquiries.failures + unusable).joined(separator: "; "))
     }
 
     /// Servers that responded and cannot be counted, for the log.
     private var unusable: [String] {
-        survey.views.compactMap { view in
+        inquiries.views.compactMap { view in
             let datacenter = view.introduction.datacenter
             guard settings.isOwn(datacenter: datacenter) else {
                 return settings.otherDatacenter(of: view.server.name, datacenter)
@@ -74,7 +74,7 @@ extension Bootstrap {
 
     /// Begins, waits for the proposer, or drops the promise and returns nil.
     mutating func keep(_ promise: Founding, now: Int64) -> Action? {
-        let all = survey.views
+        let all = inquiries.views
         if stored.isDecided || all.contains(where: { $0.introduction.foundingID == promise.id }) {
             return begin(promise)
         }

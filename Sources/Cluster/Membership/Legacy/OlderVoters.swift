@@ -41,7 +41,7 @@ extension Bootstrap {
 
     /// Addresses of members of such a version, in whose cluster this directory is not yet.
     var olderMembers: [String] {
-        survey.responses.filter { response in
+        inquiries.responses.filter { response in
             guard case .olderVoter(let welcome) = response.body else {
                 return response.body == .olderMember
             }
@@ -56,7 +56,7 @@ extension Bootstrap {
         for listed in settings.listed {
             var directoryID = stored.directoryID
             if listed.name != settings.name {
-                switch survey.responses(of: listed.address).first(where: { $0.failure == nil })?
+                switch inquiries.responses(of: listed.address).first(where: { $0.failure == nil })?
                     .body
                 {
                 case .olderVoter(let welcome) where welcome.isNew || welcome.knowsDirectory:
