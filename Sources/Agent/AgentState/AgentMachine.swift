@@ -12,7 +12,8 @@ import Retries
 /// Map: `AgentEvent` and `AgentEffect` are its interface, `LocalChange` is what clients ask for,
 /// and `PendingReply` says when they are answered. `Entries` has the services and checks, `Files`
 /// their formats and the order of writing, `Catalog` the requests to the servers: comparisons,
-/// writes, heartbeats, aliases and the leave. `TokenStore` chooses among the tokens.
+/// writes, heartbeats, aliases and the leave. `TokenStore` chooses among the tokens. `Legacy` takes
+/// over the directory of Consul's agent.
 package struct AgentMachine {
     package internal(set) var state: LocalState
     package internal(set) var tenure = NodeTenure()

@@ -28,7 +28,8 @@ import WebConsole
 /// heartbeats; `Servers` the choice of a server, and connections; `Sharing` equal reads and the
 /// cache; `HTTP` the clients; `Tokens` the rights of clients; `Routes` the agent's own part of the
 /// API; `DNS` the DNS port and its reads; `Events` its events and the intervals of its metrics;
-/// `AgentPorts` the listening sockets.
+/// `AgentPorts` the listening sockets; `Legacy` HTTP/1 and tokens with servers of 0.6.0 and
+/// earlier.
 package struct MachineAgent: Sendable {
     private let configuration: AgentConfiguration
     private let logger: Logger

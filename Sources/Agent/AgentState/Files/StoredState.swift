@@ -15,8 +15,7 @@ package struct StoredState: Sendable {
     var tokens = AgentTokens()
     /// Files that are not as they were written. They are left where they are.
     private(set) var damaged: [DamagedFile] = []
-    /// Renames files that have another program's names; by the new path.
-    private var renamed: [String: FileChange] = [:]
+    private var consulFiles = ConsulFiles()
     private let limits: AgentStateLimits
 
     struct DamagedFile: Equatable {
@@ -43,7 +42,7 @@ package struct StoredState: Sendable {
         !path.hasSuffix(".tmp") && path != FileChange.memoryFolder && path != "services/configs"
     }
 
-    var renames: [FileChange] { renamed.values.sorted { $0.path < $1.path } }
+    var renames: [FileChange] { consulFiles.renames }
 
     /// - Parameter path: relative to the data directory.
     package mutating func add(path: String, contents: [UInt8]) {
@@ -67,34 +66,24 @@ package struct StoredState: Sendable {
             tokens = found
         } else if path.hasPrefix("\(FileChange.memoryFolder)/") {
             guard let memory = CheckMemory(json) else { throw DecodeError("it has no status") }
-            if admits(FileChange(memory), foundAt: path) { memories[memory.id] = memory }
+            if consulFiles.admits(FileChange(memory), foundAt: path) { memories[memory.id] = memory }
         } else if path.hasPrefix("\(FileChange.checkFolder)/") {
             let check = try check(json)
-            if admits(FileChange(check), foundAt: path) { checks[check.definition.id] = check }
+            if consulFiles.admits(FileChange(check), foundAt: path) { checks[check.definition.id] = check }
         } else {
             guard let record = json["Service"], let definition = ServiceDefinition(record: record)
             else { throw DecodeError("it has no service") }
             let service = LocalService(definition: definition, token: json["Token"]?.text ?? "")
-            if admits(FileChange(service), foundAt: path) { services[definition.id] = service }
+            if consulFiles.admits(FileChange(service), foundAt: path) { services[definition.id] = service }
         }
-    }
-
-    /// Of two files of one entry, that with another program's name counts: Roost would have renamed
-    /// it if it had run later.
-    private mutating func admits(_ own: FileChange, foundAt path: String) -> Bool {
-        guard own.path != path else { return renamed[path] == nil }
-        var change = own
-        change.formerPaths = (renamed[own.path]?.formerPaths ?? []) + [path]
-        renamed[own.path] = change
-        return true
     }
 
     private func check(_ json: JSONValue) throws(DecodeError) -> LocalCheck {
         guard let record = json["Check"], let definition = CheckDefinition(record: record),
             let type = json["ChkType"]
         else { throw DecodeError("it has no check") }
-        var probe = try CheckBody(json: Self.setFields(of: type), form: .agent, isNested: true)
-            .probe
+        let fields = ConsulFiles.setFields(of: type)
+        var probe = try CheckBody(json: fields, form: .agent, isNested: true).probe
         // In a registration, absent means true.
         probe.h2pingUsesTLS = probe.h2pingUsesTLS ?? false
         var check = LocalCheck(definition: definition, probe: probe)
@@ -104,12 +93,5 @@ package struct StoredState: Sendable {
         check.definition.output = ""
         check.adoptTimes(limits)
         return check
-    }
-
-    /// Consul stores all fields of its version, also those that no registration may have.
-    private static func setFields(of json: JSONValue) -> JSONValue {
-        guard case .object(let members) = json else { return json }
-        let unset: [JSONValue] = [.null, .bool(false), .string(""), .number("0")]
-        return .object(members.filter { !unset.contains($0.value) })
     }
 }

@@ -2,7 +2,8 @@ import Bytes
 import HealthChecks
 import NIOCore
 
-/// The connections of HTTP/1 to one server, which are reused.
+/// The connections of HTTP/1 to one server, which are reused. They serve servers of 0.6.0 and
+/// earlier, and proxies without HTTP/2, for whose sake they outlast those releases.
 ///
 /// A connection serves one request at a time, and a blocking query keeps it for minutes. So each
 /// request takes an unused connection or a new one, up to what a server accepts from one address.

@@ -2,7 +2,8 @@ import Bytes
 import HTTP
 import NIOCore
 
-/// Splits what a server sends into head and body, whose bytes stay as they are.
+/// Splits what a server of 0.6.0 or earlier, or a proxy, sends by HTTP/1 into head and body, whose
+/// bytes stay as they are.
 struct ResponseReader {
     private let headBytesMax: Int
     private var parser: ResponseParser

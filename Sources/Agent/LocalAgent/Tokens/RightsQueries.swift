@@ -124,16 +124,9 @@ final class RightsQueries {
         }
     }
 
-    /// Servers of 0.6.0 and earlier cannot name a token's rights. In their clusters a token that
-    /// may read /v1/agent/self may use all of /v1/agent/, and another may use none of it. May go
-    /// when `ClusterLevel.oldest` is 3.
     private func probe(_ secret: ByteString, as query: Query) {
-        send(agent.request("GET", "/v1/agent/self"), of: secret, as: query) { response in
-            if response.status == 200 { return .unrestricted }
-            guard let accessor = ErrorTexts.deniedAccessor(in: response.text) else {
-                return Self.failure(response)
-            }
-            return .rights(AgentCaller(accessor: accessor, rights: .none), expiresAt: nil, index: 0)
+        send(agent.request("GET", RightsProbe.path), of: secret, as: query) { response in
+            RightsProbe.reply(to: response) ?? Self.failure(response)
         }
     }
 

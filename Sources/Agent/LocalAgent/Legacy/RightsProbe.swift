@@ -1,0 +1,17 @@
+import AgentAPI
+import ConsulACL
+import ConsulProtocol
+
+/// Servers of 0.6.0 and earlier cannot name a token's rights. In their clusters a token that may
+/// read /v1/agent/self may use all of /v1/agent/, and another may use none of it. May go when
+/// `ClusterLevel.oldest` is 3.
+enum RightsProbe {
+    static let path = "/v1/agent/self"
+
+    /// Nil: the response says nothing of the token's rights.
+    static func reply(to response: OwnResponse) -> TokenCache.Reply? {
+        if response.status == 200 { return .unrestricted }
+        guard let accessor = ErrorTexts.deniedAccessor(in: response.text) else { return nil }
+        return .rights(AgentCaller(accessor: accessor, rights: .none), expiresAt: nil, index: 0)
+    }
+}
