@@ -1,4 +1,4 @@
-package import AgentAPI
+import AgentAPI
 package import AgentState
 package import Audit
 package import Bytes
@@ -76,7 +76,6 @@ package struct AgentConfiguration: Sendable {
     package var services: [Service] = []
     package var checks: [Check] = []
     package var watches: [WatchDefinition] = []
-    package var process = ProcessParts()
     /// Whether the node leaves the catalog when the agent is told to stop. Its sessions end then.
     package var leavesOnStop = false
     /// The same for SIGINT; nil: as `leavesOnStop`.

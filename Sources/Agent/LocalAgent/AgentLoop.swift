@@ -1,3 +1,4 @@
+import AgentAPI
 import AgentState
 import Bytes
 import HTTP
@@ -14,6 +15,7 @@ import Platform
 /// event loop.
 final class AgentLoop {
     private(set) var configuration: AgentConfiguration
+    let process: ProcessParts
     let nodeID: ByteString
     let logger: Logger
     let random: () -> UInt64
@@ -55,6 +57,7 @@ final class AgentLoop {
 
     init(
         _ configuration: AgentConfiguration,
+        process: ProcessParts,
         nodeID: ByteString,
         _ files: FileThread,
         _ keys: LocalKeys,
@@ -63,6 +66,7 @@ final class AgentLoop {
         control: @escaping @Sendable (AgentControl) -> Void
     ) {
         self.configuration = configuration
+        self.process = process
         self.nodeID = nodeID
         self.files = files
         self.keys = keys
@@ -74,7 +78,14 @@ final class AgentLoop {
         self.now = now
         httpPort = configuration.httpPort ?? -1
         began = now().wall
-        pool = ServerPool(configuration, on: eventLoop, clock: now, random: random, logger: logger)
+        pool = ServerPool(
+            configuration,
+            on: eventLoop,
+            clock: now,
+            random: random,
+            storeServers: Self.serverStore(in: files, on: eventLoop, logger: logger),
+            logger: logger
+        )
         let polled = min(configuration.pollMicroseconds, configuration.limits.pollMicrosecondsMax)
         poller = ResponsePoller(
             PollingPolicy(microsecondsMax: polled),
@@ -96,10 +107,12 @@ final class AgentLoop {
         metrics.start()
     }
 
-    /// Takes over the servers of the last run, and stores those that are learned from now on.
-    func rememberServers(from contents: [UInt8]?) {
-        if let contents { pool.discovery.restore(from: contents) }
-        pool.discovery.store = { [files, logger, eventLoop] contents, done in
+    private static func serverStore(
+        in files: FileThread,
+        on eventLoop: any EventLoop,
+        logger: Logger
+    ) -> ServerDiscovery.Store {
+        { contents, done in
             let done = NIOLoopBound(done, eventLoop: eventLoop)
             files.write([FileChange(path: ServerRoster.path, contents: contents)]) { failures in
                 for reason in failures.values {

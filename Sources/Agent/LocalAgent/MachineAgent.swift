@@ -1,4 +1,4 @@
-import AgentAPI
+package import AgentAPI
 import AgentState
 import Bytes
 import ConfiguredWatches
@@ -32,16 +32,19 @@ import WebConsole
 /// earlier.
 package struct MachineAgent: Sendable {
     private let configuration: AgentConfiguration
+    private let process: ProcessParts
     private let logger: Logger
     private let reread: @Sendable () throws -> AgentConfiguration
 
     /// - Parameter reread: reads the configuration again, for SIGHUP and /v1/agent/reload.
     package init(
         configuration: AgentConfiguration,
+        process: ProcessParts,
         logger: Logger,
         reread: @escaping @Sendable () throws -> AgentConfiguration
     ) {
         self.configuration = configuration
+        self.process = process
         self.logger = logger
         self.reread = reread
     }
@@ -91,7 +94,7 @@ package struct MachineAgent: Sendable {
     ) throws(AgentError) {
         let onTerminate = configuration.leavesOnStop
         let onInterrupt = configuration.leavesOnInterrupt ?? onTerminate
-        let (streams, logger) = (configuration.process.streams, self.logger)
+        let (streams, logger) = (process.streams, self.logger)
         let report: @Sendable () -> Void = { logger.notice("\(streams.metricsReport)") }
         do throws(DiskError) {
             try ServiceProcess.listenToSignals(report: report) { signal in
@@ -130,9 +133,10 @@ package struct MachineAgent: Sendable {
         } catch {
             logger.warning("failed to read the stored servers", metadata: ["error": "\(error)"])
         }
-        let agent = try await loop.submit { [servers] in
+        let agent = try await loop.submit { [process, servers] in
             let agent = AgentLoop(
                 configuration,
+                process: process,
                 nodeID: configuration.nodeID.map { ByteString($0.text) } ?? directory.nodeID,
                 files,
                 keys,
@@ -140,7 +144,7 @@ package struct MachineAgent: Sendable {
                 logger: logger,
                 control: control
             )
-            agent.rememberServers(from: servers)
+            if let servers { agent.pool.discovery.restore(from: servers) }
             return NIOLoopBound(agent, eventLoop: loop)
         }.get()
         let runner = CheckRunner(settings: runnerSettings, logger: logger) { check, result in

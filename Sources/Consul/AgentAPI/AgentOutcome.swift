@@ -1,7 +1,7 @@
 package import Bytes
 package import ConsulProtocol
 import GoFormats
-import HTTP
+package import HTTP
 package import LogCommands
 
 /// What an allowed call leads to.

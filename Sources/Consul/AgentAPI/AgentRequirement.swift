@@ -76,8 +76,7 @@ extension AgentStore {
         }
     }
 
-    private static func response(to call: AgentCall, withoutService id: ByteString) -> Response
-    {
+    private static func response(to call: AgentCall, withoutService id: ByteString) -> Response {
         switch call {
         case .service: ServiceDescription.notFound(id)
         case .healthByID(_, let asText): ServiceHealth.notFound(id, asText: asText)

@@ -1,4 +1,4 @@
-import Bytes
+package import Bytes
 import DNSProtocol
 import DequeModule
 package import Logging
@@ -51,7 +51,8 @@ package final class DNSLoop {
 
     /// What is answered from.
     package enum Source {
-        case replica(ReplicaHandle)
+        /// `token` gives the secret ID that DNS clients have now; "": they are anonymous.
+        case replica(ReplicaHandle, token: () -> ByteString)
         case servers(CatalogServers, Clock)
     }
 
@@ -71,8 +72,8 @@ package final class DNSLoop {
         self.logger = logger
         seeds = ShuffleGenerator(seed: random())
         switch source {
-        case .replica(let replica):
-            catalog = .state(StateCatalog(replica, settings, logger: logger))
+        case .replica(let replica, let token):
+            catalog = .state(StateCatalog(replica, settings, token: token, logger: logger))
             clock = Clock(
                 microseconds: replica.clock.microseconds,
                 wallMilliseconds: replica.clock.wall

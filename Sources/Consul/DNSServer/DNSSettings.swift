@@ -47,8 +47,6 @@ package struct DNSSettings: Sendable {
         package var allowsByDefault = true
         /// As policies and identities name it.
         fileprivate(set) var datacenter: ByteString = ""
-        /// The secret ID that they have now; "": they are anonymous.
-        package var secret: @Sendable () -> ByteString = { "" }
 
         package init() {}
     }

@@ -190,7 +190,9 @@ struct Resolver {
         return response
     }
 
-    private mutating func response(with instances: [Instance], _ asked: ServiceLookup) -> DNSResponse {
+    private mutating func response(with instances: [Instance], _ asked: ServiceLookup)
+        -> DNSResponse
+    {
         guard !instances.isEmpty else { return nothing(.nameError) }
         var response =
             asked.type == .srv

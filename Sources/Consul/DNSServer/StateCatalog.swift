@@ -17,6 +17,7 @@ import StateMachine
 final class StateCatalog {
     private let replica: ReplicaHandle
     private let settings: DNSSettings
+    private let secret: () -> ByteString
     private let logger: Logger
     /// `ReplicaHandle.stateGeneration` of the cached results.
     private var generation: UInt64 = 0
@@ -44,9 +45,15 @@ final class StateCatalog {
         }
     }
 
-    init(_ replica: ReplicaHandle, _ settings: DNSSettings, logger: Logger) {
+    init(
+        _ replica: ReplicaHandle,
+        _ settings: DNSSettings,
+        token: @escaping () -> ByteString,
+        logger: Logger
+    ) {
         self.replica = replica
         self.settings = settings
+        secret = token
         self.logger = logger
         let access = settings.access
         tokens = RightsCache(
@@ -109,7 +116,7 @@ final class StateCatalog {
     /// Nil: the token is unknown, or has expired.
     private func currentRights(_ view: borrowing StateView) throws(StateError) -> Rights? {
         guard settings.access.isEnabled else { return .all }
-        let token = TokenName.secret(settings.access.secret())
+        let token = TokenName.secret(secret())
         return try tokens.resolve(token, at: replica.clock.wall(), in: view)?.rights
     }
 

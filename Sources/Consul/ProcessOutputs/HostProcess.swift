@@ -22,13 +22,11 @@ package enum HostProcess {
     private static let pidFile = Mutex<PIDFile?>(nil)
 
     /// For the API.
-    package static let parts: ProcessParts = {
-        var parts = ProcessParts()
-        parts.startedAt = wallMilliseconds()
-        parts.host = { HostFacts.current() }
-        parts.telemetry = { ProcessTelemetry.send($0) }
-        return parts
-    }()
+    package static let parts = ProcessParts(
+        startedAt: wallMilliseconds(),
+        host: { HostFacts.current() },
+        telemetry: { ProcessTelemetry.send($0) }
+    )
 
     /// Call it once, before the first logger is created.
     /// - Parameter body: runs the server or agent.

@@ -115,7 +115,8 @@ package struct ResponseParser {
             isChunked = bytes.has(anyCase: "chunked", at: value)
         } else if connection == nil, bytes.has(anyCase: "connection", at: name) {
             let isKept = bytes.has(anyCase: "keep-alive", at: value)
-            connection = isKept ? .keepSaid : bytes.has(anyCase: "close", at: value) ? .close : .keep
+            connection =
+                isKept ? .keepSaid : bytes.has(anyCase: "close", at: value) ? .close : .keep
         } else if head.index == nil, bytes.has(anyCase: "x-consul-index", at: name) {
             head.index = bytes.number(at: value)
         } else if head.contentHash.isEmpty, bytes.has(anyCase: "x-consul-contenthash", at: name) {
@@ -126,7 +127,8 @@ package struct ResponseParser {
     // MARK: Services
 
     /// - Parameter line: the first one, as far as it has arrived.
-    private static func checkProtocol(of line: Range<Int>, in bytes: RawSpan) throws(ResponseError) {
+    private static func checkProtocol(of line: Range<Int>, in bytes: RawSpan) throws(ResponseError)
+    {
         for (offset, byte) in zip(line, "HTTP/".utf8) where bytes[byte: offset] != byte {
             throw .notHTTP(bytes.extracting(line).copiedBytes())
         }

@@ -99,9 +99,9 @@ struct FrontEnds {
             zooKeeper.open(replica, on: loop)
             consulLoops.open(replica, on: loop, settings, services: services, logger)
             var names = configuration.dns
-            names.access.secret = shared.tokens.dns
+            let token = shared.tokens.dns
             (names.node, names.coordinates) = (ByteString(settings.nodeName), settings.coordinates)
-            dnsLoops.open(replica, on: loop, settings: names, logger: logger)
+            dnsLoops.open(replica, on: loop, settings: names, token: token, logger: logger)
         }
         try await consulLoops.announce(on: engine.loops.contexts[0].loop)
         shared.adminPorts?.attach(

@@ -14,7 +14,9 @@ struct CommandRouter: Sendable {
         guard request.path == path || request.path.hasPrefix(path + "/") else {
             return .respond(Response(status: 404))
         }
-        if let refusal = request.refusal(unless: ["GET", "HEAD", "POST"]) { return .respond(refusal) }
+        if let refusal = request.refusal(unless: ["GET", "HEAD", "POST"]) {
+            return .respond(refusal)
+        }
         let name = String(request.path.dropFirst(path.count + 1))
         guard !name.isEmpty else {
             let links = AdminCommand.all.map {

@@ -14,7 +14,7 @@ extension Moment {
 }
 
 extension LocalState {
-    static func sample() -> LocalState { LocalState(node: "m1", boot: "b1") }
+    static func sample() -> LocalState { LocalState(node: "m1", boot: "b1", random: { 0 }) }
 
     /// As if the catalog had everything.
     mutating func settleAll(_ own: NodeDefinition = .own) {

@@ -159,6 +159,7 @@ private final class StreamResponder: ChannelInboundHandler {
                 on: loop,
                 clock: { .after(0) },
                 random: { 0 },
+                storeServers: { _, done in done(true) },
                 logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
             )
             let bytes = ByteBuffer(string: "GET / HTTP/1.1\r\nHost: x\r\n\r\n")
@@ -258,6 +259,7 @@ private final class StreamResponder: ChannelInboundHandler {
                 on: loop,
                 clock: { .after(now) },
                 random: { 0 },
+                storeServers: { _, done in done(true) },
                 logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
             )
             var (found, ended, failed): ([Int], Int, Int) = ([], 0, 0)

@@ -65,7 +65,11 @@ import Testing
         for number in 0..<(3 * limits.tokensMax) {
             let secret = ByteString("guess-\(number)")
             _ = cache.lookUp(secret, isReachable: true, now: .after(1))
-            _ = cache.record(number % 2 == 0 ? .refused(unknown) : .down, of: secret, now: .after(1))
+            _ = cache.record(
+                number % 2 == 0 ? .refused(unknown) : .down,
+                of: secret,
+                now: .after(1)
+            )
         }
         #expect(cache.count == 1 && cache.knows("web"))
     }

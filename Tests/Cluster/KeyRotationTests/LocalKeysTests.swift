@@ -18,7 +18,9 @@ import TransportSecurity
     }
 
     /// Returns the error.
-    private func change(_ keys: LocalKeys, _ kind: KeyringChange.Kind, _ number: Int) async -> String? {
+    private func change(_ keys: LocalKeys, _ kind: KeyringChange.Kind, _ number: Int) async
+        -> String?
+    {
         let (id, change) = (UInt64.random(in: .min ... .max), KeyringChange(kind, testKeys[number]))
         _ = await keys.perform(KeyOrder(command: id, step: .claim, change: change))
         let confirmed = await keys.perform(KeyOrder(command: id, step: .confirm, change: change))
@@ -60,7 +62,11 @@ import TransportSecurity
     }
 
     @Test func `a message opens only whole, with its key, and as its kind`() throws {
-        let order = KeyOrder(command: .max, step: .apply, change: KeyringChange(.install, testKeys[2]))
+        let order = KeyOrder(
+            command: .max,
+            step: .apply,
+            change: KeyringChange(.install, testKeys[2])
+        )
         let sealed = try order.sealed(with: testKeys[1])
         #expect(KeyOrder.open(sealed, with: testKeys)?.message.change?.key == testKeys[2])
         #expect(KeyOrder.open(sealed, with: [testKeys[0], testKeys[2]]) == nil)

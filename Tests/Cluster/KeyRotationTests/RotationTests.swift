@@ -153,7 +153,9 @@ private struct World {
 
     @Test func `the steps of one rotation may overlap`() {
         var world = World(seed: 1)
-        let (install, use) = (KeyringChange(.install, testKeys[1]), KeyringChange(.use, testKeys[1]))
+        let (install, use) = (
+            KeyringChange(.install, testKeys[1]), KeyringChange(.use, testKeys[1])
+        )
         let remove = KeyringChange(.remove, testKeys[0])
         for changes in [[install, install, install], [use, install, use], [remove, use, remove]] {
             for change in changes { world.begin(change) }

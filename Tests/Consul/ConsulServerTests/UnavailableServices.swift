@@ -10,7 +10,7 @@ extension ServerServices {
     static var unavailable: ServerServices {
         let refusal = AdminResponse.failure(500, "not available")
         return ServerServices(
-            process: ProcessParts(),
+            process: ProcessParts(startedAt: 0, host: { HostFacts() }, telemetry: { _ in }),
             requests: RequestWatch(),
             audit: nil,
             rates: RequestRateLimiter { _ in },

@@ -19,6 +19,7 @@ final class TestNode {
     private let directory: URL
 
     init(
+        token: ByteString = "",
         _ configure: (inout DNSSettings) -> Void = { _ in },
         random: @escaping () -> UInt64 = { 0 }
     ) throws {
@@ -32,7 +33,7 @@ final class TestNode {
         let sockets = RecursorSockets(replica.eventLoop)
         self.sockets = sockets
         loop = DNSLoop(
-            source: .replica(replica.port),
+            source: .replica(replica.port, token: { token }),
             eventLoop: replica.eventLoop,
             settings: settings,
             logger: Logger(label: "test"),
@@ -219,10 +220,9 @@ struct StreamTests {
         arguments: [("", true, 0), ("", false, 3), ("unknown", true, 2), ("unknown", false, 2)]
     )
     func tokens(fallback: String, allows: Bool, code: Int) throws {
-        let node = try TestNode {
+        let node = try TestNode(token: ByteString(fallback)) {
             $0.access.isEnabled = true
             $0.access.allowsByDefault = allows
-            $0.access.secret = { ByteString(fallback) }
         }
         let channel = try node.connect()
         try channel.writeInbound(ByteBuffer(bytes: TestNode.framed("web.node.consul")))

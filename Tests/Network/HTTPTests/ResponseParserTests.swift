@@ -33,7 +33,8 @@ import Testing
     }
 
     @Test func `index and hash of the API are found`() throws {
-        let text = Self.success + "X-Consul-Contenthash: ab\r\nX-Consul-Index: \(UInt64.max)\r\n\r\n"
+        let text =
+            Self.success + "X-Consul-Contenthash: ab\r\nX-Consul-Index: \(UInt64.max)\r\n\r\n"
         let found = try #require(try head(text, from: .api))
         #expect(found.index == UInt64.max)
         #expect(Array(text.utf8)[found.contentHash] == [97, 98])
@@ -51,7 +52,8 @@ import Testing
     @Test func `a service is judged line by line, the API by its whole head`() throws {
         let cases: [(String, ResponseError)] = [
             ("SSH-2.0", .notHTTP([83])), ("HTTP/1.1\r\n", .statusLine("HTTP/1.1")),
-            ("HTTP/1.1 2000 OK\r\n", .statusCode("2000")), (Self.success + "A\r\n", .fieldLine("A")),
+            ("HTTP/1.1 2000 OK\r\n", .statusCode("2000")),
+            (Self.success + "A\r\n", .fieldLine("A")),
         ]
         for (text, error) in cases {
             #expect(throws: error) { try head(text, from: .service) }

@@ -115,7 +115,7 @@ struct ConfiguredEntries {
 
     init(_ settings: AgentSettings, limits: AgentStateLimits) {
         // Each is judged beside those before it.
-        var accepted = LocalState(node: "", limits: limits)
+        var accepted = LocalState(node: "", limits: limits, random: { 0 })
         let never = Moment(monotonic: 0, wall: 0)
         for (body, token) in settings.services {
             let service = LocalService(body, token: token)

@@ -77,7 +77,7 @@ package struct LocalState {
         node: ByteString,
         limits: AgentStateLimits = AgentStateLimits(),
         boot: String = "",
-        random: @escaping () -> UInt64 = { 0 }
+        random: @escaping () -> UInt64
     ) {
         self.node = node
         self.limits = limits

@@ -66,15 +66,21 @@ package struct StoredState: Sendable {
             tokens = found
         } else if path.hasPrefix("\(FileChange.memoryFolder)/") {
             guard let memory = CheckMemory(json) else { throw DecodeError("it has no status") }
-            if consulFiles.admits(FileChange(memory), foundAt: path) { memories[memory.id] = memory }
+            if consulFiles.admits(FileChange(memory), foundAt: path) {
+                memories[memory.id] = memory
+            }
         } else if path.hasPrefix("\(FileChange.checkFolder)/") {
             let check = try check(json)
-            if consulFiles.admits(FileChange(check), foundAt: path) { checks[check.definition.id] = check }
+            if consulFiles.admits(FileChange(check), foundAt: path) {
+                checks[check.definition.id] = check
+            }
         } else {
             guard let record = json["Service"], let definition = ServiceDefinition(record: record)
             else { throw DecodeError("it has no service") }
             let service = LocalService(definition: definition, token: json["Token"]?.text ?? "")
-            if consulFiles.admits(FileChange(service), foundAt: path) { services[definition.id] = service }
+            if consulFiles.admits(FileChange(service), foundAt: path) {
+                services[definition.id] = service
+            }
         }
     }
 

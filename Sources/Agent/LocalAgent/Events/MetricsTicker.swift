@@ -28,7 +28,7 @@ final class MetricsTicker {
     private func publish() {
         let (metrics, now) = (agent.counts.metrics(agent), agent.now().wall)
         let changes = Metric.changes(of: metrics, since: before)
-        agent.configuration.process.publish(
+        agent.process.publish(
             MetricsInterval(began: began, ended: now, metrics: metrics, changes: changes)
         )
         (before, began) = (metrics, now)

@@ -55,8 +55,7 @@ final class LocalExchange {
         return run(later: later) { authorize(call) }
     }
 
-    private func run(later: @escaping (Response) -> Void, _ work: () -> Void) -> Response?
-    {
+    private func run(later: @escaping (Response) -> Void, _ work: () -> Void) -> Response? {
         var immediate: Response?
         respond = { immediate = $0 }
         work()

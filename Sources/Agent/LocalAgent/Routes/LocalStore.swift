@@ -15,7 +15,7 @@ struct LocalStore: AgentStore {
     var limits: ConsulLimits { agent.configuration.limits.http }
     var allowsScripts: Bool { agent.configuration.enableScriptChecks }
     var wallTime: Int64 { agent.now().wall }
-    var process: ProcessParts { agent.configuration.process }
+    var process: ProcessParts { agent.process }
 
     func identity() -> AgentIdentity {
         var identity = AgentIdentity(node: agent.node)

@@ -17,10 +17,15 @@ final class ServerDiscovery {
     /// The peer address of the server at a configured HTTP address.
     private var identities: [HostPort: HostPort] = [:]
     private var stored: [UInt8]?
-    /// Writes the file, and tells whether that succeeded.
-    var store: ([UInt8], @escaping (Bool) -> Void) -> Void = { _, _ in }
+    private let store: Store
 
-    init(_ pool: ServerPool) { self.pool = pool }
+    /// Writes the file, and tells whether that succeeded.
+    typealias Store = (_ contents: [UInt8], _ done: @escaping (Bool) -> Void) -> Void
+
+    init(_ pool: ServerPool, store: @escaping Store) {
+        self.pool = pool
+        self.store = store
+    }
 
     /// Takes the servers of the last run, unless the configuration names others by now.
     func restore(from contents: [UInt8]) {

@@ -13,6 +13,7 @@ final class ServerPool {
     let limits: AgentLimits
     let logger: Logger
     private let clock: () -> Moment
+    private let storeServers: ServerDiscovery.Store
     private(set) var dialler: ServerDialler
     private var links: [HostPort: ServerLink] = [:]
     private(set) var isStopped = false
@@ -30,13 +31,14 @@ final class ServerPool {
     private(set) var localAddress: String?
     private(set) lazy var queries = SharedQueries(self)
     private(set) lazy var cache = ResponseCache(self)
-    private(set) lazy var discovery = ServerDiscovery(self)
+    private(set) lazy var discovery = ServerDiscovery(self, store: storeServers)
 
     init(
         _ configuration: AgentConfiguration,
         on eventLoop: any EventLoop,
         clock: @escaping () -> Moment,
         random: () -> UInt64,
+        storeServers: @escaping ServerDiscovery.Store,
         logger: Logger
     ) {
         self.eventLoop = eventLoop
@@ -44,6 +46,7 @@ final class ServerPool {
         dialler = ServerDialler(configuration)
         configured = configuration.servers
         self.clock = clock
+        self.storeServers = storeServers
         self.logger = logger
         datacenter = configuration.datacenter
         binding = ClusterBinding(datacenter: configuration.requiresDatacenter ? datacenter : nil)

@@ -4,6 +4,7 @@ import Bytes
 import ConsulACL
 import ConsulProtocol
 import GoFormats
+import HTTP
 import LogCommands
 
 /// Finds out what clients' tokens allow: asks the servers as `TokenCache` says, with at most one

@@ -1,6 +1,6 @@
 package import Bytes
 package import ConsulACL
-import HTTP
+package import HTTP
 package import LogCommands
 
 /// The newest events that a server or an agent has received since its start.

@@ -4,13 +4,21 @@ package import MetricTypes
 /// What the API shows of the process itself, in a server and in an agent.
 package struct ProcessParts: Sendable {
     /// Milliseconds since 1970. Events that were fired earlier are not for this process.
-    package var startedAt: Int64 = 0
-    package var streams = StreamHub()
-    package var host: @Sendable () -> HostFacts = { HostFacts() }
+    package let startedAt: Int64
+    package let streams = StreamHub()
+    package let host: @Sendable () -> HostFacts
     /// Sends metrics to statsd and its like, and does not block.
-    package var telemetry: @Sendable (MetricsInterval) -> Void = { _ in }
+    private let telemetry: @Sendable (MetricsInterval) -> Void
 
-    package init() {}
+    package init(
+        startedAt: Int64,
+        host: @escaping @Sendable () -> HostFacts,
+        telemetry: @escaping @Sendable (MetricsInterval) -> Void
+    ) {
+        self.startedAt = startedAt
+        self.host = host
+        self.telemetry = telemetry
+    }
 
     /// Call it at the end of each interval.
     package func publish(_ interval: MetricsInterval) {

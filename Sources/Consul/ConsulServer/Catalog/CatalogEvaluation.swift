@@ -2,6 +2,7 @@ import AgentAPI
 import Bytes
 import ConsulACL
 import ConsulProtocol
+import HTTP
 import IPAddresses
 import JSON
 import LogCommands

@@ -1,3 +1,4 @@
+package import Bytes
 package import DNSServer
 import Listeners
 package import Logging
@@ -68,11 +69,12 @@ package final class DNSLoops: Sendable {
         _ replica: ReplicaHandle,
         on eventLoop: any EventLoop,
         settings: DNSSettings,
+        token: @escaping () -> ByteString,
         logger: Logger
     ) {
         let recursor = RecursorSocket(loop: eventLoop, settings: settings)
         let loop = DNSLoop(
-            source: .replica(replica),
+            source: .replica(replica, token: token),
             eventLoop: eventLoop,
             settings: settings,
             logger: logger,

@@ -66,13 +66,16 @@ struct AgentCommand: AsyncParsableCommand, SettingCommand {
                     logger: logger
                 )
                 var configuration = configuration
-                configuration.process = HostProcess.parts
                 configuration.audit = try AuditFile.open(
                     settings.settings,
                     logger: logger,
                     reportLoss: {}
                 )
-                let agent = MachineAgent(configuration: configuration, logger: logger) {
+                let agent = MachineAgent(
+                    configuration: configuration,
+                    process: HostProcess.parts,
+                    logger: logger
+                ) {
                     let settings = try ServerConfiguration.load(from: sources)
                     settings.definitionErrors.forEach { logger.warning("\($0)") }
                     var new = try AgentConfiguration.complete(settings, security: security)
