@@ -104,7 +104,8 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         Bytes Crypto GoFormats LogCommands Settings ZooKeeperAuth ZooKeeperProtocol
         """,
         "ZooKeeperAdmin": """
-        Bytes LogCommands MetricTypes NIOCore NIOHTTP1 StateMachine ZnodeAccess ZooKeeperProtocol
+        Bytes HTTP LogCommands MetricTypes NIOCore NIOHTTP1 StateMachine ZnodeAccess
+        ZooKeeperProtocol
         """,
         "ZooKeeperAuth": "Crypto HCL",
         "ZooKeeperConfiguration": "Bytes HCL LogCommands Settings ZooKeeperAuth",
@@ -123,7 +124,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         Bytes ConsulACL ConsulProtocol Filters GoFormats HTTP JSON LogCommands MetricTypes
         """,
         "ConfiguredWatches": """
-        AgentAPI Bytes ConsulConfiguration ConsulProtocol GoFormats HealthChecks JSON Logging
+        AgentAPI Bytes ConsulConfiguration ConsulProtocol GoFormats HTTP HealthChecks JSON Logging
         NIOCore NIOPosix Platform Retries
         """,
         "ConsulAudit": "Audit Bytes ConsulProtocol HTTP JSON LogCommands",

@@ -1,4 +1,4 @@
-import HTTP
+package import HTTP
 
 /// A request whose response is made over several turns of the loop.
 package struct DeferredResponse {

@@ -1,6 +1,6 @@
 import Bytes
 import ConsulProtocol
-import HTTP
+package import HTTP
 import JSON
 package import LogCommands
 package import Replica

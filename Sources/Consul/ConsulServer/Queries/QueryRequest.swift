@@ -4,7 +4,7 @@ package import ConsulProtocol
 import Discovery
 import Filters
 import GoFormats
-import HTTP
+package import HTTP
 
 /// A decoded read: what it asks of the state, and how fresh the result must be.
 package struct QueryRequest {

@@ -2,7 +2,7 @@ import Bytes
 import ConsulACL
 import ConsulProtocol
 import Discovery
-import HTTP
+package import HTTP
 import IPAddresses
 import LogCommands
 import StateMachine

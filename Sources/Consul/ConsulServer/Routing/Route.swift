@@ -1,4 +1,4 @@
-import HTTP
+package import HTTP
 package import StateMachine
 
 /// All that is known of an endpoint: one row of a `RouteTable`.

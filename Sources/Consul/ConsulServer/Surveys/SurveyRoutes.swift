@@ -2,7 +2,7 @@ import Bytes
 import ConsulACL
 import ConsulProtocol
 import Filters
-import HTTP
+package import HTTP
 import Replica
 package import StateMachine
 

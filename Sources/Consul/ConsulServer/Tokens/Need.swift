@@ -1,6 +1,6 @@
 import Bytes
 package import ConsulACL
-import HTTP
+package import HTTP
 package import LogCommands
 package import StateMachine
 
