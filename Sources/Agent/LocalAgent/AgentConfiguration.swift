@@ -1,4 +1,3 @@
-import AgentAPI
 package import AgentState
 package import Audit
 package import Bytes

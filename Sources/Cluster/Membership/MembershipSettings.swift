@@ -8,8 +8,8 @@ package import LogCommands
 /// It must never open a socket or a file, read a clock or draw a random number: events go in and
 /// actions come out, so that servers and the simulator run the same code.
 ///
-/// Map: `Bootstrap` runs while a node has no log: it founds a cluster or joins one. `SeedInquiries` has
-/// what the other servers told it, `VoterChoice` picks the first voters from that, and
+/// Map: `Bootstrap` runs while a node has no log: it founds a cluster or joins one. `SeedInquiries`
+/// has what the other servers told it, `VoterChoice` picks the first voters from that, and
 /// `Negotiation` agrees on them; `Legacy/` does so with versions before level 3. `FirstMember` is a
 /// node that brings its data to new ones. `Roster` runs on a member: `Handshake` checks greetings,
 /// `Upkeep` looks for members and keeps their records current, and `Peer` has the addresses of one.

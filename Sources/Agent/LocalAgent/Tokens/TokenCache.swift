@@ -16,8 +16,8 @@ package enum DownPolicy: String, Sendable {
     case asyncCache = "async-cache"
 }
 
-/// What the servers said of the tokens that clients use. A pure state machine; `RightsQueries` makes
-/// its queries.
+/// What the servers said of the tokens that clients use. A pure state machine; `RightsQueries`
+/// makes its queries.
 ///
 /// A token in use is watched by a blocking query, and its rights hold until that ends. Unknown
 /// tokens are not kept: they take no room, and one that is created works at once.
