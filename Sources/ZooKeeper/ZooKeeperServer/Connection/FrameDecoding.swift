@@ -70,32 +70,19 @@ extension ZooKeeperConnection {
         guard authentication.isAdmitted || opcode == .auth || opcode == .sasl else {
             return refuseUnauthenticated(request.xid, opcode: opcode)
         }
-        let isWrite = opcode?.isLogged ?? false
-        guard pipeline.admits(isWrite: isWrite) else { return .wait }
+        let logged = opcode.flatMap(LoggedRequest.init)
+        guard pipeline.admits(isWrite: logged != nil) else { return .wait }
         let body = reader.unread()
         let result =
-            if !isWrite {
-                respond(request.xid, opcode, body)
-            } else if session.isReadOnly {
-                refuseInReadOnlyMode(request.xid, opcode)
+            if let opcode, let logged {
+                session.isReadOnly
+                    ? refuseInReadOnlyMode(logged, xid: request.xid)
+                    : write(logged, xid: request.xid, opcode: opcode, body: body)
             } else {
-                write(request.xid, opcode, body)
+                respond(request.xid, opcode, body)
             }
         if case .wait = result { return result }
         countReceived(opcode, xid: request.xid)
         return result
-    }
-}
-
-extension Opcode {
-    /// Whether it waits for the log: writes, and sync.
-    fileprivate var isLogged: Bool {
-        switch self {
-        case .create, .create2, .createContainer, .createTTL, .delete, .setData, .setACL, .multi,
-            .sync, .reconfig, .closeSession:
-            true
-        case .checkNotExists, .createIfNotExists, .removeRecursive: true
-        default: false
-        }
     }
 }

@@ -25,8 +25,8 @@ extension ZooKeeperConnection {
     }
 
     /// Responds to a request that would go to the log.
-    func refuseInReadOnlyMode(_ xid: Int32, _ opcode: Opcode?) -> FrameResult {
-        guard opcode == .closeSession else { return refuse(xid, .notReadOnly) }
+    func refuseInReadOnlyMode(_ request: LoggedRequest, xid: Int32) -> FrameResult {
+        guard request == .closeSession else { return refuse(xid, .notReadOnly) }
         defer { closeWhenSent() }
         return refuse(xid, .ok)
     }

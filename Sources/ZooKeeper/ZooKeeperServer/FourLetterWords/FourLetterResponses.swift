@@ -31,7 +31,7 @@ extension ZooKeeperConnection {
         guard loop.isServing(at: loop.now) || word.isOfProcess else {
             return respond(word.notServingResponse)
         }
-        guard word.needsAllLoops else { return respond(ownText(word, mask)) }
+        if let text = ownText(word, mask) { return respond(text) }
         let future = frontEnd.snapshots(word.scope, resets: word.resets, on: loop.eventLoop)
         let bound = NIOLoopBound(self, eventLoop: loop.eventLoop)
         future.assumeIsolated().whenComplete { result in
@@ -56,8 +56,8 @@ extension ZooKeeperConnection {
         closeWhenSent()
     }
 
-    /// Words that need no other loop.
-    private func ownText(_ word: FourLetterWord, _ mask: Int64) -> String {
+    /// Nil for a word that needs the other loops.
+    private func ownText(_ word: FourLetterWord, _ mask: Int64) -> String? {
         let settings = loop.settings
         switch word {
         case .ruok: return "imok"
@@ -68,19 +68,13 @@ extension ZooKeeperConnection {
         case .stmk:
             frontEnd.traceMask = mask
             return "\(mask)"
-        default: return loop.configurationReport(of: frontEnd).text
+        case .conf: return loop.configurationReport(of: frontEnd).text
+        case .srvr, .stat, .mntr, .hash, .cons, .dump, .wchs, .wchc, .wchp, .crst, .srst: return nil
         }
     }
 }
 
 extension FourLetterWord {
-    fileprivate var needsAllLoops: Bool {
-        switch self {
-        case .ruok, .isro, .envi, .dirs, .gtmk, .stmk, .conf: false
-        default: true
-        }
-    }
-
     var scope: LoopSnapshot.Scope {
         switch self {
         case .stat, .cons, .dump: .connections

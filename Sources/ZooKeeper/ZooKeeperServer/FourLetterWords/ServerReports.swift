@@ -66,7 +66,7 @@ extension ServerFacts {
         case .wchp: watches.byPathText
         case .crst: "Connection stats reset.\n"
         case .srst: "Server stats reset.\n"
-        default: ""
+        case .ruok, .isro, .envi, .dirs, .gtmk, .stmk, .conf: ""
         }
     }
 }

@@ -48,7 +48,12 @@ extension ZooKeeperConnection {
             case .whoAmI: whoAmI(xid, &out)
             case .sasl: return sasl(xid, body, &out)
             case .auth: return authenticate(xid, body, &out)
-            default: return unknown(xid, &out)
+            case nil, .check, .deleteContainer, .createSession: return unknown(xid, &out)
+            case .create, .create2, .createContainer, .createTTL, .createIfNotExists, .delete,
+                .setData, .setACL, .multi, .checkNotExists, .removeRecursive, .sync, .reconfig,
+                .closeSession:
+                assertionFailure("a logged request among the reads")
+                return unknown(xid, &out)
             }
         } catch {
             // The frame was whole, so the connection can go on.

@@ -8,12 +8,10 @@ import ZooKeeperProtocol
 
 /// Requests that go through the log. Paths and ACLs are checked when the command is applied.
 extension ZooKeeperConnection {
-    func write(_ xid: Int32, _ opcode: Opcode?, _ body: RawSpan) -> FrameResult {
-        guard let opcode else { return .close(.malformed) }
+    func write(_ request: LoggedRequest, xid: Int32, opcode: Opcode, body: RawSpan) -> FrameResult {
         do throws(JuteError) {
-            switch opcode {
-            case .create, .create2, .createContainer, .createTTL, .createIfNotExists:
-                submit(try create(opcode, body), xid: xid, opcode)
+            switch request {
+            case .create: submit(try create(opcode, body), xid: xid, opcode)
             case .delete: submit(try delete(body), xid: xid, opcode)
             case .setData: submit(try setData(body), xid: xid, opcode)
             case .setACL: submit(try setACL(body), xid: xid, opcode)
@@ -22,7 +20,7 @@ extension ZooKeeperConnection {
             case .removeRecursive: submit(try removeRecursive(body), xid: xid, opcode)
             case .sync: try sync(xid, body)
             case .reconfig: return try reconfigure(xid, body)
-            default: submit(CloseSession().encode(session.header), xid: xid, opcode)
+            case .closeSession: submit(CloseSession().encode(session.header), xid: xid, opcode)
             }
             return .handled
         } catch {
