@@ -374,7 +374,7 @@ package final class ClusterAdmin: Sendable {
         switch try await replica.perform(.raiseLevel) {
         case .levelStays(let reason): throw AdminError(409, text(of: reason))
         case .failed(let error): throw AdminError(refusal: error)
-        default: break
+        case .proposed, .begun, .report: break
         }
         try await ReplicaClient.wait("the new level is in the log but was not applied within") {
             try await self.replica.report().level > level

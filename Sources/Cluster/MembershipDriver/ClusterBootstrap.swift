@@ -102,7 +102,9 @@ package final class ClusterBootstrap: Sendable {
             respond(bootstrap.withLock { $0.respond(to: hello) })
         case .join(_, let respond): respond(.failure(PeerRefusal(.notReady, "node is starting")))
         case .operate(_, let respond): respond(.failure(500, "node is starting; retry"))
-        default: break
+        case .messages, .requests, .responses, .digestReport, .digestReply, .history, .membership,
+            .reached, .unreached, .died, .lost, .snapshotReceived, .snapshotSent:
+            break
         }
     }
 
@@ -125,7 +127,7 @@ package final class ClusterBootstrap: Sendable {
             case .joined(let grant):
                 try node.createLog(of: grant, directoryID: id, name: settings.membership.name)
             case .fail(let text): refusal = text
-            default:
+            case nil, .store, .inquire, .join, .wait:
                 for action in actions { start(action) }
                 return false
             }

@@ -93,7 +93,9 @@ package final class FirstMemberWait: ClusterWait {
         case .greeting(_, let respond): respond(.failure(refusal))
         case .join(_, let respond): respond(.failure(refusal))
         case .operate(_, let respond): respond(.failure(500, "node is starting; retry"))
-        default: break
+        case .messages, .requests, .responses, .digestReport, .digestReply, .history, .membership,
+            .reached, .unreached, .died, .lost, .snapshotReceived, .snapshotSent:
+            break
         }
     }
 }

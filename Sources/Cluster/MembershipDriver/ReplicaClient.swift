@@ -56,7 +56,8 @@ package final class ReplicaClient: Sendable {
         case .applied(_, let outcome): return outcome
         case .refused(.timedOut):
             throw AdminError(500, "timed out; the change may still take effect")
-        default: throw AdminError(500, "cluster did not accept the change; retry")
+        case .refused, .barrier:
+            throw AdminError(500, "cluster did not accept the change; retry")
         }
     }
 
@@ -91,7 +92,7 @@ package final class ReplicaClient: Sendable {
         switch completion {
         case .barrier: return
         case .refused(.noLeader): throw AdminError(500, "No cluster leader")
-        default: throw AdminError(500, "leader did not respond")
+        case .refused, .applied: throw AdminError(500, "leader did not respond")
         }
     }
 

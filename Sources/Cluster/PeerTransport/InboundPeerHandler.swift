@@ -117,7 +117,10 @@ final class InboundPeerHandler: ChannelInboundHandler {
         case .introduction(let other): introduce(other, context)
         case .join(let request): join(request, context)
         case .operate(let request): operate(request, context)
-        default: close(context)
+        case .welcome, .refusal, .messages, .requests, .responses, .snapshotOffer, .snapshotResume,
+            .snapshotChunk, .snapshotEnd, .joined, .operated, .digestReport, .digestReply,
+            .elaborate, .history:
+            close(context)
         }
     }
 
