@@ -18,7 +18,7 @@ package final class AuditLog: Sendable {
     package init(
         includesReads: Bool,
         now: @escaping @Sendable () -> Int64,
-        lostCount: @escaping @Sendable () -> UInt64 = { 0 },
+        lostCount: @escaping @Sendable () -> UInt64,
         write: @escaping @Sendable (String) -> Void
     ) {
         self.includesReads = includesReads

@@ -49,15 +49,33 @@ package struct RequestReport: Equatable, Sendable {
 /// If `isOn` is false, front ends keep nothing about their requests.
 package struct RequestWatch: Sendable {
     /// Requests that take at least this long are reported; `.max`: none.
-    package var slowMicroseconds = Int64.max
+    package var slowMicroseconds: Int64
     /// Whether requests are traced: those with a client's trace, and samples.
-    package var isTracing = false
+    package var isTracing: Bool
     /// One in this many requests without a client's trace is traced; 0: none.
-    package var traceOneIn: UInt64 = 0
+    package var traceOneIn: UInt64
     /// Called on the event loop; must not block.
-    package var deliver: @Sendable (RequestReport) -> Void = { _ in }
+    package var deliver: @Sendable (RequestReport) -> Void
 
-    package init() {}
+    /// Reports no request.
+    package static let off = RequestWatch(
+        slowMicroseconds: .max,
+        isTracing: false,
+        traceOneIn: 0,
+        deliver: { _ in }
+    )
+
+    package init(
+        slowMicroseconds: Int64,
+        isTracing: Bool,
+        traceOneIn: UInt64,
+        deliver: @escaping @Sendable (RequestReport) -> Void
+    ) {
+        self.slowMicroseconds = slowMicroseconds
+        self.isTracing = isTracing
+        self.traceOneIn = traceOneIn
+        self.deliver = deliver
+    }
 
     package var isOn: Bool { isTracing || slowMicroseconds != .max }
 

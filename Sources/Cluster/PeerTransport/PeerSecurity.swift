@@ -41,7 +41,8 @@ package struct PeerSecurity: Sendable {
             role: role,
             credentialStore: nil,
             keyring: PeerKeyring(logger: logger),
-            logger: logger
+            logger: logger,
+            count: { _ in }
         )
     }
 
@@ -54,7 +55,7 @@ package struct PeerSecurity: Sendable {
         keyring: PeerKeyring,
         limits: SecurityLimits = SecurityLimits(),
         logger: Logger,
-        count: @escaping @Sendable (TLSPortPolicy.Outcome) -> Void = { _ in }
+        count: @escaping @Sendable (TLSPortPolicy.Outcome) -> Void
     ) {
         precondition(mode == .off || credentialStore != nil, "\(mode) needs certificates")
         self.mode = mode

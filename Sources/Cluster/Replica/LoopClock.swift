@@ -7,14 +7,13 @@ package struct LoopClock {
     /// Monotonic microseconds, for measuring.
     package var microseconds: () -> Int64
 
-    /// - Parameter microseconds: nil: derived from `monotonic`, with its resolution.
     package init(
         monotonic: @escaping () -> Int64,
         wall: @escaping () -> Int64,
-        microseconds: (() -> Int64)? = nil
+        microseconds: @escaping () -> Int64
     ) {
         self.monotonic = monotonic
         self.wall = wall
-        self.microseconds = microseconds ?? { monotonic() * 1_000 }
+        self.microseconds = microseconds
     }
 }

@@ -40,12 +40,12 @@ package final class RequestReports: Sendable {
 
     /// For the front ends.
     package var watch: RequestWatch {
-        var watch = RequestWatch()
-        watch.slowMicroseconds = slowMicroseconds
-        watch.isTracing = tracer != nil
-        watch.traceOneIn = traceOneIn
-        watch.deliver = { [self] in handle($0) }
-        return watch
+        RequestWatch(
+            slowMicroseconds: slowMicroseconds,
+            isTracing: tracer != nil,
+            traceOneIn: traceOneIn,
+            deliver: { [self] in handle($0) }
+        )
     }
 
     func handle(_ report: RequestReport) {

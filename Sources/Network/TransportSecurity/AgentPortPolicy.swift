@@ -44,13 +44,14 @@ package final class AgentPortPolicy: Sendable {
             plain: requirement == .key ? .admitted : .refused(response: Self.plainRefusal),
             keys: TLSPortPolicy.Keys(keyring, response: Array(Self.keyRefusal.utf8)),
             refusalLevel: .warning,
-            logger: logger
+            logger: logger,
+            count: { _ in }
         )
     }
 
     /// Call it on the channel's event loop, before other handlers are added.
     package func watch(_ channel: any Channel, admit: @escaping Admit) throws {
-        try port.watch(channel) { [self] channel, _ in
+        try port.watch(channel, rejection: { _ in nil }) { [self] channel, _ in
             // A plain connection, or a handshake with the key: the keyring has decided.
             if let isProven = keyring.hasProvedKey(channel) { return try admit(channel, isProven) }
             try channel.pipeline.syncOperations.addHandler(KeyProofReader(self, admit: admit))

@@ -74,7 +74,7 @@ package final class TLSPortPolicy: Sendable {
         limits: SecurityLimits = SecurityLimits(),
         refusalLevel: Logger.Level = .info,
         logger: Logger,
-        count: @escaping @Sendable (Outcome) -> Void = { _ in }
+        count: @escaping @Sendable (Outcome) -> Void
     ) {
         self.name = name
         self.credentialStore = credentialStore
@@ -95,7 +95,7 @@ package final class TLSPortPolicy: Sendable {
     ///     one was asked for. A peer key names nobody, so its holder has none.
     package func watch(
         _ channel: any Channel,
-        rejection: @escaping @Sendable (CertificateFacts) -> String? = { _ in nil },
+        rejection: @escaping @Sendable (CertificateFacts) -> String?,
         admit: @escaping @Sendable (any Channel, CertificateFacts?) throws -> Void
     ) throws {
         try channel.pipeline.syncOperations.addHandler(

@@ -20,7 +20,7 @@ package final class AdminPorts: Service {
     private let listeners: [Listener]
 
     private final class CurrentSources: Sendable {
-        let value = Mutex(AdminSources())
+        let value = Mutex(AdminSources(node: .absent, processMetrics: MetricsCollector.processMetrics))
     }
 
     /// Listening addresses by endpoint name.
@@ -38,7 +38,6 @@ package final class AdminPorts: Service {
         let sources = CurrentSources()
         sources.value.withLock {
             $0.process = ProcessProbe.facts(dataDirectory: configuration.dataDirectory)
-            $0.processMetrics = MetricsCollector.processMetrics
         }
         let current: @Sendable () -> AdminSources = { sources.value.withLock { $0 } }
         let loops = ClientLoops(count: 1) { preconditionFailure("loops without a state: \($0)") }
@@ -106,12 +105,14 @@ package final class AdminPorts: Service {
                 }
             }
             $0.snapshot = settings.bool(.zookeeperAdminSnapshot) ? command : nil
-            $0.facts = { await zooKeeper.facts(for: $0) }
-            $0.traceMask = { mask in
-                if let mask { zooKeeper.traceMask = mask }
-                return zooKeeper.traceMask
-            }
-            $0.lastSnapshot = { Self.lastSnapshot(in: snapshots) }
+            $0.node = AdminSources.Node(
+                facts: { await zooKeeper.facts(for: $0) },
+                traceMask: { mask in
+                    if let mask { zooKeeper.traceMask = mask }
+                    return zooKeeper.traceMask
+                },
+                lastSnapshot: { Self.lastSnapshot(in: snapshots) }
+            )
             $0.authentication = authentication
             $0.superDigest = superDigest
             $0.needsCertificate = configuration.needsZooKeeperCertificate
@@ -122,7 +123,7 @@ package final class AdminPorts: Service {
     package func run(until shutdown: Shutdown) async throws {
         try await shutdown.wait()
         for listener in listeners { try await listener.close() }
-        sources.value.withLock { $0 = AdminSources() }
+        sources.value.withLock { $0 = AdminSources(node: .absent, processMetrics: { [] }) }
     }
 
     /// A manifest is named INDEX-TERM.manifest.

@@ -126,7 +126,7 @@ package struct Listener: Service {
     ) async throws(StartupError) -> BoundPort {
         let serve: @Sendable (any Channel) throws -> Void = { channel in
             guard let security = port.security else { return try initialize(channel, nil) }
-            try security.watch(channel, admit: initialize)
+            try security.watch(channel, rejection: { _ in nil }, admit: initialize)
         }
         do {
             return try await BoundPort.bind(

@@ -51,7 +51,7 @@ struct CommandRouter: Sendable {
         case .report(let word, let body) where command.needsServer:
             members = body(try await facts(word))
         case .report(let word, let body):
-            members = await sources.facts(word).map(body) ?? CommandBodies.zabStateOfNoEnsemble
+            members = await sources.node.facts(word).map(body) ?? CommandBodies.zabStateOfNoEnsemble
         case .leader:
             let facts = try await facts(.srvr)
             guard facts.ensemble.own != nil else {
@@ -60,9 +60,9 @@ struct CommandRouter: Sendable {
             members = CommandBodies.leader(facts)
         case .lastSnapshot: members = lastSnapshot(offset: try await facts(.srvr).indexOffset)
         case .environment: members = sources.process.environment.map { ($0, .text($1)) }
-        case .getTraceMask: members = [("tracemask", .number(sources.traceMask(nil)))]
+        case .getTraceMask: members = [("tracemask", .number(sources.node.traceMask(nil)))]
         case .setTraceMask:
-            members = [("tracemask", .number(sources.traceMask(try Self.mask(in: request))))]
+            members = [("tracemask", .number(sources.node.traceMask(try Self.mask(in: request))))]
         case .snapshot: return try await snapshot(command.name, for: request)
         case .restore:
             guard let restore = sources.restore else {
@@ -96,14 +96,14 @@ struct CommandRouter: Sendable {
     private func facts(_ word: FourLetterWord, failingWith status: Int = 200)
         async throws(AdminFailure) -> ServerFacts
     {
-        guard let facts = await sources.facts(word), facts.isServing else {
+        guard let facts = await sources.node.facts(word), facts.isServing else {
             throw AdminFailure(status: status, Self.notServing)
         }
         return facts
     }
 
     private func lastSnapshot(offset: UInt64) -> AdminValue.Members {
-        let last = sources.lastSnapshot()
+        let last = sources.node.lastSnapshot()
         let zxid = last.map { $0.index &+ offset } ?? .max
         return [
             ("zxid", .text(String(zxid, radix: 16))), ("timestamp", .number(last?.seconds ?? -1)),

@@ -18,7 +18,7 @@ final class MetricsPage: Sendable {
         guard request.path == "/metrics" else { return Response(status: 404) }
         if let refusal = request.refusal(unless: ["GET", "HEAD", "POST"]) { return refusal }
         var text = PrometheusText.text(sources.processMetrics())
-        if let facts = await sources.facts(.mntr) { text += self.text(of: facts) }
+        if let facts = await sources.node.facts(.mntr) { text += self.text(of: facts) }
         return Response(
             status: 200,
             type: "text/plain; version=0.0.4; charset=utf-8",

@@ -18,24 +18,49 @@ package struct AdminSources: Sendable {
     package typealias Restore =
         @Sendable (RequestBody, ClientAddress) async throws(AdminFailure) -> UInt64
 
-    /// Nil while the node is starting. The word's resets are performed.
-    package var facts: @Sendable (FourLetterWord) async -> ServerFacts? = { _ in nil }
-    /// Sets the mask unless it is nil, and returns it.
-    package var traceMask: @Sendable (Int64?) -> Int64 = { $0 ?? 306 }
-    /// The log's index of the newest snapshot, and its time in seconds since 1970.
-    package var lastSnapshot: @Sendable () -> (index: UInt64, seconds: Int64)? = { nil }
+    /// What only a node that serves can tell.
+    package struct Node: Sendable {
+        /// The word's resets are performed.
+        let facts: @Sendable (FourLetterWord) async -> ServerFacts?
+        /// Sets the mask unless it is nil, and returns it.
+        let traceMask: @Sendable (Int64?) -> Int64
+        /// The log's index of the newest snapshot, and its time in seconds since 1970.
+        let lastSnapshot: @Sendable () -> (index: UInt64, seconds: Int64)?
+
+        package init(
+            facts: @escaping @Sendable (FourLetterWord) async -> ServerFacts?,
+            traceMask: @escaping @Sendable (Int64?) -> Int64,
+            lastSnapshot: @escaping @Sendable () -> (index: UInt64, seconds: Int64)?
+        ) {
+            self.facts = facts
+            self.traceMask = traceMask
+            self.lastSnapshot = lastSnapshot
+        }
+
+        /// While the node starts or stops. The mask is ZooKeeper's default.
+        package static let absent = Node(
+            facts: { _ in nil },
+            traceMask: { $0 ?? 306 },
+            lastSnapshot: { nil }
+        )
+    }
+
+    package var node: Node
     /// Nil if the command is disabled.
     package var snapshot: SnapshotCommand?
     /// Returns the zxid of the restore; nil if the command is disabled.
     package var restore: Restore?
-    package var processMetrics: @Sendable () -> [Metric] = { [] }
+    let processMetrics: @Sendable () -> [Metric]
     package var process = ProcessFacts()
     package var authentication = CurrentAuthenticationRules()
     package var superDigest: String?
     /// Whether ZooKeeper's clients are served only with a certificate.
     package var needsCertificate = false
 
-    package init() {}
+    package init(node: Node, processMetrics: @escaping @Sendable () -> [Metric]) {
+        self.node = node
+        self.processMetrics = processMetrics
+    }
 }
 
 /// A command's status, and its member "error".

@@ -28,7 +28,7 @@ package struct ZooKeeperSettings: Sendable {
     package var writes = WritePolicy()
     package var limits = ZooKeeperLimits()
     /// Selects slow and traced requests, and receives their reports.
-    package var requests = RequestWatch()
+    package var requests = RequestWatch.off
     /// Nil: off.
     package var audit: AuditLog?
     /// For `conf` and `envi`.

@@ -21,6 +21,7 @@ import Testing
         let log = AuditLog(
             includesReads: false,
             now: { 7 },
+            lostCount: { 0 },
             write: { line in self.written.withLock { $0.append(line) } }
         )
         let queryBytes = Array(query.utf8)

@@ -156,7 +156,7 @@ import Testing
     }
 
     @Test func `nobody is told of anything by default`() {
-        let watch = RequestWatch()
+        let watch = RequestWatch.off
         #expect(!watch.isOn && !watch.isSlow(.max - 1))
     }
 }

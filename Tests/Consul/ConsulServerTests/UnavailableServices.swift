@@ -11,7 +11,7 @@ extension ServerServices {
         let refusal = AdminResponse.failure(500, "not available")
         return ServerServices(
             process: ProcessParts(startedAt: 0, host: { HostFacts() }, telemetry: { _ in }),
-            requests: RequestWatch(),
+            requests: .off,
             audit: nil,
             rates: RequestRateLimiter { _ in },
             surveys: SurveyBudget { $0() },

@@ -325,6 +325,7 @@ extension TestNode {
         services.audit = AuditLog(
             includesReads: false,
             now: { 7 },
+            lostCount: { 0 },
             write: { line in self.lines.withLock { $0.append(line) } }
         )
         services.verify = { _, _, finish in

@@ -208,7 +208,7 @@ struct TestCertificates {
                 outcome in outcomes.all.withLock { $0.append(outcome) }
             }
             let sink = self.sink
-            try port.watch(channel) { channel, _ in
+            try port.watch(channel, rejection: { _ in nil }) { channel, _ in
                 try channel.pipeline.syncOperations.addHandler(sink)
             }
             channel.connect(to: try SocketAddress(ipAddress: "10.0.0.1", port: 1), promise: nil)

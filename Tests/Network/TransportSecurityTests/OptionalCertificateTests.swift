@@ -46,7 +46,8 @@ import Testing
             store,
             clients: .optionallyCertified,
             plain: .refused(response: ""),
-            logger: logger
+            logger: logger,
+            count: { _ in }
         )
         try shakeHands(with: port, as: context)
         #expect(admitted.withLock { $0 } == subjects)
@@ -54,7 +55,7 @@ import Testing
 
     private func shakeHands(with port: TLSPortPolicy, as context: NIOSSLContext) throws {
         let (client, server) = (EmbeddedChannel(), EmbeddedChannel())
-        try port.watch(server) { _, certificate in
+        try port.watch(server, rejection: { _ in nil }) { _, certificate in
             self.admitted.withLock { $0.append(certificate?.subject) }
         }
         let handler = try NIOSSLClientHandler(context: context, serverHostname: nil)

@@ -129,9 +129,10 @@ private struct KeyedLink {
             clients: .certified,
             plain: plain,
             keys: TLSPortPolicy.Keys(keyring, response: []),
-            logger: Logger(label: "port") { _ in SwiftLogNoOpLogHandler() }
+            logger: Logger(label: "port") { _ in SwiftLogNoOpLogHandler() },
+            count: { _ in }
         )
-        try port.watch(server) { channel, certificate in
+        try port.watch(server, rejection: { _ in nil }) { channel, certificate in
             #expect(certificate == nil)
             try channel.pipeline.syncOperations.addHandler(Admitted())
         }

@@ -47,7 +47,8 @@ import Testing
             clients: .anybody,
             plain: .admitted,
             limits: limits,
-            logger: logger
+            logger: logger,
+            count: { _ in }
         )
     }
 

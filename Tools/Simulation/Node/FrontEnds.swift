@@ -34,6 +34,9 @@ final class FrontEnds {
             },
             wall: { [unowned host, unowned run] in
                 host.clock.wallMilliseconds(at: run.now)
+            },
+            microseconds: { [unowned host, unowned run] in
+                host.clock.monotonicMilliseconds(at: run.now) * 1_000
             }
         )
         time = clock.monotonic()
