@@ -1,18 +1,29 @@
-import Raft
+package import Raft
 
-/// Why an admin request failed.
-package struct AdminError: Error, CustomStringConvertible {
-    /// The response's HTTP status.
-    package let status: Int
-    package let text: String
-
-    package init(_ status: Int, _ text: String) {
-        self.status = status
-        self.text = text
-    }
+/// Why an admin request failed, with the text for the operator.
+package enum AdminError: Error, Hashable, CustomStringConvertible {
+    case malformed(String)
+    case denied(String)
+    case notFound(String)
+    /// The cluster's present state does not allow it.
+    case conflict(String)
+    /// The node is starting, leaving or stopping.
+    case unavailable(String)
+    /// Any other reason. A change may still take effect.
+    case failed(String)
 
     /// Raft refused the request.
-    init(refusal: RaftError) { self.init(409, Self.text(of: refusal)) }
+    package init(refusal: RaftError) { self = .conflict(Self.text(of: refusal)) }
+
+    package init(_ error: any Error) { self = error as? AdminError ?? .failed("\(error)") }
+
+    package var text: String {
+        switch self {
+        case .malformed(let text), .denied(let text), .notFound(let text), .conflict(let text),
+            .unavailable(let text), .failed(let text):
+            text
+        }
+    }
 
     package var description: String { text }
 

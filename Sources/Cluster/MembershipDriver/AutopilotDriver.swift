@@ -1,5 +1,5 @@
+import AdminProtocol
 import Bytes
-import ConsulProtocol
 import GoFormats
 import LogCommands
 import Logging
@@ -70,7 +70,7 @@ final class AutopilotDriver: Sendable {
         let ensemble = try await replica.ensemble()
         let report = try await replica.report()
         guard report.status.role == .leader else {
-            throw AdminError(500, "leadership changed; retry")
+            throw AdminError.failed("leadership changed; retry")
         }
         var view = Autopilot.View(
             status: report.status,
@@ -101,6 +101,7 @@ final class AutopilotDriver: Sendable {
             autopilot: judged,
             status: view.status,
             servers: servers,
+            version: settings.reportedVersion,
             wallOffset: wallMilliseconds() - bootMilliseconds()
         )
     }
@@ -269,7 +270,7 @@ final class AutopilotDriver: Sendable {
             let outcome = try await replica.apply(command.encode(request.header))
             guard case .znode(.stat(let stat)) = outcome else {
                 guard case .znode(.failed(let error)) = outcome else {
-                    throw AdminError(500, "unexpected result of the reconfig")
+                    throw AdminError.failed("unexpected result of the reconfig")
                 }
                 return .failed(error)
             }
@@ -306,9 +307,7 @@ final class AutopilotDriver: Sendable {
             }
             guard let changes else { return view.votersToDemote.isEmpty }
             // Raft refuses a learner that has fallen behind since.
-            do { try await self.changeVotes(changes) } catch let error as AdminError
-                where error.status == 409
-            { return false }
+            do { try await self.changeVotes(changes) } catch AdminError.conflict { return false }
             return view.votersToDemote.allSatisfy { changes.contains(.demote($0)) }
         }
     }

@@ -1,14 +1,14 @@
+import AdminProtocol
 import Bytes
-import ConsulProtocol
 import GoFormats
 import HTTP
 import JSON
 import LogCommands
 import Membership
 import Raft
-import Replica
 
-/// The members' health as Consul's /v1/operator/autopilot/ reports it.
+/// The members' health as Consul's /v1/operator/autopilot/ reports it. The leader writes the JSON,
+/// since that is also its form between nodes.
 struct AutopilotReport {
     struct Server {
         let health: Autopilot.Health
@@ -26,10 +26,11 @@ struct AutopilotReport {
     let autopilot: Autopilot
     let status: Status
     let servers: [Server]
+    /// Shown for every server.
+    let version: String
     /// Turns monotonic milliseconds into those since 1970.
     let wallOffset: Int64
 
-    /// With status 429 while a member is unhealthy.
     var health: AdminResponse {
         var json = beginning()
         json.name("Servers")
@@ -45,7 +46,7 @@ struct AutopilotReport {
         }
         json.endArray()
         json.endObject()
-        return AdminResponse(status: autopilot.isHealthy ? 200 : 429, body: json.bytes)
+        return autopilot.isHealthy ? .content(json.bytes) : .unhealthy(report: json.bytes)
     }
 
     var state: AdminResponse {
@@ -62,7 +63,7 @@ struct AutopilotReport {
         json.name("Voters")
         json.texts(servers.filter(\.health.isVoter).map(\.id))
         json.endObject()
-        return AdminResponse(status: 200, body: json.bytes)
+        return .content(json.bytes)
     }
 
     private func beginning() -> JSONWriter {
@@ -97,7 +98,7 @@ struct AutopilotReport {
         json.member("Name", ByteString(server.name))
         json.member("Address", ByteString(server.address))
         json.member(name, (server.health.isAlive ? "alive" : "failed") as ByteString)
-        json.member("Version", ByteString(ConsulVersion.reported))
+        json.member("Version", ByteString(version))
     }
 
     /// A member that has acknowledged nothing to this leader has no known term.

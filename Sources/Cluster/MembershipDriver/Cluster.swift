@@ -1,3 +1,4 @@
+import AdminProtocol
 import Bytes
 package import HistoryStore
 package import LogCommands
@@ -26,7 +27,8 @@ import Synchronization
 /// is a `MemberReport`. A joined node runs `VoterPromotion`. All reach the local replica through
 /// `ReplicaClient` and `OneShotRequest`. Each member's `MemberDescriber` keeps its entry in the
 /// ensemble current, and the leader's `AutopilotDriver` makes Raft follow that; `OperatorRequests`
-/// and `AutopilotReport` serve Consul's operator requests.
+/// and `AutopilotReport` serve reconfigs and autopilot's reports. `Legacy` has the leaders below
+/// level 4, and the directories of versions before level 3.
 package final class Cluster: Sendable {
     package let members: MemberRegistry
     package let links: PeerLinks
@@ -84,7 +86,7 @@ package final class Cluster: Sendable {
                 let isAccepted = requests.dispatch {
                     respond(await $0.admin.performForPeer(request))
                 }
-                if !isAccepted { respond(.failure(500, "node is starting; retry")) }
+                if !isAccepted { respond(.failure(.failed("node is starting; retry"))) }
             case .membership(let action):
                 Self.perform(action, work: work.continuation, logger: logger)
             case .history(let message, let peer): onHistory(message, peer)

@@ -1,3 +1,4 @@
+package import AdminProtocol
 import LogCommands
 package import Logging
 import Membership
@@ -22,33 +23,14 @@ package final class ClusterAdmin: Sendable {
     private let departure = AsyncStream.makeStream(of: Void.self)
     /// While it is set, the leader must not take this node for one that has returned.
     private let isLeaving = Atomic<Bool>(false)
-    private let reporter = Mutex<Reporter?>(nil)
+    private let responders = Mutex(Responders())
 
-    private let coordinateSource = Mutex<CoordinateSource?>(nil)
-
-    private struct CoordinateSource {
-        let respond: @Sendable (Substring) -> [UInt8]
+    /// The parts of the server that respond to other members; nil until they have started.
+    private struct Responders {
+        var ownReport: (@Sendable () async -> AdminResponse?)?
+        var coordinates: (@Sendable (_ tableID: UInt64, _ afterSequence: UInt64) -> [UInt8])?
+        var keyring: (@Sendable (_ sealed: [UInt8]) async -> AdminResponse?)?
     }
-
-    private let keyring = Mutex<Keyring?>(nil)
-
-    private struct Keyring {
-        let respond: @Sendable ([UInt8]) async -> AdminResponse?
-    }
-
-    /// Precedes a question about coordinates, in place of a member's name as in `reportRequest`.
-    private static let coordinatePrefix = "coordinates "
-
-    private struct Reporter {
-        let report: @Sendable () async -> AdminResponse?
-    }
-
-    /// Asks a member about itself. One before 0.8.0 takes it for a request for the list of members,
-    /// and so responds too.
-    private static let reportRequest = AdminRequest(.members, member: "self")
-
-    /// The response of a node that has done nothing, unlike one that lost its leadership midway.
-    private static let notLeader = AdminResponse.failure(500, "not the leader; retry")
 
     /// No leader has got the request, so it may be repeated.
     private struct Undelivered: Error {
@@ -76,7 +58,7 @@ package final class ClusterAdmin: Sendable {
 
     /// Runs until it is cancelled.
     package func runAutopilot() async {
-        async let _: Void = autopilot.watchReleased { await self.ownReport(of: $0)?.status == 200 }
+        async let _: Void = autopilot.watchReleased { await self.ownReport(of: $0)?.content != nil }
         await autopilot.run()
     }
 
@@ -96,126 +78,59 @@ package final class ClusterAdmin: Sendable {
         departure.continuation.yield()
     }
 
-    /// Runs the request here on the leader, and forwards it to the leader otherwise.
+    // MARK: Requests of this node's clients
+
     package func perform(_ request: AdminRequest) async -> AdminResponse {
-        if request.verb == .invite { return await cluster.invite(request.member) }
         do {
-            if let response = try await performHere(request) { return response }
-        } catch { return .failure(error) }
-        // The list of members explains an outage, and a reconfig must not outlive its connection.
-        let waits = request.verb != .members && request.verb != .reconfigure
+            switch request {
+            case .leader(let request): return await askLeader(request)
+            case .invite(let address): return await cluster.invite(address)
+            case .ownAutopilotConfiguration: return try await autopilotConfiguration()
+            case .leave:
+                try await leave()
+                return .done
+            }
+        } catch { return .failure(AdminError(error)) }
+    }
+
+    /// Runs the request here on the leader, and forwards it to the leader otherwise.
+    func askLeader(_ request: LeaderRequest) async -> AdminResponse {
+        let waits = request.waitsForLeader
         let deadline = bootMilliseconds() + ReplicaLimits().leaderWaitMilliseconds
         let pause = Duration.milliseconds(MemberLimits.leaderRetryMilliseconds)
         while true {
             var response: AdminResponse
             do throws(Undelivered) {
                 response = try await deliver(request)
-                if response != Self.notLeader { return response }
+                if response != .notLeader { return response }
             } catch { response = error.response }
             guard waits, bootMilliseconds() < deadline, (try? await Task.sleep(for: pause)) != nil
             else { return response }
         }
     }
 
-    private func deliver(_ request: AdminRequest) async throws(Undelivered) -> AdminResponse {
+    private func deliver(_ request: LeaderRequest) async throws(Undelivered) -> AdminResponse {
         let status = sharedStatus.current
         if status.isLeader { return await performAsLeader(request) }
         guard let leader = status.leader, let member = members[leader],
             let address = PeerAddress(member)
         else { throw Undelivered(response: await performWithoutLeader(request)) }
-        if request.verb == .raiseLevel,
-            let levels = try? await replica.report().memberLevels[leader],
-            levels.upperBound < .two
-        {
-            // It does not know the request.
-            return .failure(
-                409,
-                "leader \(member.name) runs an older version; upgrade it, then try again"
-            )
-        }
-        if status.level < .four, let refusal = Self.refusal(of: request.verb, byOlder: member.name),
-            let levels = try? await replica.report().memberLevels[leader], levels.upperBound < .four
-        {
+        if let refusal = await refusal(of: request, byOlder: member, at: status.level) {
             return refusal
         }
-        do { return try await PeerLinks.operate(address, request, cluster.security) } catch {
+        do { return try await PeerLinks.operate(address, .leader(request), cluster.security) } catch {
             let text = "leader \(member.name) did not respond: \(DialError.text(error))"
-            if DialError.isUnsent(error) { throw Undelivered(response: .failure(500, text)) }
-            return .failure(500, text)
+            if DialError.isUnsent(error) { throw Undelivered(response: .failure(.failed(text))) }
+            return .failure(.failed(text))
         }
-    }
-
-    /// Sets what responds to the other members' `ownReport`.
-    package func serveOwnReport(_ report: @escaping @Sendable () async -> AdminResponse?) {
-        reporter.withLock { $0 = Reporter(report: report) }
-    }
-
-    /// What another member says of itself; nil: it does not respond.
-    package func ownReport(of node: NodeID) async -> AdminResponse? {
-        guard let address = members[node].flatMap({ PeerAddress($0) }) else { return nil }
-        return try? await PeerLinks.operate(address, Self.reportRequest, cluster.security)
-    }
-
-    /// Sets what responds to the other members' `coordinates`.
-    package func serveCoordinates(_ respond: @escaping @Sendable (Substring) -> [UInt8]) {
-        coordinateSource.withLock { $0 = CoordinateSource(respond: respond) }
-    }
-
-    /// Another member's response, and how long it took; nil: there is none.
-    package func coordinates(
-        of node: NodeID,
-        question: String
-    ) async -> (body: [UInt8], microseconds: Int64)? {
-        let request = AdminRequest(.members, member: Self.coordinatePrefix + question)
-        guard let address = members[node].flatMap({ PeerAddress($0) }),
-            let reply = try? await PeerLinks.timed(request, at: address, cluster.security),
-            reply.response.status == 200
-        else { return nil }
-        return (reply.response.body, reply.microseconds)
-    }
-
-    /// Also of those that are released.
-    package var memberNames: [String] { members.all.map(\.name) }
-
-    /// Sets what responds to the other members' `send(keyMessage:to:)`.
-    package func serveKeyring(_ respond: @escaping @Sendable ([UInt8]) async -> AdminResponse?) {
-        keyring.withLock { $0 = Keyring(respond: respond) }
-    }
-
-    /// Another member's response to a sealed message about keys.
-    package func send(keyMessage: [UInt8], to node: NodeID) async -> AdminResponse {
-        guard let member = members[node], let address = PeerAddress(member) else {
-            return .failure(500, "member \(node.rawValue) has no address")
-        }
-        let request = AdminRequest(.keyMessage, payload: keyMessage)
-        do { return try await PeerLinks.operate(address, request, cluster.security) } catch {
-            return .failure(500, DialError.text(error))
-        }
-    }
-
-    func performForPeer(_ request: AdminRequest) async -> AdminResponse {
-        if request.verb == .keyMessage {
-            let keyring = keyring.withLock { $0 }
-            return await keyring?.respond(request.payload) ?? .failure(503, "node is starting")
-        }
-        if request.verb == .members, request.member.hasPrefix(Self.coordinatePrefix) {
-            let source = coordinateSource.withLock { $0 }
-            let body = source?.respond(request.member.dropFirst(Self.coordinatePrefix.count))
-            return body.map { AdminResponse(status: 200, body: $0) }
-                ?? .failure(503, "node is starting; retry")
-        }
-        guard request == Self.reportRequest else { return await performAsLeader(request) }
-        if isLeaving.load(ordering: .relaxed) { return .failure(503, "node is leaving") }
-        let reporter = reporter.withLock { $0 }
-        return await reporter?.report() ?? .failure(503, "node is starting; retry")
     }
 
     /// Without a leader only the list of members is available.
-    private func performWithoutLeader(_ request: AdminRequest) async -> AdminResponse {
-        guard request.verb == .members, let report = try? await replica.report() else {
-            return .failure(500, "No cluster leader")
+    private func performWithoutLeader(_ request: LeaderRequest) async -> AdminResponse {
+        guard request == .members, let report = try? await replica.report() else {
+            return .failure(.failed("No cluster leader"))
         }
-        return AdminResponse(status: 200, body: json(of: report))
+        return .content(json(of: report))
     }
 
     private func json(of report: ReplicaReport) -> [UInt8] {
@@ -223,38 +138,131 @@ package final class ClusterAdmin: Sendable {
         return MemberReport(report: report, members: members, tickMilliseconds: tick).json
     }
 
-    func performAsLeader(_ request: AdminRequest) async -> AdminResponse {
-        guard sharedStatus.current.isLeader else { return Self.notLeader }
-        do {
-            if let response = try await performForCluster(request) { return response }
-            switch request.verb {
-            case .members:
-                return AdminResponse(status: 200, body: json(of: try await replica.report()))
-            case .raiseLevel: try await raiseLevel()
-            default: try await autopilot.exclusively { try await performOnMember(request) }
-            }
-            return AdminResponse(status: 200, body: Array("true".utf8))
-        } catch { return .failure(error) }
+    // MARK: Requests to other members
+
+    /// Also of those that are released.
+    package var memberNames: [String] { members.all.map(\.name) }
+
+    /// What another member says of itself; nil: it does not respond. One before 0.8.0 responds as
+    /// to a request for the list of members.
+    package func ownReport(of node: NodeID) async -> AdminResponse? {
+        await ask(node, for: .ownReport)?.response
     }
 
-    private func performOnMember(_ request: AdminRequest) async throws {
+    /// Nil if the member does not respond, or its version has no coordinates.
+    package func roundTripMicroseconds(to node: NodeID) async -> Int64? {
+        guard let reply = await ask(node, for: .roundTrip), reply.response == .done else {
+            return nil
+        }
+        return reply.microseconds
+    }
+
+    /// A page of another member's table; nil: it gives none.
+    package func coordinates(
+        of node: NodeID,
+        tableID: UInt64,
+        afterSequence sequence: UInt64
+    ) async -> [UInt8]? {
+        let request = MemberRequest.coordinates(tableID: tableID, afterSequence: sequence)
+        return await ask(node, for: request)?.response.content
+    }
+
+    /// Another member's response to a sealed message about keys.
+    package func send(keyMessage: [UInt8], to node: NodeID) async -> AdminResponse {
+        guard let member = members[node], let address = PeerAddress(member) else {
+            return .failure(.failed("member \(node.rawValue) has no address"))
+        }
+        let request = MemberRequest.keyMessage(sealed: keyMessage)
+        do { return try await PeerLinks.operate(address, request, cluster.security) } catch {
+            return .failure(.failed(DialError.text(error)))
+        }
+    }
+
+    private func ask(
+        _ node: NodeID,
+        for request: MemberRequest
+    ) async -> (response: AdminResponse, microseconds: Int64)? {
+        guard let address = members[node].flatMap({ PeerAddress($0) }) else { return nil }
+        return try? await PeerLinks.timed(request, at: address, cluster.security)
+    }
+
+    // MARK: Requests of other members
+
+    /// Sets what responds to the other members' `ownReport`.
+    package func serveOwnReport(_ report: @escaping @Sendable () async -> AdminResponse?) {
+        responders.withLock { $0.ownReport = report }
+    }
+
+    /// Sets what responds to the other members' `coordinates`.
+    package func serveCoordinates(
+        _ page: @escaping @Sendable (_ tableID: UInt64, _ afterSequence: UInt64) -> [UInt8]
+    ) {
+        responders.withLock { $0.coordinates = page }
+    }
+
+    /// Sets what responds to the other members' `send(keyMessage:to:)`.
+    package func serveKeyring(_ respond: @escaping @Sendable ([UInt8]) async -> AdminResponse?) {
+        responders.withLock { $0.keyring = respond }
+    }
+
+    func performForPeer(_ request: MemberRequest) async -> AdminResponse {
+        let responders = responders.withLock { $0 }
+        let starting = AdminResponse.failure(.unavailable("node is starting; retry"))
+        switch request {
+        case .leader(let request): return await performAsLeader(request)
+        case .ownReport where isLeaving.load(ordering: .relaxed):
+            return .failure(.unavailable("node is leaving"))
+        case .ownReport: return await responders.ownReport?() ?? starting
+        case .roundTrip: return responders.coordinates == nil ? starting : .done
+        case .coordinates(let tableID, let sequence):
+            return responders.coordinates.map { .content($0(tableID, sequence)) } ?? starting
+        case .keyMessage(let sealed):
+            return await responders.keyring?(sealed) ?? .failure(.unavailable("node is starting"))
+        }
+    }
+
+    // MARK: On the leader
+
+    private func performAsLeader(_ request: LeaderRequest) async -> AdminResponse {
+        guard sharedStatus.current.isLeader else { return .notLeader }
+        do {
+            switch request {
+            case .members: return .content(json(of: try await replica.report()))
+            case .autopilotConfiguration:
+                try await replica.barrier()
+                return try await autopilotConfiguration()
+            case .autopilotHealth: return try await autopilot.report().health
+            case .autopilotState: return try await autopilot.report().state
+            case .reconfigure(let encoded): return try await reconfigureAsLeader(encoded)
+            case .raiseLevel: try await raiseLevel()
+            case .change(let change, let member):
+                try await autopilot.exclusively { try await perform(change, on: member) }
+            case .transferToSuccessor:
+                try await autopilot.exclusively { try await perform(.transfer, on: nil) }
+            }
+            return .changed
+        } catch { return .failure(AdminError(error)) }
+    }
+
+    /// - Parameter member: nil: the leader's successor.
+    private func perform(_ change: MemberChange, on member: String?) async throws {
         // A member that leaves has just made this node the leader.
-        if request.verb == .release { try await replica.barrier() }
+        if change == .release { try await replica.barrier() }
         let report = try await replica.report()
         let status = report.status
-        let node = try target(of: request, report: report)
-        guard status.membership.contains(node) || [.remove, .release].contains(request.verb) else {
-            throw unknown(request.member)
+        guard let node = try member.map(node(named:)) ?? Self.successor(in: report) else {
+            throw AdminError.conflict("no other voter is reachable to take the leadership")
         }
-        logger.notice(
-            "admin request",
-            metadata: ["verb": "\(request.verb)", "member": "\(request.member)"]
-        )
+        let name = member ?? ""
+        guard status.membership.contains(node) || change == .remove || change == .release else {
+            throw unknown(name)
+        }
+        logger.notice("admin request", metadata: ["verb": "\(change)", "member": "\(name)"])
         let state = report.memberStates[node]
-        switch request.verb {
+        switch change {
         case .transfer:
             guard state?.divergence == nil else {
-                throw AdminError(409, "member's state is corrupt; run roost raft refill first")
+                throw AdminError.conflict("member's state is corrupt; run roost raft refill first")
             }
             try await transfer(to: node)
         case .promote: try await promote(node, status: status)
@@ -264,18 +272,7 @@ package final class ClusterAdmin: Sendable {
             try await checkRemovable(node, status: status)
             try await autopilot.release(node)
         case .refill: try await refill(node, state: state)
-        default: throw AdminError(400, "not a request for the leader: \(request.verb)")
         }
-    }
-
-    private func target(of request: AdminRequest, report: ReplicaReport) throws -> NodeID {
-        guard request.verb == .transfer, request.member.isEmpty else {
-            return try node(named: request.member)
-        }
-        guard let successor = Self.successor(in: report) else {
-            throw AdminError(409, "no other voter is reachable to take the leadership")
-        }
-        return successor
     }
 
     /// The reachable voter that has most of the log.
@@ -333,7 +330,7 @@ package final class ClusterAdmin: Sendable {
     }
 
     private func unknown(_ name: String) -> AdminError {
-        AdminError(404, "unknown member \"\(name)\"; see roost members")
+        AdminError.notFound("unknown member \"\(name)\"; see roost members")
     }
 
     private func transfer(to node: NodeID) async throws {
@@ -372,7 +369,7 @@ package final class ClusterAdmin: Sendable {
         let level = try await replica.report().level
         logger.notice("admin request", metadata: ["verb": "raiseLevel", "from": "\(level)"])
         switch try await replica.perform(.raiseLevel) {
-        case .levelStays(let reason): throw AdminError(409, text(of: reason))
+        case .levelStays(let reason): throw AdminError.conflict(text(of: reason))
         case .failed(let error): throw AdminError(refusal: error)
         case .proposed, .begun, .report: break
         }
@@ -398,8 +395,7 @@ package final class ClusterAdmin: Sendable {
     /// Returns when the refill has begun; the snapshot is sent afterwards.
     private func refill(_ node: NodeID, state: MemberStateHealth?) async throws {
         guard state?.divergence != nil else {
-            throw AdminError(
-                409,
+            throw AdminError.conflict(
                 "state of \(members[node]?.name ?? "the node") is not corrupt; nothing to refill"
             )
         }
@@ -417,8 +413,7 @@ package final class ClusterAdmin: Sendable {
 
     private func checkRemovable(_ node: NodeID, status: Status) async throws {
         guard node != status.id else {
-            throw AdminError(
-                409,
+            throw AdminError.conflict(
                 "\(members[node]?.name ?? "the node") is the leader; move leadership first "
                     + "(roost raft transfer)"
             )
@@ -440,8 +435,7 @@ package final class ClusterAdmin: Sendable {
         )
         // The present voters commit the change too.
         guard reachable.count * 2 > voters.count else {
-            throw AdminError(
-                409,
+            throw AdminError.conflict(
                 "change needs a majority: \(reachable.count) of \(voters.count) voters reachable; "
                     + "restart the others first, and stop a member after it is removed"
             )
@@ -449,8 +443,7 @@ package final class ClusterAdmin: Sendable {
         let staying = voters.filter { $0 != node }
         let stayingReachable = reachable.filter { $0 != node }
         guard stayingReachable.count * 2 > staying.count else {
-            throw AdminError(
-                409,
+            throw AdminError.conflict(
                 "change would lose quorum: \(stayingReachable.count) of \(staying.count) "
                     + "remaining voters reachable; restart the others first"
             )
@@ -458,8 +451,14 @@ package final class ClusterAdmin: Sendable {
     }
 }
 
-extension AdminResponse {
-    fileprivate static func failure(_ error: any Error) -> AdminResponse {
-        .failure((error as? AdminError)?.status ?? 500, "\(error)")
+extension LeaderRequest {
+    /// The list of members explains an outage, and a reconfig must not outlive its connection.
+    fileprivate var waitsForLeader: Bool {
+        switch self {
+        case .members, .reconfigure: false
+        case .change, .transferToSuccessor, .raiseLevel, .autopilotConfiguration, .autopilotHealth,
+            .autopilotState:
+            true
+        }
     }
 }

@@ -1,3 +1,4 @@
+package import AdminProtocol
 import Bytes
 package import Logging
 import Membership
@@ -5,7 +6,6 @@ package import PeerProtocol
 package import PeerTransport
 import Platform
 package import RaftStore
-package import Replica
 import Synchronization
 
 /// Runs `Bootstrap` for a node without a log: listens on the peer port, performs the actions, and
@@ -101,7 +101,7 @@ package final class ClusterBootstrap: Sendable {
         case .greeting(let hello, let respond):
             respond(bootstrap.withLock { $0.respond(to: hello) })
         case .join(_, let respond): respond(.failure(PeerRefusal(.notReady, "node is starting")))
-        case .operate(_, let respond): respond(.failure(500, "node is starting; retry"))
+        case .operate(_, let respond): respond(.failure(.failed("node is starting; retry")))
         case .messages, .requests, .responses, .digestReport, .digestReply, .history, .membership,
             .reached, .unreached, .died, .lost, .snapshotReceived, .snapshotSent:
             break
@@ -178,8 +178,8 @@ extension PeerLinks {
 extension AdminResponse {
     /// The response to `consul join`: success if one of the name's servers has no error.
     static func invitation(of address: String, errors: [String?]) -> AdminResponse {
-        guard !errors.contains(nil) else { return AdminResponse(status: 200, body: []) }
+        guard !errors.contains(nil) else { return .done }
         let reasons = errors.compactMap(\.self).joined(separator: "; ")
-        return .failure(500, "failed to join \(address): \(reasons)")
+        return .failure(.failed("failed to join \(address): \(reasons)"))
     }
 }

@@ -1,4 +1,4 @@
-package import ConsulProtocol
+package import AdminProtocol
 package import Membership
 
 /// What this module needs of a server's configuration.
@@ -14,6 +14,8 @@ package struct ClusterSettings: Sendable {
     /// Autopilot's configuration while the cluster has stored none, and who has asked for it.
     let autopilot: AutopilotConfiguration
     let autopilotOrigin: AutopilotRules.Origin
+    /// The servers' version in autopilot's reports.
+    let reportedVersion: String
 
     package init(
         membership: MembershipSettings,
@@ -22,7 +24,8 @@ package struct ClusterSettings: Sendable {
         isLevelHeld: Bool,
         tickMilliseconds: Int64,
         autopilot: AutopilotConfiguration,
-        autopilotOrigin: AutopilotRules.Origin
+        autopilotOrigin: AutopilotRules.Origin,
+        reportedVersion: String
     ) {
         self.membership = membership
         self.bindHost = bindHost
@@ -31,5 +34,6 @@ package struct ClusterSettings: Sendable {
         self.tickMilliseconds = tickMilliseconds
         self.autopilot = autopilot
         self.autopilotOrigin = autopilotOrigin
+        self.reportedVersion = reportedVersion
     }
 }

@@ -1,10 +1,10 @@
+package import AdminProtocol
 package import Logging
 import Membership
 package import PeerProtocol
 package import PeerTransport
 import Raft
 package import RaftStore
-package import Replica
 import Synchronization
 
 /// What a node does before it is in its cluster, as far as its clients' ports tell of it.
@@ -46,7 +46,7 @@ package final class FirstMemberWait: ClusterWait {
         (reason.withLock { $0 }, [member.introduction.server])
     }
 
-    package func invite(_ address: String) async -> AdminResponse { .failure(500, progress.reason) }
+    package func invite(_ address: String) async -> AdminResponse { .failure(.failed(progress.reason)) }
 
     /// Returns when the node may serve.
     /// - Throws: `ClusterError`, or a cancellation.
@@ -92,7 +92,7 @@ package final class FirstMemberWait: ClusterWait {
         case .introduction(_, let respond): respond(member.introduction)
         case .greeting(_, let respond): respond(.failure(refusal))
         case .join(_, let respond): respond(.failure(refusal))
-        case .operate(_, let respond): respond(.failure(500, "node is starting; retry"))
+        case .operate(_, let respond): respond(.failure(.failed("node is starting; retry")))
         case .messages, .requests, .responses, .digestReport, .digestReply, .history, .membership,
             .reached, .unreached, .died, .lost, .snapshotReceived, .snapshotSent:
             break

@@ -1,3 +1,4 @@
+import AdminProtocol
 import Bytes
 import LogCommands
 package import Logging
@@ -67,7 +68,7 @@ package struct NodeAdmission: Sendable {
         let outcome = try await replica.apply(command.encode(CommandHeader()))
         guard case .member(.admitted(let number)) = outcome else {
             guard case .member(.nameTaken(let other)) = outcome else {
-                throw AdminError(500, "unexpected result of the join command")
+                throw AdminError.failed("unexpected result of the join command")
             }
             throw Roster.nameTaken(request.name, by: NodeID(other))
         }

@@ -1,3 +1,4 @@
+import AdminProtocol
 package import LogCommands
 package import NIOCore
 import Platform
@@ -50,14 +51,14 @@ package final class ReplicaClient: Sendable {
     }
 
     /// Proposes a command; returns its outcome when it is applied here.
-    /// - Throws: `AdminError` (500) if it was refused or timed out.
+    /// - Throws: `AdminError.failed` if it was refused or timed out.
     package func apply(_ payload: [UInt8]) async throws -> Outcome {
         switch try await propose(payload) {
         case .applied(_, let outcome): return outcome
         case .refused(.timedOut):
-            throw AdminError(500, "timed out; the change may still take effect")
+            throw AdminError.failed("timed out; the change may still take effect")
         case .refused, .barrier:
-            throw AdminError(500, "cluster did not accept the change; retry")
+            throw AdminError.failed("cluster did not accept the change; retry")
         }
     }
 
@@ -91,8 +92,8 @@ package final class ReplicaClient: Sendable {
         }.get()
         switch completion {
         case .barrier: return
-        case .refused(.noLeader): throw AdminError(500, "No cluster leader")
-        case .refused, .applied: throw AdminError(500, "leader did not respond")
+        case .refused(.noLeader): throw AdminError.failed("No cluster leader")
+        case .refused, .applied: throw AdminError.failed("leader did not respond")
         }
     }
 
@@ -105,13 +106,13 @@ package final class ReplicaClient: Sendable {
 
     func report() async throws -> ReplicaReport {
         guard case .report(let report) = try await perform(.describe) else {
-            throw AdminError(500, "Raft thread gave no status")
+            throw AdminError.failed("Raft thread gave no status")
         }
         return report
     }
 
     /// Changes the membership; returns when the change is committed.
-    /// - Throws: `AdminError`: 409 if Raft refuses the change, 500 if it was not committed in time.
+    /// - Throws: `AdminError`: `conflict` if Raft refuses, `failed` if it is not committed in time.
     func changeMembership(
         _ change: MembershipChange,
         isDone: @escaping @Sendable (Membership) -> Bool
@@ -133,14 +134,14 @@ package final class ReplicaClient: Sendable {
     }
 
     /// Starts an operation; returns before it has taken effect.
-    /// - Throws: `AdminError` (409) if Raft refuses it.
+    /// - Throws: `AdminError.conflict` if Raft refuses it.
     func begin(_ kind: ReplicaOperation.Kind) async throws {
         guard case .failed(let error) = try await perform(kind) else { return }
         throw AdminError(refusal: error)
     }
 
     /// Polls until the condition holds.
-    /// - Throws: `AdminError` (500) after `MemberLimits.operationMilliseconds`; its text is
+    /// - Throws: `AdminError.failed` after `MemberLimits.operationMilliseconds`; its text is
     ///   `failure` and the seconds.
     static func wait(
         _ failure: String,
@@ -150,7 +151,7 @@ package final class ReplicaClient: Sendable {
         while try await !isDone() {
             guard bootMilliseconds() < deadline else {
                 let seconds = MemberLimits.operationMilliseconds / 1_000
-                throw AdminError(500, "\(failure) \(seconds) s")
+                throw AdminError.failed("\(failure) \(seconds) s")
             }
             try await Task.sleep(for: .milliseconds(MemberLimits.operationPollMilliseconds))
         }
@@ -165,7 +166,7 @@ package final class ReplicaClient: Sendable {
         }
     }
 
-    /// - Throws: `AdminError` (500) on timeout, or when the event loops end first; the operation
+    /// - Throws: `AdminError.failed` on timeout, or when the event loops end first; the operation
     ///   may still take effect.
     func perform(_ kind: ReplicaOperation.Kind) async throws -> ReplicaOperation.Result {
         try Task.checkCancellation()
@@ -178,7 +179,7 @@ package final class ReplicaClient: Sendable {
             guard isOpen.value else { return }
             isOpen.value = false
             let text = "Raft thread timed out; the request may still take effect"
-            response.fail(AdminError(500, text))
+            response.fail(AdminError.failed(text))
         }
         let operation = ReplicaOperation(kind) { result in
             loop.execute {

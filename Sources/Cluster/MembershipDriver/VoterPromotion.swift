@@ -1,8 +1,8 @@
+import AdminProtocol
 package import Logging
 package import Membership
 import Platform
 import Raft
-import Replica
 
 /// Waits for a joined node's vote. Below level 4 it asks the leader for it, and only once: after
 /// `roost raft demote` the node stays a learner. From level 4 on autopilot gives it.
@@ -56,8 +56,7 @@ package struct VoterPromotion {
                 if status.membership.isLearner(status.id), status.leader != nil {
                     let response = await promote()
                     // Not checked again: an operator may have demoted the node since.
-                    if response.status == 200 { return recordPromotion() }
-                    let text = String(decoding: response.body, as: UTF8.self)
+                    guard let text = response.error?.text else { return recordPromotion() }
                     if text != failure {
                         failure = text
                         logger.notice("not a voter yet", metadata: ["reason": "\(text)"])

@@ -1,3 +1,4 @@
+package import AdminProtocol
 package import Bytes
 package import HistoryStore
 package import LogCommands
@@ -10,9 +11,9 @@ package import Replica
 /// that opened it. Any bytes decode to a frame or an error, never a trap: lengths are checked, and
 /// the checksum is verified before the body is read. The module opens no socket and keeps no state.
 ///
-/// Map: `PeerFrame` is a frame, `FrameHead` its header, `Greeting`, `Introduction` and `ShortForm`
-/// the handshake; `MessageCodec`, `RequestCodec`, `StateCodec`, `HistoryCodec` and `AdminCodec`
-/// encode the bodies.
+/// Map: `PeerFrame` is a frame, `FrameHead` its header, `Greeting` and `Introduction` the
+/// handshake; `MessageCodec`, `RequestCodec`, `StateCodec`, `HistoryCodec` and `AdminCodec` encode
+/// the bodies. `Legacy` has the first frames for versions before level 3.
 package enum PeerFrame: Sendable {
     case hello(PeerHello)
     case welcome(PeerWelcome)
@@ -28,8 +29,8 @@ package enum PeerFrame: Sendable {
     case snapshotEnd(failure: String?)
     case join(JoinRequest)
     case joined(JoinGrant)
-    /// An admin request, for the leader.
-    case operate(AdminRequest)
+    /// A member's request, on a connection of its own; then its response.
+    case operate(MemberRequest)
     case operated(AdminResponse)
     /// Digests of a member's state, for the leader; then the leader's comparison.
     case digestReport(DigestReport)
@@ -162,7 +163,7 @@ package enum PeerFrame: Sendable {
         case .join: .join(try JoinRequest(&reader, levels: levels))
         case .joined: .joined(try JoinGrant(&reader))
         case .operate: .operate(try AdminCodec.request(&reader))
-        case .operated: .operated(try AdminCodec.respond(&reader))
+        case .operated: .operated(try AdminCodec.response(&reader))
         case .digestReport: .digestReport(try StateCodec.report(&reader))
         case .digestReply: .digestReply(try StateCodec.reply(&reader))
         case .elaborate: .elaborate

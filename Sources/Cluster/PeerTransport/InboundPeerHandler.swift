@@ -1,3 +1,4 @@
+import AdminProtocol
 import Logging
 import Membership
 import NIOConcurrencyHelpers
@@ -202,7 +203,7 @@ final class InboundPeerHandler: ChannelInboundHandler {
         )
     }
 
-    private func operate(_ request: AdminRequest, _ context: ChannelHandlerContext) {
+    private func operate(_ request: MemberRequest, _ context: ChannelHandlerContext) {
         isClosed = true
         let channel = context.channel
         shared.deliver(

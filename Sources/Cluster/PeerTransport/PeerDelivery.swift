@@ -1,3 +1,4 @@
+package import AdminProtocol
 package import HistoryStore
 package import LogCommands
 package import Membership
@@ -32,6 +33,6 @@ package enum PeerDelivery: Sendable {
     /// A server introduces itself, or a member greets, while this node has no roster. Respond once.
     case introduction(Introduction, respond: @Sendable (Introduction) -> Void)
     case greeting(PeerHello, respond: @Sendable (Result<PeerWelcome, PeerRefusal>) -> Void)
-    /// Another member forwards an admin request. Respond once.
-    case operate(AdminRequest, respond: @Sendable (AdminResponse) -> Void)
+    /// Another member's request. Respond once.
+    case operate(MemberRequest, respond: @Sendable (AdminResponse) -> Void)
 }

@@ -1,3 +1,4 @@
+package import AdminProtocol
 import Bytes
 package import Membership
 import NIOCore
@@ -5,15 +6,14 @@ import NIOPosix
 package import PeerProtocol
 import Platform
 import Raft
-package import Replica
 
 /// Single requests, each on a connection of its own.
 extension PeerLinks {
-    /// Forwards an admin request to the leader.
+    /// Sends a request to another member.
     /// - Throws: `DialError`, or the connection's error.
     package static func operate(
         _ address: PeerAddress,
-        _ request: AdminRequest,
+        _ request: MemberRequest,
         _ security: PeerSecurity
     ) async throws -> AdminResponse {
         try await timed(request, at: address, security).response
@@ -21,7 +21,7 @@ extension PeerLinks {
 
     /// The same, with the time from the request to its response.
     package static func timed(
-        _ request: AdminRequest,
+        _ request: MemberRequest,
         at address: PeerAddress,
         _ security: PeerSecurity
     ) async throws -> (response: AdminResponse, microseconds: Int64) {

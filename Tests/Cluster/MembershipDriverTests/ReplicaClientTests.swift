@@ -1,3 +1,4 @@
+import AdminProtocol
 import NIOCore
 import NIOPosix
 import Raft

@@ -1,6 +1,6 @@
+import AdminProtocol
 import Foundation
 import Logging
-import Replica
 import Synchronization
 import Testing
 
@@ -11,7 +11,7 @@ import Testing
 /// between, or restarted with `--join`, it asked again and undid the operator's change.
 @Suite struct VoterPromotionTests {
     @Test func `a promoted node does not ask again, also after a restart`() async throws {
-        let node = try JoinedNode(responses: [409, 500, 200])
+        let node = try JoinedNode(responses: [.failure(.conflict("")), .notLeader, .changed])
         try await node.start()
         #expect(node.requests == 3)
         // Demoted since: it stays a learner.
@@ -22,7 +22,7 @@ import Testing
     @Test func `a node that was demoted while the response was lost does not ask again`()
         async throws
     {
-        let node = try JoinedNode(responses: [500], votesAfterRequests: 1)
+        let node = try JoinedNode(responses: [.failure(.failed(""))], votesAfterRequests: 1)
         try await node.start()
         #expect(node.requests == 1)
         try await node.start()
@@ -33,11 +33,11 @@ import Testing
 /// A learner with a leader, and a chosen response.
 private final class JoinedNode: Sendable {
     private let directory: URL
-    private let responses: [Int]
+    private let responses: [AdminResponse]
     private let votesAfterRequests: Int
     private let asked = Atomic<Int>(0)
 
-    init(responses: [Int], votesAfterRequests: Int = .max) throws {
+    init(responses: [AdminResponse], votesAfterRequests: Int = .max) throws {
         directory = FileManager.default.temporaryDirectory
             .appendingPathComponent("promotion-\(UUID().uuidString)")
         try FileManager.default.createDirectory(at: directory, withIntermediateDirectories: true)
@@ -55,8 +55,8 @@ private final class JoinedNode: Sendable {
             status: { self.status },
             promote: {
                 let count = self.asked.add(1, ordering: .relaxed).oldValue
-                guard count < self.responses.count else { return .failure(500, "asked once more") }
-                return AdminResponse(status: self.responses[count], body: [])
+                guard count < self.responses.count else { return .failure(.failed("asked once more")) }
+                return self.responses[count]
             },
             pause: .zero,
             logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }

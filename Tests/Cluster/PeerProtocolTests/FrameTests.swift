@@ -1,3 +1,4 @@
+import AdminProtocol
 import Bytes
 import HistoryStore
 import LogCommands
@@ -222,8 +223,8 @@ import Testing
             )
         ),
         .elaborate,
-        .operate(AdminRequest(.remove, member: "n3")),
-        .operated(AdminResponse(status: 404, body: [1, 2])),
+        .operate(.leader(.change(.remove, member: "n3"))),
+        .operated(.failure(.notFound("\u{1}\u{2}"))),
         .digestReport(DigestReport(since: 0, equalAt: LogIndex(7), marks: marks)),
         .digestReport(
             DigestReport(since: 300, equalAt: .zero, marks: [], divergence: divergence)

@@ -2,25 +2,24 @@ import Audit
 import Bytes
 import LogCommands
 import NIOCore
-package import Replica
-import StateMachine
+import Replica
+package import StateMachine
 import ZnodeAccess
 import ZooKeeperProtocol
 
 /// How a node with `reconfigEnabled` passes reconfigs on.
 package struct ReconfigSettings: Sendable {
-    let votersMin: Int
-    let operate: @Sendable (AdminRequest, @escaping @Sendable (AdminResponse) -> Void) -> Void
+    /// Has the leader perform the request, and calls the handler once, on any thread: with nil if
+    /// it is not known whether the reconfig takes effect.
+    package typealias Reconfigure =
+        @Sendable (Reconfiguration, @escaping @Sendable (ReconfigurationResult?) -> Void) -> Void
 
-    /// - Parameter operate: has the leader carry out the request, and calls the handler once, on
-    ///   any thread.
-    package init(
-        allowsSingleVoter: Bool,
-        operate:
-            @escaping @Sendable (AdminRequest, @escaping @Sendable (AdminResponse) -> Void) -> Void
-    ) {
+    let votersMin: Int
+    let reconfigure: Reconfigure
+
+    package init(allowsSingleVoter: Bool, reconfigure: @escaping Reconfigure) {
         votersMin = allowsSingleVoter ? 1 : 2
-        self.operate = operate
+        self.reconfigure = reconfigure
     }
 }
 
@@ -77,14 +76,12 @@ extension ZooKeeperConnection {
             )
         )
         let bound = NIOLoopBound((connection: self, pending: pending), eventLoop: loop.eventLoop)
-        settings.operate(AdminRequest(.reconfigure, payload: request.encoded)) { response in
+        settings.reconfigure(request) { result in
             bound.eventLoop.execute {
                 let (connection, pending) = bound.value
                 // A closed connection has no requests.
                 guard !connection.pipeline.isEmpty else { return }
-                if response.status == 200 {
-                    pending.result = ReconfigurationResult(decoding: response.body)
-                }
+                pending.result = result
                 connection.replica.barrier(from: connection.slot, tag: tag)
             }
         }

@@ -1,0 +1,29 @@
+/// The response to an `AdminRequest`, a `MemberRequest`, or another request of an operator.
+package enum AdminResponse: Hashable, Sendable {
+    /// Success, with nothing to tell.
+    case done
+    /// The leader has changed a member or the level.
+    case changed
+    /// What was asked for: a report, a page of coordinates, a sealed message, or the result of a
+    /// reconfig. Between nodes, empty content arrives as `done`.
+    case content([UInt8])
+    /// Autopilot's health as JSON, while a member is unhealthy.
+    case unhealthy(report: [UInt8])
+    /// The node has done nothing, unlike one that lost its leadership midway. So the request may be
+    /// repeated.
+    case notLeader
+    case failure(AdminError)
+
+    package var content: [UInt8]? {
+        if case .content(let bytes) = self { bytes } else { nil }
+    }
+
+    /// Nil if the request was performed.
+    package var error: AdminError? {
+        switch self {
+        case .done, .changed, .content, .unhealthy: nil
+        case .notLeader: .failed("not the leader; retry")
+        case .failure(let error): error
+        }
+    }
+}
