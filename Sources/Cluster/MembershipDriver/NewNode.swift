@@ -10,8 +10,8 @@ package import RaftStore
 /// Turns an empty data directory into that of a member, in steps that a restart repeats: the
 /// decision in the file `members`, the log, its first entry, and a mark in the file.
 package struct NewNode {
-    private let directory: DataDirectory
-    private let file: MembershipFile
+    let directory: DataDirectory
+    let file: MembershipFile
     private let logger: Logger
 
     package init(in directory: DataDirectory, logger: Logger) {
@@ -45,12 +45,7 @@ package struct NewNode {
     /// What an earlier start without a log has left, or a new directory ID.
     func storedMembership() throws(StoreError) -> StoredMembership {
         if let stored = try file.read() { return stored }
-        let joining: [UInt8]?
-        // Where versions before level 3 keep the ID while they ask to join.
-        do { joining = try FileSystem.contents("\(directory.path)/joining") } catch {
-            throw .system("\(error)")
-        }
-        if let joining, joining.count == 16 { return StoredMembership(directoryID: joining) }
+        if let id = try olderDirectoryID() { return StoredMembership(directoryID: id) }
         var generator = SystemRandomNumberGenerator()
         return StoredMembership(directoryID: RandomID.make(using: &generator))
     }
@@ -106,19 +101,6 @@ package struct NewNode {
         )
     }
 
-    /// Deletes the log that a version before level 3 created while it waited for the other first
-    /// voters. It has no vote and no entry; its directory ID may be known to them.
-    package func discardUnbegun(_ log: WriteAheadLog) throws(StoreError) {
-        precondition(!log.bootstrapRecord.hasBegun, "a log that has begun")
-        try file.write(StoredMembership(directoryID: log.bootstrapRecord.directoryID))
-        try log.close()
-        do {
-            try FileSystem.removeDirectory(directory.statePath)
-            try FileSystem.syncDirectory(directory.path)
-        } catch { throw .system("\(error)") }
-        try WriteAheadLog.remove(directory.logPath)
-    }
-
     /// Finishes a new log, before the node sends or accepts a message.
     /// - Parameter isToldToJoin: whether the settings name a cluster to join.
     package func complete(_ log: WriteAheadLog, isToldToJoin: Bool) throws(StoreError)
@@ -146,11 +128,7 @@ package struct NewNode {
         }
         stored.hasLog = true
         try file.write(stored)
-        for name in ["joining", "voters"] {
-            do { try FileSystem.remove("\(directory.path)/\(name)") } catch {
-                throw .system("\(error)")
-            }
-        }
+        try removeOlderFiles()
         return stored
     }
 }

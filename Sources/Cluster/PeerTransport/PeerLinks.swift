@@ -24,7 +24,7 @@ import Synchronization
 /// single requests, `FrameWriter` sends frames, `FrameDecoder` finds them. `SnapshotSender` and
 /// `PeerSnapshotReceiver` transfer snapshots. `SharedRoster` has the members, and decides whom to
 /// accept; `PeerHosts` looks their names up. `PeerSecurity` adds TLS. `AgentHandOver` passes
-/// the connections of agents on.
+/// the connections of agents on. `Legacy` serves the versions before level 3.
 package final class PeerLinks: ReplicaPeers, Sendable {
     private let group: MultiThreadedEventLoopGroup
     private let shared: Shared

@@ -93,28 +93,16 @@ extension PeerLinks {
             guard case .refusal(let refusal) = reply, refusal.isOfOlderVersion else {
                 throw Dialler.error(reply)
             }
-            if let greeting {
-                let reply = try await exchange(.hello(greeting), with: address, security, timeout)
-                if case .welcome(let welcome) = reply { return .olderVoter(welcome) }
-                // This node's number was removed: it may join under a new one.
-                guard case .refusal(let refusal) = reply, refusal.reason == .notMember else {
-                    throw Dialler.error(reply)
-                }
-            }
-            switch refusal.reason {
-            case .notLeader, .failed: return .olderMember
-            case .notReady: return .notReady(refusal.text)
-            default: return .failed(refusal.text)
-            }
+            return try await inquireOlder(at: address, after: refusal, greeting: greeting, security)
         } catch DialError.stalled {
             // A member that is paused or overloaded must not be taken for no cluster.
             return .notReady("it accepts connections, and does not respond")
         } catch { return .failed(DialError.text(error)) }
     }
 
-    private static let limits = PeerLimits()
+    static let limits = PeerLimits()
 
-    private static func exchange(
+    static func exchange(
         _ frame: PeerFrame,
         with address: PeerAddress,
         _ security: PeerSecurity,

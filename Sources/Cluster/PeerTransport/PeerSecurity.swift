@@ -1,4 +1,3 @@
-import LogCommands
 package import Logging
 import NIOCore
 import NIOSSL
@@ -27,7 +26,7 @@ package struct PeerSecurity: Sendable {
     package let agents = AgentHandOver()
     /// Nil only if `mode` is off.
     private let credentialStore: CredentialStore?
-    private let keyring: PeerKeyring
+    let keyring: PeerKeyring
     private let port: TLSPortPolicy
     let role: ClusterRole
     /// False in the second attempt of `connecting`.
@@ -78,29 +77,6 @@ package struct PeerSecurity: Sendable {
             logger: logger,
             count: count
         )
-    }
-
-    // MARK: Older versions
-
-    /// Versions before cluster level 3 ignore the key. While a member may run one, connections
-    /// without the key are allowed; they are closed when this becomes false, which is the default.
-    package func setOlderMembersPossible(_ isPossible: Bool) {
-        // Then the key decides nothing.
-        guard mode != .require else { return }
-        keyring.setOlderMembersPossible(isPossible)
-    }
-
-    /// The levels of a welcome that count on this connection; call it on the channel's event loop.
-    /// Level 3 would cut a plain connection, so nodes whose keys differ stay below it and together.
-    func usableLevels(
-        _ levels: ClosedRange<ClusterLevel>,
-        over channel: any Channel
-    ) -> ClosedRange<ClusterLevel> {
-        let direction: PeerKeyPolicy.Direction = channel.parent == nil ? .outbound : .inbound
-        guard !Self.isEncrypted(channel), keyring.policy.requiresKey(direction),
-            levels.contains(.two)
-        else { return levels }
-        return levels.lowerBound...ClusterLevel.two
     }
 
     /// Call it on the channel's event loop.

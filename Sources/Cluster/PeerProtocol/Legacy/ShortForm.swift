@@ -1,10 +1,11 @@
 import LogCommands
 import Raft
 
-/// Versions before level 3 close a connection at a frame that they do not know, or that is longer
-/// than they expect. So a first frame is sent in the form that they know. Its head tells the
-/// sender's levels; a newer receiver responds `elaborate`, and gets the full form. May go when
-/// `ClusterLevel.oldest` is 3.
+/// Serves 0.5.0 and 0.6.0, the versions before level 3; it can go when `ClusterLevel.oldest` is 3.
+///
+/// These versions close a connection at a frame that they do not know, or that is longer than
+/// they expect. So a first frame is sent in the form that they know. Its head tells the
+/// sender's levels; a newer receiver responds `elaborate`, and gets the full form.
 extension PeerFrame {
     package var shortForm: PeerFrame {
         switch self {

@@ -1,0 +1,27 @@
+import LogCommands
+import NIOCore
+import TransportSecurity
+
+/// Serves 0.5.0 and 0.6.0, the versions before level 3; it can go when `ClusterLevel.oldest` is 3.
+extension PeerSecurity {
+    /// Versions before cluster level 3 ignore the key. While a member may run one, connections
+    /// without the key are allowed; they are closed when this becomes false, which is the default.
+    package func setOlderMembersPossible(_ isPossible: Bool) {
+        // Then the key decides nothing.
+        guard mode != .require else { return }
+        keyring.setOlderMembersPossible(isPossible)
+    }
+
+    /// The levels of a welcome that count on this connection; call it on the channel's event loop.
+    /// Level 3 would cut a plain connection, so nodes whose keys differ stay below it and together.
+    func usableLevels(
+        _ levels: ClosedRange<ClusterLevel>,
+        over channel: any Channel
+    ) -> ClosedRange<ClusterLevel> {
+        let direction: PeerKeyPolicy.Direction = channel.parent == nil ? .outbound : .inbound
+        guard !Self.isEncrypted(channel), keyring.policy.requiresKey(direction),
+            levels.contains(.two)
+        else { return levels }
+        return levels.lowerBound...ClusterLevel.two
+    }
+}
