@@ -1,50 +1,27 @@
-import Bytes
-import GoFormats
-import JSON
-import LogCommands
+public import Bytes
+public import GoFormats
 
 /// Decodes fields of Go structs from parsed JSON, with the errors of Go's decoder.
 ///
 /// `field` is the field's name in an error: the innermost struct, a dot, the path
 /// ("KVTxnOp.KV.Key"). A null leaves a field unset, which is nil here.
-enum GoDecode {
-    static func mismatch(_ value: JSONValue, _ field: String, _ type: String) -> DecodeError {
+public enum GoDecode {
+    public static func mismatch(_ value: JSONValue, _ field: String, _ type: String) -> DecodeError {
         DecodeError(
             "json: cannot unmarshal \(value.kindName) into Go struct field \(field) of type \(type)"
         )
     }
 
     /// The error of a whole value of the wrong kind.
-    static func mismatch(_ value: JSONValue, type: String) -> DecodeError {
+    public static func mismatch(_ value: JSONValue, type: String) -> DecodeError {
         DecodeError("json: cannot unmarshal \(value.kindName) into Go value of type \(type)")
     }
 
-    static func unknown(_ name: String) -> DecodeError {
+    public static func unknown(_ name: String) -> DecodeError {
         DecodeError("json: unknown field \(Strconv.quoted(name))")
     }
 
-    /// Ignores an unset field that clients of Consul 1.9 to 2.1 send and that has no meaning here.
-    /// - Throws: if the field is set, or unknown to those versions too.
-    static func passOver(_ member: JSONMember) throws(DecodeError) {
-        guard let reason = laterFields[folded(member.name)] else { throw unknown(member.name) }
-        if member.value.isUnset { return }
-        // "default" is the only namespace and partition.
-        if reason == noNamespaces, member.value == .string("default") { return }
-        throw DecodeError("\(member.name): \(reason)")
-    }
-
-    private static let noNamespaces = "there are no namespaces and partitions here; leave it out"
-    private static let noMesh = "there is no service mesh here; leave it out"
-
-    /// Fields of later versions, with the error for a value that is set.
-    static let laterFields: [String: String] = [
-        "namespace": noNamespaces, "partition": noNamespaces, "authmethodnamespace": noNamespaces,
-        "peername": "no clusters are peered here; leave it out",
-        "ports": "only services have ports", "locality": "only nodes and services have a locality",
-        "exposedport": noMesh, "proxyhttp": noMesh, "proxygrpc": noMesh,
-    ]
-
-    static func text(
+    public static func text(
         _ value: JSONValue,
         _ field: String,
         type: String = "string"
@@ -56,7 +33,7 @@ enum GoDecode {
         }
     }
 
-    static func bool(_ value: JSONValue, _ field: String) throws(DecodeError) -> Bool? {
+    public static func bool(_ value: JSONValue, _ field: String) throws(DecodeError) -> Bool? {
         switch value {
         case .null: nil
         case .bool(let flag): flag
@@ -64,7 +41,7 @@ enum GoDecode {
         }
     }
 
-    static func int(_ value: JSONValue, _ field: String) throws(DecodeError) -> Int? {
+    public static func int(_ value: JSONValue, _ field: String) throws(DecodeError) -> Int? {
         switch value {
         case .null: nil
         case .number(let text): try integer(text, field, "int") { Int($0) }
@@ -72,7 +49,7 @@ enum GoDecode {
         }
     }
 
-    static func unsigned(_ value: JSONValue, _ field: String) throws(DecodeError) -> UInt64? {
+    public static func unsigned(_ value: JSONValue, _ field: String) throws(DecodeError) -> UInt64? {
         switch value {
         case .null: nil
         case .number(let text): try integer(text, field, "uint64") { UInt64($0) }
@@ -93,7 +70,7 @@ enum GoDecode {
     }
 
     /// A `[]byte`, which is base64 in JSON.
-    static func data(_ value: JSONValue, _ field: String) throws(DecodeError) -> [UInt8]? {
+    public static func data(_ value: JSONValue, _ field: String) throws(DecodeError) -> [UInt8]? {
         switch value {
         case .null: nil
         case .string(let text): try Base64.decoded(text.bytes)
@@ -101,7 +78,7 @@ enum GoDecode {
         }
     }
 
-    static func texts(
+    public static func texts(
         _ value: JSONValue,
         _ field: String,
         type: String = "string"
@@ -116,18 +93,8 @@ enum GoDecode {
         }
     }
 
-    /// A `map[string]string`, sorted by key; of a repeated key the last value.
-    static func map(_ value: JSONValue, _ field: String) throws(DecodeError) -> [Metadatum]? {
-        guard let members = try members(value, field, "map[string]string") else { return nil }
-        var byKey: [ByteString: ByteString] = [:]
-        for member in members {
-            byKey[ByteString(member.name)] = try text(member.value, field) ?? ""
-        }
-        return byKey.keys.sorted().map { Metadatum(key: $0, value: byKey[$0] ?? "") }
-    }
-
     /// The members of a nested struct or map.
-    static func members(
+    public static func members(
         _ value: JSONValue,
         _ field: String,
         _ type: String
@@ -140,7 +107,7 @@ enum GoDecode {
     }
 
     /// The members of the whole body.
-    static func members(
+    public static func members(
         of value: JSONValue,
         type: String
     ) throws(DecodeError) -> [JSONMember] {
@@ -151,7 +118,7 @@ enum GoDecode {
         }
     }
 
-    static func elements(
+    public static func elements(
         _ value: JSONValue,
         _ field: String,
         _ type: String
@@ -164,7 +131,7 @@ enum GoDecode {
     }
 
     /// A duration as "10s" or in nanoseconds; anything else is ignored, as in Consul.
-    static func duration(_ value: JSONValue) throws(DecodeError) -> GoDuration? {
+    public static func duration(_ value: JSONValue) throws(DecodeError) -> GoDuration? {
         switch value {
         case .string(let text): try GoDuration(parsing: text.text)
         case .number(let text):
@@ -176,5 +143,5 @@ enum GoDecode {
     }
 
     /// encoding/json matches names without regard to case.
-    static func folded(_ name: String) -> String { name.lowercased() }
+    public static func folded(_ name: String) -> String { name.lowercased() }
 }

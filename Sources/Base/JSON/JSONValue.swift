@@ -3,7 +3,7 @@ public import Bytes
 /// JSON as Go's encoding/json reads and writes it, with its error texts. The module is pure.
 ///
 /// Map: `JSONParser` makes a `JSONValue`, `JSONWriter` writes without one, `JSONIndent` formats,
-/// `UTF8Repair` replaces invalid bytes.
+/// `UTF8Repair` replaces invalid bytes, `GoDecode` reads the fields of Go's structs.
 ///
 /// A parsed JSON value. Numbers keep their text, objects the order and repetition of their members,
 /// as Go's decoder sees them.

@@ -1,0 +1,38 @@
+import Bytes
+import GoFormats
+import JSON
+import LogCommands
+
+/// Fields that many of Consul's bodies have.
+extension GoDecode {
+    /// Ignores an unset field that clients of Consul 1.9 to 2.1 send and that has no meaning here.
+    /// - Throws: if the field is set, or unknown to those versions too.
+    static func passOver(_ member: JSONMember) throws(DecodeError) {
+        guard let reason = laterFields[folded(member.name)] else { throw unknown(member.name) }
+        if member.value.isUnset { return }
+        // "default" is the only namespace and partition.
+        if reason == noNamespaces, member.value == .string("default") { return }
+        throw DecodeError("\(member.name): \(reason)")
+    }
+
+    private static let noNamespaces = "there are no namespaces and partitions here; leave it out"
+    private static let noMesh = "there is no service mesh here; leave it out"
+
+    /// Fields of later versions, with the error for a value that is set.
+    static let laterFields: [String: String] = [
+        "namespace": noNamespaces, "partition": noNamespaces, "authmethodnamespace": noNamespaces,
+        "peername": "no clusters are peered here; leave it out",
+        "ports": "only services have ports", "locality": "only nodes and services have a locality",
+        "exposedport": noMesh, "proxyhttp": noMesh, "proxygrpc": noMesh,
+    ]
+
+    /// A `map[string]string`, sorted by key; of a repeated key the last value.
+    static func map(_ value: JSONValue, _ field: String) throws(DecodeError) -> [Metadatum]? {
+        guard let members = try members(value, field, "map[string]string") else { return nil }
+        var byKey: [ByteString: ByteString] = [:]
+        for member in members {
+            byKey[ByteString(member.name)] = try text(member.value, field) ?? ""
+        }
+        return byKey.keys.sorted().map { Metadatum(key: $0, value: byKey[$0] ?? "") }
+    }
+}
