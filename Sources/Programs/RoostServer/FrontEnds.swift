@@ -65,6 +65,7 @@ struct FrontEnds {
         let ports = ClientPorts(configuration, security: security)
         let (zooKeeper, zooKeeperListener) = try await ports.bindZooKeeper(
             zooKeeperSettings(engine, configuration, shared),
+            probes: probes(of: engine, in: configuration.dataDirectory),
             on: engine.loops,
             logger: logger
         )
@@ -136,11 +137,15 @@ struct FrontEnds {
         settings.serverID = UInt8(truncatingIfNeeded: engine.node.rawValue)
         settings.reconfig = configuration.reconfig(through: engine.admin)
         settings.authentication = configuration.authentication
-        let directory = configuration.dataDirectory
-        settings.process = ProcessProbe.facts(dataDirectory: directory)
-        settings.usage = { ProcessProbe.usage(dataDirectory: directory) }
-        settings.node = { [counters = engine.counters] in NodeReport(counters) }
+        settings.process = ProcessProbe.facts(dataDirectory: configuration.dataDirectory)
         return settings
+    }
+
+    private static func probes(of engine: Engine, in directory: String) -> NodeProbes {
+        NodeProbes(
+            usage: { ProcessProbe.usage(dataDirectory: directory) },
+            node: { [counters = engine.counters] in NodeReport(counters) }
+        )
     }
 
     private static func znodeSettings(_ configuration: ServerConfiguration) -> ZnodeSettings {

@@ -30,11 +30,13 @@ package struct ClientPorts {
 
     package func bindZooKeeper(
         _ settings: ZooKeeperSettings,
+        probes: NodeProbes,
         on loops: ClientLoops,
         logger: Logger
     ) async throws(StartupError) -> (ZooKeeperFrontEnd, Listener) {
         let frontEnd = ZooKeeperFrontEnd(
             settings: settings,
+            probes: probes,
             clock: HostClock.loopClock,
             randomWord: { UInt64.random(in: .min ... .max) },
             logger: logger

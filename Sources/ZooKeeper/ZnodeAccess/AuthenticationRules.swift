@@ -4,11 +4,6 @@ package import ZooKeeperAuth
 /// Which identities clients can prove by SASL and certificates, and which they must.
 package struct AuthenticationRules: Sendable {
     package var sasl = SASLPolicy()
-    /// Runs work that may block on files, off the event loops; false: too much of it waits.
-    package var runBlocking: @Sendable (@escaping @Sendable () -> Void) -> Bool = {
-        $0()
-        return true
-    }
     /// Whether a port asks clients for certificates.
     package var takesCertificates = false
     /// `zookeeper.superUser`.

@@ -19,6 +19,7 @@ import ZooKeeperProtocol
 package final class ZooKeeperFrontEnd: Sendable {
     package let settings: ZooKeeperSettings
     package let startedAt: Int64
+    let probes: NodeProbes
     private let sessionIDs: SessionIDGenerator
     private let logger: Logger
     private let state = Mutex(State())
@@ -47,11 +48,13 @@ package final class ZooKeeperFrontEnd: Sendable {
     ///   - randomWord: source of passwords and connection tokens.
     package init(
         settings: ZooKeeperSettings,
+        probes: NodeProbes,
         clock: LoopClock,
         randomWord: @escaping @Sendable () -> UInt64,
         logger: Logger
     ) {
         self.settings = settings
+        self.probes = probes
         self.logger = logger
         startedAt = clock.monotonic()
         sessionIDs = SessionIDGenerator(

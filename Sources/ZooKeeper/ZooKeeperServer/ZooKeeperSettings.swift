@@ -33,10 +33,6 @@ package struct ZooKeeperSettings: Sendable {
     package var audit: AuditLog?
     /// For `conf` and `envi`.
     package var process = ProcessFacts()
-    /// For `conf`, `dirs` and `mntr`: memory, files and disk space in use.
-    package var usage: @Sendable () -> ProcessUsage = { ProcessUsage() }
-    /// For `mntr`: counters of the node's other threads. Must not block.
-    package var node: @Sendable () -> NodeReport = { NodeReport() }
 
     package init() {}
 

@@ -32,6 +32,7 @@ final class TestNode {
         settings.fourLetterWords = ZooKeeperSettings.whitelist("*")
         frontEnd = ZooKeeperFrontEnd(
             settings: settings,
+            probes: NodeProbes(usage: { ProcessUsage() }, node: { NodeReport() }),
             clock: replica.clock,
             randomWord: { 0x0102_0304_0506_0708 },
             logger: Logger(label: "test") { [log] _ in KeepingHandler(log: log) }

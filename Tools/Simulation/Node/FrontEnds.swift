@@ -85,6 +85,7 @@ final class FrontEnds {
         settings.serverID = UInt8(truncatingIfNeeded: host.id.rawValue)
         zooKeeper = ZooKeeperFrontEnd(
             settings: settings,
+            probes: NodeProbes(usage: { ProcessUsage() }, node: { NodeReport() }),
             clock: clock,
             randomWord: { words.next() },
             logger: logger

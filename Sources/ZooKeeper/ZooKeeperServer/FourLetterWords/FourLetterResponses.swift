@@ -58,12 +58,11 @@ extension ZooKeeperConnection {
 
     /// Nil for a word that needs the other loops.
     private func ownText(_ word: FourLetterWord, _ mask: Int64) -> String? {
-        let settings = loop.settings
         switch word {
         case .ruok: return "imok"
         case .isro: return loop.isReadOnly ? "ro" : "rw"
-        case .envi: return settings.process.environmentText
-        case .dirs: return settings.usage().directoriesText
+        case .envi: return loop.settings.process.environmentText
+        case .dirs: return frontEnd.probes.usage().directoriesText
         case .gtmk: return "\(frontEnd.traceMask)"
         case .stmk:
             frontEnd.traceMask = mask

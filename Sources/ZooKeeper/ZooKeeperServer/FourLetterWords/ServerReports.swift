@@ -92,7 +92,7 @@ extension ZooKeeperLoop {
             let report = serverReport(
                 snapshots,
                 usage: configuration.usage,
-                startedAt: frontEnd.startedAt
+                of: frontEnd
             )
         else { return nil }
         (facts.rootList, facts.indexOffset, facts.report) = (state.list, state.offset, report)
@@ -111,7 +111,7 @@ extension ZooKeeperLoop {
         var report = ConfigurationReport(
             clientPort: ports.plain,
             process: settings.process,
-            usage: measures ? settings.usage() : ProcessUsage(),
+            usage: measures ? frontEnd.probes.usage() : ProcessUsage(),
             tickMilliseconds: settings.tickMilliseconds,
             connectionsPerAddressMax: settings.limits.connectionsPerAddressMax,
             minSessionTimeoutMilliseconds: settings.minSessionTimeoutMilliseconds,
@@ -139,7 +139,7 @@ extension ZooKeeperLoop {
         return report
     }
 
-    private func serverReport(_ snapshots: [LoopSnapshot], usage: ProcessUsage, startedAt: Int64)
+    private func serverReport(_ snapshots: [LoopSnapshot], usage: ProcessUsage, of frontEnd: ZooKeeperFrontEnd)
         -> ServerReport?
     {
         guard let summary = readState({ view throws(StateError) in try view.summary }) else {
@@ -152,10 +152,10 @@ extension ZooKeeperLoop {
         report.ephemeralCount = summary.ephemeralCount
         report.dataBytes = summary.znodeBytes
         report.sessionCount = summary.zooKeeperSessionCount
-        report.uptimeMilliseconds = now - startedAt
+        report.uptimeMilliseconds = now - frontEnd.startedAt
         report.openFiles = usage.openFiles
         report.maxFiles = usage.maxFiles
-        report.node = settings.node()
+        report.node = frontEnd.probes.node()
         for snapshot in snapshots {
             report.traffic.merge(snapshot.traffic)
             report.times.merge(snapshot.times)

@@ -66,7 +66,7 @@ extension ZooKeeperConnection {
     private func takeOffLoop(_ step: LentStep) -> FrameResult {
         guard let eventLoop = context?.eventLoop else { return .wait }
         let bound = NIOLoopBound(self, eventLoop: eventLoop)
-        let isQueued = authentication.rules.runBlocking {
+        let isQueued = TicketQueue.shared.run {
             let taken = step.taken()
             bound.eventLoop.execute {
                 let connection = bound.value

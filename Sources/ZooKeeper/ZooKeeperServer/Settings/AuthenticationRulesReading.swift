@@ -11,7 +11,6 @@ extension AuthenticationRules {
     package init(_ settings: ResolvedSettings, dataDirectory: String) throws(ConfigurationError) {
         self.init()
         sasl = try Self.sasl(reading: settings, dataDirectory: dataDirectory)
-        runBlocking = { TicketQueue.shared.run($0) }
         saslSuperUsers = Set(settings.list(.saslSuperUsers))
         allowsFailedClients = settings.bool(.saslAllowFailedClients)
         let subject = settings.text(.certificateSuperUser)
