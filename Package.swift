@@ -68,18 +68,20 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "TransportSecurityTests": "NIOEmbedded",
     ],
     "Cluster": [
+        "AdminProtocol": "Bytes GoFormats JSON Raft",
         "ClusterOverview": "Bytes JSON",
         "KeyRotation": "JSON Logging Platform TransportSecurity",
         "Membership": "Bytes LogCommands PeerProtocol Raft Settings StateMachine",
         "MembershipDriver": """
-        Bytes ConsulProtocol GoFormats HTTP HistoryStore JSON LogCommands Logging Membership NIOCore
-        PeerProtocol PeerTransport Platform Raft RaftStore Replica StateMachine Watches
+        AdminProtocol Bytes ConsulProtocol GoFormats HTTP HistoryStore JSON LogCommands Logging
+        Membership NIOCore PeerProtocol PeerTransport Platform Raft RaftStore Replica Settings
+        StateMachine Watches
         """,
-        "PeerProtocol": "Bytes HistoryStore LogCommands Raft Replica StateMachine",
+        "PeerProtocol": "AdminProtocol Bytes HistoryStore LogCommands Raft Replica StateMachine",
         "PeerTransport": """
-        Bytes HistoryStore Listeners LogCommands Logging Membership NIOConcurrencyHelpers NIOCore
-        NIOPosix NIOSSL NIOTLS PeerProtocol Platform Raft RaftStore Replica Retries
-        TransportSecurity
+        AdminProtocol Bytes HistoryStore Listeners LogCommands Logging Membership
+        NIOConcurrencyHelpers NIOCore NIOPosix NIOSSL NIOTLS PeerProtocol Platform Raft RaftStore
+        Replica Retries TransportSecurity
         """,
         "Replica": """
         Bytes DequeModule HeapModule HistoryStore LMDB LogCommands MetricTypes Raft RaftStore
@@ -135,10 +137,10 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         Bytes ConsulACL Filters GoFormats HTTP IPAddresses JSON LogCommands MetricTypes Settings
         """,
         "ConsulServer": """
-        AgentAPI Audit Bytes ClusterOverview ConsulACL ConsulAudit ConsulProtocol Crypto DequeModule
-        Discovery Filters GoFormats HTTP IPAddresses JSON LogCommands Logging LoginRules MetricTypes
-        Multiplexing NIOCore NIOHPACK NIOHTTP2 PolicyLanguage Replica Settings StateMachine Watches
-        WebConsole
+        AdminProtocol AgentAPI Audit Bytes ClusterOverview ConsulACL ConsulAudit ConsulProtocol
+        Crypto DequeModule Discovery Filters GoFormats HTTP IPAddresses JSON LogCommands Logging
+        LoginRules MetricTypes Multiplexing NIOCore NIOHPACK NIOHTTP2 PolicyLanguage Replica
+        Settings StateMachine Watches WebConsole
         """,
         "DNSProtocol": "Bytes IPAddresses",
         "DNSServer": """
@@ -191,7 +193,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
     "Migration": [
         "Backup": "Bytes Crypto GoFormats JSON LMDB Platform Raft RaftStore StateMachine Zlib",
         "ConsulSnapshot": """
-        Backup ByteStreams Bytes ConsulProtocol Crypto GoFormats JSON LogCommands
+        AdminProtocol Backup ByteStreams Bytes ConsulProtocol Crypto GoFormats JSON LogCommands
         """,
         "Import": """
         Backup ByteStreams Bytes ConsulACL ConsulProtocol ConsulSnapshot Crypto GoFormats HCL
@@ -211,48 +213,48 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         """,
         "ClientFormats": "Bytes GoFormats JSON",
         "NodeRuntime": """
-        AgentAPI Backup Bytes Daemon HistoryStore LMDB Listeners LogCommands Logging Membership
-        MembershipDriver MetricTypes NIOCore NIOPosix PeerProtocol PeerTransport Platform
+        AdminProtocol AgentAPI Backup Bytes Daemon HistoryStore LMDB Listeners LogCommands Logging
+        Membership MembershipDriver MetricTypes NIOCore NIOPosix PeerProtocol PeerTransport Platform
         ProcessOutputs Raft RaftStore Replica RequestTracing ServerMetrics Settings StateMachine
         Tracing TransportSecurity
         """,
         "NodeServices": """
-        AgentState Audit Bytes ClusterOverview ConsulProtocol ConsulServer CoreMetrics Daemon
-        Discovery GoFormats JSON KeyRotation LogCommands Logging MembershipDriver NIOCore
-        NodeRuntime Platform ProcessConfiguration ProcessOutputs Raft RaftStore Replica
+        AdminProtocol AgentState Audit Bytes ClusterOverview ConsulProtocol ConsulServer CoreMetrics
+        Daemon Discovery GoFormats HTTP JSON KeyRotation LogCommands Logging MembershipDriver
+        NIOCore NodeRuntime Platform ProcessConfiguration ProcessOutputs Raft RaftStore Replica
         ServerBackups ServerMetrics Settings StateMachine TransportSecurity
         """,
         "ProcessConfiguration": """
-        ByteStreams Bytes ConsulConfiguration ConsulProtocol ConsulServer Crypto DNSServer GoFormats
-        HCL HTTP IPAddresses Import KeyRotation Listeners LogCommands Logging Membership
-        MembershipDriver NIOCore NodeRuntime PeerTransport Platform ProcessOutputs RaftStore
-        Settings StateMachine TransportSecurity WebConsole ZnodeAccess ZooKeeperAuth
+        AdminProtocol ByteStreams Bytes ConsulConfiguration ConsulProtocol ConsulServer Crypto
+        DNSServer GoFormats HCL HTTP IPAddresses Import KeyRotation Listeners LogCommands Logging
+        Membership MembershipDriver NIOCore NodeRuntime PeerTransport Platform ProcessOutputs
+        RaftStore Settings StateMachine TransportSecurity WebConsole ZnodeAccess ZooKeeperAuth
         ZooKeeperConfiguration ZooKeeperServer
         """,
         "RoostServer": """
-        Bytes CatalogChecks ConsulConfiguration ConsulProtocol ConsulServer DNSServer Daemon
-        KeyRotation Logging LoginProviders Membership MembershipDriver MetricTypes NIOCore
+        AdminProtocol Bytes CatalogChecks ConsulConfiguration ConsulProtocol ConsulServer DNSServer
+        Daemon KeyRotation Logging LoginProviders Membership MembershipDriver MetricTypes NIOCore
         NodeRuntime NodeServices PeerProtocol Platform ProcessConfiguration ProcessOutputs Raft
         RaftStore Replica RequestTracing RoostAPI ServerBackups ServerMetrics ServerPorts Settings
         Tracing TransportSecurity WebConsole ZnodeAccess ZooKeeperAuth ZooKeeperProtocol
         ZooKeeperServer
         """,
         "ServerBackups": """
-        Backup ByteStreams Bytes ConsulServer Daemon Import LMDB LogCommands Logging
-        MembershipDriver NIOCore NIOPosix NodeRuntime Platform RaftStore Replica ServerMetrics
-        Settings StateMachine ZooKeeperAdmin
+        AdminProtocol Backup ByteStreams Bytes ConsulServer Daemon HTTP Import LMDB LogCommands
+        Logging MembershipDriver NIOCore NIOPosix NodeRuntime Platform RaftStore Replica
+        ServerMetrics Settings StateMachine ZooKeeperAdmin
         """,
         "ServerMetrics": """
-        AgentAPI ClusterOverview ConsulServer CoreMetrics DNSServer Daemon HistoryStore LogCommands
-        Logging MetricTypes Platform Raft RaftStore Replica RequestTracing RoostAPI StateMachine
-        ZooKeeperProtocol ZooKeeperServer
+        AdminProtocol AgentAPI ClusterOverview ConsulServer CoreMetrics DNSServer Daemon
+        HistoryStore LogCommands Logging MetricTypes Platform Raft RaftStore Replica RequestTracing
+        RoostAPI StateMachine ZooKeeperProtocol ZooKeeperServer
         """,
         "ServerPorts": """
-        Bytes ClusterOverview ConsulServer CoreMetrics DNSServer Daemon HTTP KeyRotation Listeners
-        Logging Membership MembershipDriver NIOConcurrencyHelpers NIOCore NIOPosix NodeRuntime
-        NodeServices PeerProtocol PeerTransport Platform ProcessConfiguration Raft RaftStore Replica
-        RoostAPI ServerBackups ServerMetrics Settings StateMachine TransportSecurity Watches
-        ZooKeeperAdmin ZooKeeperProtocol ZooKeeperServer
+        AdminProtocol Bytes ClusterOverview ConsulServer CoreMetrics DNSServer Daemon HTTP
+        KeyRotation Listeners Logging Membership MembershipDriver NIOConcurrencyHelpers NIOCore
+        NIOPosix NodeRuntime NodeServices PeerProtocol PeerTransport Platform ProcessConfiguration
+        Raft RaftStore Replica RoostAPI ServerBackups ServerMetrics Settings StateMachine
+        TransportSecurity Watches ZooKeeperAdmin ZooKeeperProtocol ZooKeeperServer
         """,
         "roost": """
         AgentState ArgumentParser AsyncHTTPClient Audit Backup ByteStreams Bytes ClientFormats
@@ -281,10 +283,10 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         """,
         "SeededRandom": "",
         "Simulation": """
-        AgentAPI AgentState Bytes ChangeRecords ConsulProtocol ConsulServer GoFormats HeapModule
-        HistoryStore LMDB LogCommands Logging LoginRules Membership MetricTypes NIOCore NIOEmbedded
-        PeerProtocol Platform Raft RaftStore Replica Retries RoostAPI SeededRandom StateMachine
-        Watches ZooKeeperProtocol ZooKeeperServer
+        AdminProtocol AgentAPI AgentState Bytes ChangeRecords ConsulProtocol ConsulServer GoFormats
+        HTTP HeapModule HistoryStore LMDB LogCommands Logging LoginRules Membership MetricTypes
+        NIOCore NIOEmbedded PeerProtocol Platform Raft RaftStore Replica Retries RoostAPI
+        SeededRandom StateMachine Watches ZooKeeperProtocol ZooKeeperServer
         """,
         "roost-bench": "ArgumentParser Bytes HTTP NIOCore NIOPosix Platform",
         "roost-churn": "ArgumentParser Platform Raft RaftStore SeededRandom",

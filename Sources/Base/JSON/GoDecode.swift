@@ -6,7 +6,8 @@ public import GoFormats
 /// `field` is the field's name in an error: the innermost struct, a dot, the path
 /// ("KVTxnOp.KV.Key"). A null leaves a field unset, which is nil here.
 public enum GoDecode {
-    public static func mismatch(_ value: JSONValue, _ field: String, _ type: String) -> DecodeError {
+    public static func mismatch(_ value: JSONValue, _ field: String, _ type: String) -> DecodeError
+    {
         DecodeError(
             "json: cannot unmarshal \(value.kindName) into Go struct field \(field) of type \(type)"
         )
@@ -49,7 +50,8 @@ public enum GoDecode {
         }
     }
 
-    public static func unsigned(_ value: JSONValue, _ field: String) throws(DecodeError) -> UInt64? {
+    public static func unsigned(_ value: JSONValue, _ field: String) throws(DecodeError) -> UInt64?
+    {
         switch value {
         case .null: nil
         case .number(let text): try integer(text, field, "uint64") { UInt64($0) }

@@ -12,6 +12,9 @@ package enum AdminError: Error, Hashable, CustomStringConvertible {
     /// Any other reason. A change may still take effect.
     case failed(String)
 
+    /// What the operator is told when no leader was found in time.
+    package static let notLeader = failed("not the leader; retry")
+
     /// Raft refused the request.
     package init(refusal: RaftError) { self = .conflict(Self.text(of: refusal)) }
 

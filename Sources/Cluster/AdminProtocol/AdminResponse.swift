@@ -18,11 +18,16 @@ package enum AdminResponse: Hashable, Sendable {
         if case .content(let bytes) = self { bytes } else { nil }
     }
 
+    /// Whether the node is starting, leaving or stopping.
+    package var isUnavailable: Bool {
+        if case .failure(.unavailable) = self { true } else { false }
+    }
+
     /// Nil if the request was performed.
     package var error: AdminError? {
         switch self {
         case .done, .changed, .content, .unhealthy: nil
-        case .notLeader: .failed("not the leader; retry")
+        case .notLeader: .notLeader
         case .failure(let error): error
         }
     }

@@ -1,3 +1,4 @@
+package import AdminProtocol
 import GoFormats
 package import Settings
 

@@ -28,7 +28,7 @@ import Synchronization
 /// `ReplicaClient` and `OneShotRequest`. Each member's `MemberDescriber` keeps its entry in the
 /// ensemble current, and the leader's `AutopilotDriver` makes Raft follow that; `OperatorRequests`
 /// and `AutopilotReport` serve reconfigs and autopilot's reports. `Legacy` has the leaders below
-/// level 4, and the directories of versions before level 3.
+/// level 4, and the directories of versions before level 3. `AutopilotReading` reads settings.
 package final class Cluster: Sendable {
     package let members: MemberRegistry
     package let links: PeerLinks

@@ -118,7 +118,8 @@ package final class ClusterAdmin: Sendable {
         if let refusal = await refusal(of: request, byOlder: member, at: status.level) {
             return refusal
         }
-        do { return try await PeerLinks.operate(address, .leader(request), cluster.security) } catch {
+        do { return try await PeerLinks.operate(address, .leader(request), cluster.security) } catch
+        {
             let text = "leader \(member.name) did not respond: \(DialError.text(error))"
             if DialError.isUnsent(error) { throw Undelivered(response: .failure(.failed(text))) }
             return .failure(.failed(text))

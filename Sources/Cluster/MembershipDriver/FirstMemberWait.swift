@@ -46,7 +46,9 @@ package final class FirstMemberWait: ClusterWait {
         (reason.withLock { $0 }, [member.introduction.server])
     }
 
-    package func invite(_ address: String) async -> AdminResponse { .failure(.failed(progress.reason)) }
+    package func invite(_ address: String) async -> AdminResponse {
+        .failure(.failed(progress.reason))
+    }
 
     /// Returns when the node may serve.
     /// - Throws: `ClusterError`, or a cancellation.

@@ -66,7 +66,9 @@ extension ClusterAdmin {
             switch view.vacancy(of: member.node, isAtItsAddress: isAtItsAddress) {
             case .taken: return
             case .pending:
-                throw AdminError.conflict("name \(member.name) is taken until its member is released")
+                throw AdminError.conflict(
+                    "name \(member.name) is taken until its member is released"
+                )
             case .free:
                 if !view.released.contains(member.node) { try await autopilot.release(member.node) }
                 try await autopilot.replace(member.node)

@@ -1,10 +1,11 @@
+package import AdminProtocol
 package import AgentAPI
 package import Audit
 package import Bytes
+package import HTTP
 package import LogCommands
 package import LoginRules
 package import MetricTypes
-package import Replica
 
 /// What the HTTP API needs from the rest of the server. Nothing has a default, so an assembly that
 /// forgets a part does not compile. The functions are called on event loops.
@@ -35,7 +36,7 @@ package struct ServerServices: Sendable {
     /// Whether a client is on this machine although its address is another, as in a container.
     package var isOnMachine: @Sendable (ClientAddress) -> Bool
     /// Responds to queries about this node, without delay.
-    package var inquire: @Sendable (NodeQuery) -> AdminResponse
+    package var inquire: @Sendable (NodeQuery) -> Response
     /// Collects the metrics of the whole node.
     package var collect: @Sendable (MetricsFormat, @escaping Reply<AdminResponse>) -> Void
     /// Makes the cluster's overview.
@@ -66,7 +67,7 @@ package struct ServerServices: Sendable {
             @escaping @Sendable (Verification, Int64, @escaping Reply<VerificationResult>) -> Void,
         runChecks: @escaping @Sendable () -> Void,
         isOnMachine: @escaping @Sendable (ClientAddress) -> Bool,
-        inquire: @escaping @Sendable (NodeQuery) -> AdminResponse,
+        inquire: @escaping @Sendable (NodeQuery) -> Response,
         collect: @escaping @Sendable (MetricsFormat, @escaping Reply<AdminResponse>) -> Void,
         overview: @escaping @Sendable (@escaping Reply<AdminResponse>) -> Void,
         reload: @escaping @Sendable (@escaping Reply<AdminResponse>) -> Void,
@@ -104,23 +105,24 @@ package struct WaitingServices: Sendable {
     /// `acl.tokens.default`.
     let defaultToken: ByteString
     /// Serves the probes.
-    let inquire: @Sendable (NodeQuery) -> AdminResponse
+    let inquire: @Sendable (NodeQuery) -> Response
     let overview: @Sendable (@escaping ServerServices.Reply<AdminResponse>) -> Void
     /// Serves a request to join.
-    let operate: @Sendable (AdminRequest, @escaping ServerServices.Reply<AdminResponse>) -> Void
+    let invite: @Sendable (_ address: String, @escaping ServerServices.Reply<AdminResponse>) -> Void
 
     package init(
         defaultToken: ByteString,
-        inquire: @escaping @Sendable (NodeQuery) -> AdminResponse,
+        inquire: @escaping @Sendable (NodeQuery) -> Response,
         overview: @escaping @Sendable (@escaping ServerServices.Reply<AdminResponse>) -> Void,
-        operate:
-            @escaping @Sendable (AdminRequest, @escaping ServerServices.Reply<AdminResponse>) ->
+        invite:
+            @escaping @Sendable (_ address: String, @escaping ServerServices.Reply<AdminResponse>)
+            ->
             Void
     ) {
         self.defaultToken = defaultToken
         self.inquire = inquire
         self.overview = overview
-        self.operate = operate
+        self.invite = invite
     }
 }
 

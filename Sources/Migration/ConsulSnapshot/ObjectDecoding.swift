@@ -1,3 +1,4 @@
+import AdminProtocol
 internal import ByteStreams
 internal import Bytes
 internal import ConsulProtocol

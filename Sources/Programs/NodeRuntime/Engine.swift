@@ -1,3 +1,4 @@
+import AdminProtocol
 import HistoryStore
 import LMDB
 import Logging

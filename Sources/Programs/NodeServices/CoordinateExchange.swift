@@ -26,9 +26,6 @@ package actor CoordinateExchange: Service {
         var isAsked = false
     }
 
-    /// Asks for a response and no changes, whose length would add to the time.
-    private static let probe = "probe"
-
     package init(_ engine: Engine, _ settings: ResolvedSettings) {
         admin = engine.admin
         status = engine.sharedStatus
@@ -39,10 +36,8 @@ package actor CoordinateExchange: Service {
         if interval != nil, current.servers.allSatisfy({ $0.node >= current.node }) {
             table.set(Coordinate(), of: name, at: HostClock.wall())
         }
-        engine.admin.serveCoordinates { [table] question in
-            let numbers = question.split(separator: " ").compactMap { UInt64($0) }
-            guard numbers.count == 2 else { return [] }
-            return table.page(after: .init(tableID: numbers[0], sequence: numbers[1]))
+        engine.admin.serveCoordinates { [table] tableID, sequence in
+            table.page(after: .init(tableID: tableID, sequence: sequence))
         }
     }
 
@@ -71,18 +66,18 @@ package actor CoordinateExchange: Service {
     }
 
     private func exchange(with node: NodeID, measures: Bool) async {
-        if measures, let reply = await admin.coordinates(of: node, question: Self.probe),
-            reply.body.isEmpty
-        {
-            peers[node]?.roundTrips.add(microseconds: reply.microseconds)
+        if measures, let microseconds = await admin.roundTripMicroseconds(to: node) {
+            peers[node]?.roundTrips.add(microseconds: microseconds)
         }
         while let cursor = peers[node]?.cursor {
-            let question = "\(cursor.tableID) \(cursor.sequence)"
-            guard let reply = await admin.coordinates(of: node, question: question),
-                let next = table.merge(reply.body, at: HostClock.wall())
-            else { break }
+            let page = await admin.coordinates(
+                of: node,
+                tableID: cursor.tableID,
+                afterSequence: cursor.sequence
+            )
+            guard let page, let next = table.merge(page, at: HostClock.wall()) else { break }
             peers[node]?.cursor = next
-            if reply.body.count < DiscoveryLimits.coordinatePageBytesMax { break }
+            if page.count < DiscoveryLimits.coordinatePageBytesMax { break }
         }
         peers[node]?.isAsked = false
         if measures { place() }

@@ -1,3 +1,4 @@
+import AdminProtocol
 import CatalogChecks
 import ConsulServer
 import Dispatch
@@ -8,7 +9,6 @@ import NodeRuntime
 import NodeServices
 import ProcessConfiguration
 import ProcessOutputs
-import Replica
 import ServerMetrics
 
 extension ServerServices {
@@ -50,8 +50,8 @@ extension ServerServices {
                 Task {
                     do {
                         try await reload.perform()?.awaitRegistration()
-                        respond(AdminResponse(status: 200, body: []))
-                    } catch { respond(.failure(500, "\(error)")) }
+                        respond(.done)
+                    } catch { respond(.failure(.failed("\(error)"))) }
                 }
             },
             operate: { [admin = engine.admin] request, respond in

@@ -1,5 +1,7 @@
+import AdminProtocol
 import Backup
 package import ConsulServer
+import HTTP
 import Import
 import LMDB
 package import Logging
@@ -54,12 +56,12 @@ package final class Exporter: Sendable {
                 }
             )
         } catch let error as ExportError {
-            return .failure(.failure(error.status, error.description))
+            return .failure(.text(error.status, error.description))
         } catch let error as AdminError {
-            return .failure(.failure(error.status, error.text))
+            return .failure(.text(500, error.text))
         } catch {
             logFailure(error)
-            return .failure(.failure(500, "\(error)"))
+            return .failure(.text(500, "\(error)"))
         }
     }
 

@@ -1,6 +1,7 @@
 import Backup
 import Bytes
 package import ConsulServer
+import HTTP
 import LogCommands
 package import Logging
 import MembershipDriver
@@ -29,7 +30,7 @@ package final class Restorer: Sendable {
 
     package func beginUpload(isOfZooKeeper: Bool = false) async -> UploadResponse {
         guard !isTaken.exchange(true, ordering: .acquiringAndReleasing) else {
-            return .failure(.failure(409, "this server is receiving another snapshot; retry later"))
+            return .failure(.text(409, "this server is receiving another snapshot; retry later"))
         }
         let file = UploadedFile(place, isOfZooKeeper: isOfZooKeeper) { [self] in release() }
         do {
@@ -48,7 +49,7 @@ package final class Restorer: Sendable {
     private func append(
         _ bytes: [UInt8],
         to file: UploadedFile,
-        _ respond: @escaping @Sendable (AdminResponse?) -> Void
+        _ respond: @escaping @Sendable (Response?) -> Void
     ) {
         NIOThreadPool.singleton.submit { state in
             do {
@@ -151,14 +152,14 @@ package final class Restorer: Sendable {
         _ = replica.proposeAndWait(command.encode(CommandHeader()))
     }
 
-    private func failure(_ error: any Error) -> AdminResponse {
+    private func failure(_ error: any Error) -> Response {
         let status = (error as? RestoreError)?.status ?? 500
         logger.log(
             level: status == 500 ? .error : .warning,
             "refused to restore a snapshot",
             metadata: ["reason": "\(error)"]
         )
-        return .failure(status, "nothing was restored: \(error)")
+        return .text(status, "nothing was restored: \(error)")
     }
 }
 

@@ -1,4 +1,5 @@
 import ConsulServer
+import HTTP
 package import LogCommands
 package import Replica
 package import ZooKeeperAdmin
@@ -39,7 +40,7 @@ package struct ZnodeRestore: Sendable {
         case .failure(let response): throw failure(response)
         case .open(let upload):
             while let piece = try await body.next() {
-                let refusal: AdminResponse? = await withCheckedContinuation { continuation in
+                let refusal: Response? = await withCheckedContinuation { continuation in
                     upload.append(piece) { continuation.resume(returning: $0) }
                 }
                 if let refusal { throw failure(refusal) }
@@ -48,7 +49,7 @@ package struct ZnodeRestore: Sendable {
         }
     }
 
-    private func failure(_ response: AdminResponse) -> AdminFailure {
-        AdminFailure(status: response.status, String(decoding: response.body, as: UTF8.self))
+    private func failure(_ response: Response) -> AdminFailure {
+        AdminFailure(status: response.head.status, String(decoding: response.body, as: UTF8.self))
     }
 }

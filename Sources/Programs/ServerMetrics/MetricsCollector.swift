@@ -1,10 +1,10 @@
+package import AdminProtocol
 package import AgentAPI
 package import ConsulServer
 package import Daemon
 package import Logging
 package import MetricTypes
 import Platform
-package import Replica
 
 /// Collects all parts' metrics and formats them as Prometheus text or Consul's JSON.
 ///
@@ -90,9 +90,9 @@ package actor MetricsCollector: Service {
                 case .prometheus: Array(prometheus(metrics).utf8)
                 case .json: json(metrics)
                 }
-            return AdminResponse(status: 200, body: body)
+            return .content(body)
         } catch {
-            return .failure(500, "failed to collect metrics: \(error)")
+            return .failure(.failed("failed to collect metrics: \(error)"))
         }
     }
 

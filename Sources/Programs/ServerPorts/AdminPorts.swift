@@ -20,7 +20,9 @@ package final class AdminPorts: Service {
     private let listeners: [Listener]
 
     private final class CurrentSources: Sendable {
-        let value = Mutex(AdminSources(node: .absent, processMetrics: MetricsCollector.processMetrics))
+        let value = Mutex(
+            AdminSources(node: .absent, processMetrics: MetricsCollector.processMetrics)
+        )
     }
 
     /// Listening addresses by endpoint name.

@@ -1,7 +1,9 @@
+import AdminProtocol
 import Bytes
 import ClusterOverview
 import ConsulServer
 import Daemon
+import HTTP
 import Logging
 import Membership
 package import MembershipDriver
@@ -109,7 +111,7 @@ package struct WaitingFrontEnd {
             defaultToken: ByteString(configuration.settings.text(.aclDefaultToken)),
             inquire: { query in
                 guard case .health(let health) = query else {
-                    return .failure(500, "node is starting")
+                    return .text(500, "node is starting")
                 }
                 var status = ReplicaStatus(node: NodeID(0), name: configuration.name)
                 status.exclusion = "not in a cluster yet: \(bootstrap.progress.reason)"
@@ -122,12 +124,12 @@ package struct WaitingFrontEnd {
                     viewer: configuration.name,
                     reason: "\(reason)"
                 )
-                respond(AdminResponse(status: 200, body: overview.json))
+                respond(.content(overview.json))
             },
-            operate: { request, respond in
+            invite: { address, respond in
                 invitations.count.add(1, ordering: .relaxed)
                 Task {
-                    respond(await bootstrap.invite(request.member))
+                    respond(await bootstrap.invite(address))
                     invitations.count.subtract(1, ordering: .releasing)
                 }
             }

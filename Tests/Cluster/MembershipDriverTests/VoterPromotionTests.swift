@@ -55,7 +55,9 @@ private final class JoinedNode: Sendable {
             status: { self.status },
             promote: {
                 let count = self.asked.add(1, ordering: .relaxed).oldValue
-                guard count < self.responses.count else { return .failure(.failed("asked once more")) }
+                guard count < self.responses.count else {
+                    return .failure(.failed("asked once more"))
+                }
                 return self.responses[count]
             },
             pause: .zero,

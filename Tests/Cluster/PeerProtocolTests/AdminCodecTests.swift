@@ -41,13 +41,16 @@ import Testing
     ]
 
     @Test(arguments: requests)
-    func `a request has the bytes of earlier releases`(request: MemberRequest, body: [UInt8]) throws {
+    func `a request has the bytes of earlier releases`(request: MemberRequest, body: [UInt8]) throws
+    {
         #expect(Array(PeerFrame.operate(request).encoded().dropFirst(FrameHead.bytes)) == body)
         #expect(try decodeRequest(body) == request)
     }
 
     @Test(arguments: responses)
-    func `a response has the bytes of earlier releases`(response: AdminResponse, body: [UInt8]) throws {
+    func `a response has the bytes of earlier releases`(response: AdminResponse, body: [UInt8])
+        throws
+    {
         #expect(Array(PeerFrame.operated(response).encoded().dropFirst(FrameHead.bytes)) == body)
         #expect(try decodeResponse(body) == response)
     }
@@ -60,7 +63,9 @@ import Testing
         #expect(try decodeResponse(Self.bytes([7], "why")) == .failure(.failed("why")))
     }
 
-    @Test(arguments: [[0, 0], [8, 0], [17, 0], [19, 0], [1, 0, 0], [2, 3, 0x6e]] as [[UInt8]])
+    @Test(
+        arguments: [[0, 0], [8, 0], [17, 0], [19, 0], [1, 0, 0], [2, 3, 0x6e]] as [[UInt8]]
+    )
     func `an unknown verb or a wrong length is refused`(body: [UInt8]) {
         #expect(throws: PeerError.self) { try decodeRequest(body) }
     }

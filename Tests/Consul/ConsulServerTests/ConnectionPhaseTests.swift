@@ -1,3 +1,4 @@
+import AdminProtocol
 import Bytes
 import ConsulProtocol
 import HTTP
@@ -115,9 +116,11 @@ struct ConnectionPhaseTests {
 
     @Test mutating func `an admin request that timed out has one response`() {
         let tag = phase.awaitAdminResponse(.json)
-        #expect(phase.completed(tag: tag, .failure(500, "leader did not respond"), at: 5) == true)
+        #expect(
+            phase.completed(tag: tag, .failure(.failed("leader did not respond")), at: 5) == true
+        )
         #expect(status(phase.resume()) == 500)
-        #expect(phase.completed(tag: tag, AdminResponse(status: 200, body: []), at: 6) == false)
+        #expect(phase.completed(tag: tag, .done, at: 6) == false)
         #expect(phase.isIdle)
     }
 

@@ -1,6 +1,7 @@
+import AdminProtocol
 import Bytes
+import HTTP
 import MetricTypes
-import Replica
 import Synchronization
 import Testing
 import VirtualReplica
@@ -15,11 +16,10 @@ private final class Calls: Sendable {
 
     var services: ServerServices {
         var services = ServerServices.unavailable
-        let done = AdminResponse(status: 200, body: [])
         services.runChecks = { self.add() }
         services.inquire = { _ in
             self.add()
-            return done
+            return .empty(200)
         }
         services.operate = { _, _ in self.add() }
         services.keyring = { _, _ in self.add() }

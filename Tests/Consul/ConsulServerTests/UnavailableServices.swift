@@ -1,14 +1,15 @@
+import AdminProtocol
 import AgentAPI
 import Bytes
 import ConsulServer
+import HTTP
 import LoginRules
 import MetricTypes
-import Replica
 
 extension ServerServices {
     /// Of a node that has only its replica. Surveys run on the event loop.
     static var unavailable: ServerServices {
-        let refusal = AdminResponse.failure(500, "not available")
+        let refusal = AdminResponse.failure(.failed("not available"))
         return ServerServices(
             process: ProcessParts(startedAt: 0, host: { HostFacts() }, telemetry: { _ in }),
             requests: .off,
@@ -21,15 +22,15 @@ extension ServerServices {
             verify: { $2(.failed(LoginError("logins are not available"))) },
             runChecks: {},
             isOnMachine: { _ in false },
-            inquire: { _ in refusal },
+            inquire: { _ in .text(500, "not available") },
             collect: { $1(refusal) },
             overview: { $0(refusal) },
-            reload: { $0(AdminResponse(status: 200, body: [])) },
+            reload: { $0(.done) },
             operate: { $1(refusal) },
             keyring: { $1(refusal) },
             noteHeartbeat: { _, _ in },
-            export: { $1(.failure(refusal)) },
-            beginUpload: { $0(.failure(refusal)) }
+            export: { $1(.failure(.text(500, "not available"))) },
+            beginUpload: { $0(.failure(.text(500, "not available"))) }
         )
     }
 }

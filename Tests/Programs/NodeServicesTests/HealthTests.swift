@@ -1,4 +1,5 @@
 import ConsulServer
+import HTTP
 import Raft
 import Replica
 import Testing
@@ -27,7 +28,7 @@ import Testing
         var inquiry = HealthQuery(kind)
         change(&inquiry)
         let response = HealthReport.respond(inquiry, inputs)
-        return (response.status, String(decoding: response.body, as: UTF8.self))
+        return (response.head.status, String(decoding: response.body, as: UTF8.self))
     }
 
     @Test func `a node with nothing wrong responses ok, and names its checks if asked to`() {

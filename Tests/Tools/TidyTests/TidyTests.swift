@@ -96,6 +96,7 @@ import Testing
     }
 
     @Test(arguments: [
+        "AdminProtocol",
         "AgentAPI", "AgentState", "Audit", "Backup", "Bytes", "ChangeRecords", "ClientFormats",
         "ConsulACL", "ConsulAudit", "ConsulConfiguration", "ConsulProtocol", "DNSProtocol",
         "Filters", "GoFormats", "HCL", "HTTP", "IPAddresses", "JSON", "LMDB", "LogCommands",

@@ -10,6 +10,7 @@ import RoostAPI
 import SeededRandom
 import StateMachine
 import Synchronization
+import ZooKeeperProtocol
 import ZooKeeperServer
 
 /// A process's event loop, with its replica handle and both front ends on embedded channels.

@@ -1,3 +1,4 @@
+import AdminProtocol
 import AgentAPI
 import Bytes
 import ConsulACL
@@ -118,7 +119,7 @@ enum AgentHandler {
         case .events(let name, let options):
             EventRoutes.list(named: name, options: options, for: request)
         case .reload: .reload
-        case .leave: request.waitForRevocations(on: loop) ?? .operate(AdminRequest(.leave))
+        case .leave: request.waitForRevocations(on: loop) ?? .operate(.leave)
         case .join(let address): AgentMembership.join(address, on: loop)
         case .forceLeave: try AgentMembership.forceLeave(request, on: loop)
         case .members(let isWAN, let filter):

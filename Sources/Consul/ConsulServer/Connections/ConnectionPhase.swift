@@ -1,3 +1,4 @@
+import AdminProtocol
 import ConsulProtocol
 import HTTP
 import LogCommands
@@ -166,10 +167,7 @@ struct ConnectionPhase {
     /// - Returns: whether `resume` has something to do; not after a timeout.
     mutating func completed(tag: UInt32, _ result: AdminResponse, at time: Int64) -> Bool {
         guard tag == self.tag, case .adminRequest(let content) = state else { return false }
-        var response = Response.text(result.status, String(decoding: result.body, as: UTF8.self))
-        // Autopilot's health is JSON also when it is bad.
-        if result.status == 200 || result.status == 429 { response.head.content = content }
-        state = .ready(response, at: time)
+        state = .ready(Response(result, content: content), at: time)
         return true
     }
 

@@ -190,9 +190,11 @@ final class ConsulConnection: LoopClient {
             awaitBarrier(loop.wait(for: consistency), .request(request, consistency))
         case .verify(let request, let verification):
             PendingLogin(request).start(verification, on: self)
-        case .operate(let request):
+        case .operate(let request, let form):
             audit?.isSubmitted = true
-            callService(.json) { $0.operate(request, $1) }
+            callService(.json) { services, reply in
+                services.operate(request) { reply(form.applied(to: $0)) }
+            }
         case .keyring(let call):
             audit?.isSubmitted = call.isChange
             callService(call.content) { $0.keyring(call, $1) }

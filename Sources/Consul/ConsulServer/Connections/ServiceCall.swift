@@ -1,3 +1,4 @@
+import AdminProtocol
 import ConsulProtocol
 import HTTP
 import NIOCore
@@ -20,7 +21,7 @@ final class ServiceCall {
         let reply = loop.reply(to: self) { $0.finish(with: $1) }
         let limit = TimeAmount.milliseconds(loop.limits.operationMillisecondsMax)
         let timeout = loop.eventLoop.scheduleTask(in: limit) {
-            reply(.failure(500, "leader did not respond"))
+            reply(.failure(.failed("leader did not respond")))
         }
         call(loop.services) { response in
             timeout.cancel()

@@ -75,7 +75,7 @@ private final class WaitingHandler: ChannelInboundHandler {
         case .end: if let head { respond(to: head, on: context.channel) }
         case .malformed:
             hasResponded = true
-            responder(context.channel, isHead: false)(.failure(400, "Bad Request"), .text)
+            responder(context.channel, isHead: false)(.text(400, "Bad Request"), .text)
         }
     }
 
@@ -92,7 +92,7 @@ private final class WaitingHandler: ChannelInboundHandler {
         if let response = policy.siteResponse(to: head) { return sender(channel)(response) }
         let send = responder(channel, isHead: head.method == "HEAD")
         guard case .path(let bytes, let query) = RequestTarget.parse(head.target.rawSpan) else {
-            return send(.failure(400, "Bad Request"), .text)
+            return send(.text(400, "Bad Request"), .text)
         }
         let path = String(decoding: bytes, as: UTF8.self)
         let parameters = QueryParameters(query.rawSpan)
@@ -101,22 +101,23 @@ private final class WaitingHandler: ChannelInboundHandler {
             return send(services.inquire(.health(health)), .text)
         }
         switch path {
-        case "/v1/status/leader": send(.failure(200, "\"\""), .json)
-        case "/v1/status/peers": send(.failure(200, "[]"), .json)
+        case "/v1/status/leader": send(.text(200, "\"\""), .json)
+        case "/v1/status/peers": send(.text(200, "[]"), .json)
         case "/v1/agent/members":
             let json = AgentMembers.list(isPermitted(token) ? servers() : [], settings)
-            send(AdminResponse(status: 200, body: json), .json)
-        case Overview.path where isPermitted(token): services.overview { send($0, .json) }
+            send(.json(json), .json)
+        case Overview.path where isPermitted(token):
+            services.overview { send(Response($0, content: .json), .json) }
         case _ where path.hasPrefix(Self.join) && head.method == "PUT":
             guard isPermitted(token), policy.allowsWrites(over: channel) else {
-                return send(.failure(403, "Permission denied"), .text)
+                return send(.text(403, "Permission denied"), .text)
             }
             guard !parameters.has("wan") else {
-                return send(.failure(500, AgentMembership.noOtherDatacenters), .text)
+                return send(.text(500, AgentMembership.noOtherDatacenters), .text)
             }
             let address = AgentMembership.peer(String(path.dropFirst(Self.join.count)), settings)
-            services.operate(AdminRequest(.invite, member: address.text)) { send($0, .text) }
-        default: send(.failure(500, "No cluster leader"), .text)
+            services.invite(address.text) { send(Response($0, content: .text), .text) }
+        default: send(.text(500, "No cluster leader"), .text)
         }
     }
 
@@ -145,10 +146,10 @@ private final class WaitingHandler: ChannelInboundHandler {
     private func responder(
         _ channel: any Channel,
         isHead: Bool
-    ) -> @Sendable (AdminResponse, ResponseHead.Content) -> Void {
+    ) -> @Sendable (Response, ResponseHead.Content) -> Void {
         let send = sender(channel)
         return { response, content in
-            let head = ResponseHead(status: response.status, content: content)
+            let head = ResponseHead(status: response.head.status, content: content)
             send(Response(head: head, body: response.body, omitsBody: isHead))
         }
     }

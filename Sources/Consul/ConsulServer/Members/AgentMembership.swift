@@ -1,3 +1,4 @@
+import AdminProtocol
 import AgentAPI
 import Bytes
 import ConsulACL
@@ -87,10 +88,10 @@ enum AgentMembership {
                 try ServiceMove.isAlive(server, in: view)
             }
             if isAlive { return .respond(.text(409, "\(server.node) is a server and alive")) }
-            return .operate(AdminRequest(.remove, member: server.node.text))
+            return .operate(.leader(.change(.remove, member: server.node.text)))
         }
         if claim == nil, let released = try releasedMember(name, on: loop) {
-            return .operate(AdminRequest(.remove, member: released.text))
+            return .operate(.leader(.change(.remove, member: released.text)))
         }
         let health = try loop.replica.read { view throws(StateError) in
             try view.check(node: name, id: AgentHandler.ownCheck)
@@ -169,7 +170,7 @@ enum AgentMembership {
                     && [known?.port, loop.settings.peerPort].contains(address.port)
         }
         if isMember { return .respond(.empty(200)) }
-        return .operate(AdminRequest(.invite, member: address.text))
+        return .operate(.invite(address: address.text))
     }
 
     /// The peer port that a user of Consul means by a host, or by the port of its gossip.

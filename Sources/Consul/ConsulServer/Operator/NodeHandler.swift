@@ -1,6 +1,5 @@
 import GoFormats
 import HTTP
-import Replica
 
 /// A query about this node itself.
 package enum NodeQuery: Equatable, Sendable {
@@ -53,12 +52,11 @@ enum NodeHandler {
     ) -> Response {
         let check = String(decoding: request.suffix, as: UTF8.self)
         let inquiry = HealthQuery(kind, check: check, request.parameters)
-        let result = loop.services.inquire(.health(inquiry))
-        return .text(result.status, String(decoding: result.body, as: UTF8.self))
+        return loop.services.inquire(.health(inquiry))
     }
 
     static func logLevel(_ request: Request, on loop: ConsulLoop) -> Response {
-        guard request.method == .put else { return respond(loop.services.inquire(.logLevel)) }
+        guard request.method == .put else { return loop.services.inquire(.logLevel) }
         let level = request.parameters.first("level")
         guard !level.isEmpty else { return .text(400, "missing ?level=") }
         let duration = request.parameters.first("duration")
@@ -70,13 +68,6 @@ enum NodeHandler {
                 return .text(400, error.text)
             }
         }
-        return respond(loop.services.inquire(.setLogLevel(level, milliseconds: milliseconds)))
-    }
-
-    private static func respond(_ result: AdminResponse) -> Response {
-        guard result.status == 200 else {
-            return .text(result.status, String(decoding: result.body, as: UTF8.self))
-        }
-        return .json(result.body)
+        return loop.services.inquire(.setLogLevel(level, milliseconds: milliseconds))
     }
 }

@@ -1,24 +1,24 @@
+import AdminProtocol
 import HTTP
-import Replica
 import StateMachine
 
 /// /v1/roost: admin requests that Consul lacks, or has only for its own kind of cluster.
 enum OperatorHandler {
-    static func ofCluster(_ verb: AdminRequest.Verb) -> Route.Handler {
+    static func ofCluster(_ asked: LeaderRequest) -> Route.Handler {
         { (request: Request, loop: ConsulLoop) throws(StateError) in
             let wait = request.method == .get ? nil : request.waitForRevocations(on: loop)
-            return wait ?? .operate(AdminRequest(verb))
+            return wait ?? .operate(.leader(asked))
         }
     }
 
-    static func ofMember(_ verb: AdminRequest.Verb) -> Route.Handler {
+    static func ofMember(_ change: MemberChange) -> Route.Handler {
         { (request: Request, loop: ConsulLoop) throws(StateError) in
             let member = request.parameters.first("member")
             guard !member.isEmpty else {
                 return .respond(.text(400, "missing ?member= (name or number)"))
             }
             let wait = request.waitForRevocations(on: loop)
-            return wait ?? .operate(AdminRequest(verb, member: member))
+            return wait ?? .operate(.leader(.change(change, member: member)))
         }
     }
 }

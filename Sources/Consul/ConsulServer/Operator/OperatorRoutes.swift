@@ -1,3 +1,4 @@
+import AdminProtocol
 import Bytes
 import ConsulACL
 import ConsulProtocol
@@ -58,9 +59,7 @@ enum OperatorRoutes {
     ) -> HandlerAction {
         guard let change else {
             let isStale = request.parameters.has("stale")
-            return .operate(
-                AdminRequest(isStale ? .ownAutopilotConfiguration : .autopilotConfiguration)
-            )
+            return .operate(isStale ? .ownAutopilotConfiguration : .leader(.autopilotConfiguration))
         }
         var condition = ObjectCondition.always
         if let index = change.index {
@@ -104,7 +103,7 @@ enum OperatorRoutes {
         on loop: ConsulLoop
     ) throws(StateError) -> HandlerAction {
         if let wait = request.wait(for: .leader, on: loop) { return wait }
-        return try operate(.removePeer, on: peer, loop)
+        return try operate(.remove, on: peer, form: .consul(success: ""), loop)
     }
 
     private static func transferLeader(
@@ -113,13 +112,15 @@ enum OperatorRoutes {
     ) throws(StateError) -> HandlerAction {
         if let wait = request.wait(for: .leader, on: loop) { return wait }
         let id = request.parameters.first("id")
-        if id.isEmpty { return .operate(AdminRequest(.transferLeader)) }
-        return try operate(.transferLeader, on: .id(id), loop)
+        let form = AdminResponseForm.consul(success: #"{"Success":true}"#)
+        if id.isEmpty { return .operate(.leader(.transferToSuccessor), form: form) }
+        return try operate(.transfer, on: .id(id), form: form, loop)
     }
 
     private static func operate(
-        _ verb: AdminRequest.Verb,
+        _ change: MemberChange,
         on peer: Peer,
+        form: AdminResponseForm,
         _ loop: ConsulLoop
     ) throws(StateError) -> HandlerAction {
         let servers = try StatusHandler.servers(on: loop)
@@ -136,6 +137,6 @@ enum OperatorRoutes {
         guard let server else {
             return .respond(.text(500, "\(named) was not found in the Raft configuration"))
         }
-        return .operate(AdminRequest(verb, member: server.name))
+        return .operate(.leader(.change(change, member: server.name)), form: form)
     }
 }

@@ -1,3 +1,4 @@
+package import AdminProtocol
 package import Bytes
 package import ConsulProtocol
 package import GoFormats
@@ -6,7 +7,6 @@ package import JSON
 package import LogCommands
 package import LoginRules
 package import NIOCore
-package import Replica
 
 /// A complete request.
 package struct Request {
@@ -156,7 +156,7 @@ package enum HandlerAction {
     /// Verify on another thread, catch up with the leader, then handle the request again.
     indirect case verify(Request, Verification)
     /// Send the request to the leader.
-    case operate(AdminRequest)
+    case operate(AdminRequest, form: AdminResponseForm = .plain)
     /// Ask all nodes about their keys, or wait for such a request.
     indirect case keyring(KeyringCall)
     /// Respond with the node's metrics.

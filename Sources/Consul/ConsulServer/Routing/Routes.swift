@@ -1,5 +1,5 @@
+import AdminProtocol
 import ConsulACL
-import Replica
 
 // swift-format-ignore
 /// The endpoints of the HTTP API, one row each: paths and methods, the right that a client needs,

@@ -1,5 +1,5 @@
 import ConsulProtocol
-import HTTP
+package import HTTP
 package import LogCommands
 package import Replica
 
@@ -46,7 +46,7 @@ enum SnapshotHandler {
 
     static func respond(_ response: RestoreResponse, _ loop: ConsulLoop) -> Response {
         switch response {
-        case .failure(let failure): return respond(failure)
+        case .failure(let failure): return failure
         case .ended(.restored(let index), let leftOut):
             var response = Response.empty(200)
             response.head.metadata = loop.metadata(index: index)
@@ -55,8 +55,8 @@ enum SnapshotHandler {
                 response.head.fields = [HeaderField("X-Roost-Left-Out", kinds)]
             }
             return response
-        case .ended(.failed(let failure), _): return respond(failure.response(isCertain: true))
-        case .ended(.unknown(let failure), _): return respond(failure.response(isCertain: false))
+        case .ended(.failed(let failure), _): return failure.response(isCertain: true)
+        case .ended(.unknown(let failure), _): return failure.response(isCertain: false)
         }
     }
 
@@ -75,13 +75,9 @@ enum SnapshotHandler {
         }
     }
 
-    static func respond(_ failure: AdminResponse) -> Response {
-        .text(failure.status, String(decoding: failure.body, as: UTF8.self))
-    }
-
     static func failure(_ response: ExportResponse) -> Response {
         guard case .failure(let failure) = response else { return .text(500, "no snapshot") }
-        return respond(failure)
+        return failure
     }
 
     static func respond(_ exported: Exported, _ loop: ConsulLoop) -> Response {
@@ -96,11 +92,11 @@ enum SnapshotHandler {
 
 extension RestoreSequence.Failure {
     /// - Parameter isCertain: false if the last step may have been applied.
-    package func response(isCertain: Bool) -> AdminResponse {
+    package func response(isCertain: Bool) -> Response {
         let (status, reason) = SnapshotHandler.explain(self)
         return isCertain
-            ? .failure(status, "nothing was restored: \(reason)")
-            : .failure(500, "the restore may have taken effect; repeat it: \(reason)")
+            ? .text(status, "nothing was restored: \(reason)")
+            : .text(500, "the restore may have taken effect; repeat it: \(reason)")
     }
 }
 
@@ -127,7 +123,7 @@ package struct Exported: Sendable {
 }
 
 package enum ExportResponse: Sendable {
-    case failure(AdminResponse)
+    case failure(Response)
     case exported(Exported)
 }
 
@@ -136,7 +132,7 @@ package enum ExportResponse: Sendable {
 package struct SnapshotUpload: Sendable {
     /// The handler gets nil, or why the upload has ended.
     package typealias Append =
-        @Sendable ([UInt8], @escaping @Sendable (AdminResponse?) -> Void) -> Void
+        @Sendable ([UInt8], @escaping @Sendable (Response?) -> Void) -> Void
     package typealias Restore =
         @Sendable (CommandHeader, @escaping @Sendable (RestoreResponse) -> Void) -> Void
 
@@ -150,13 +146,13 @@ package struct SnapshotUpload: Sendable {
 }
 
 package enum UploadResponse: Sendable {
-    case failure(AdminResponse)
+    case failure(Response)
     case open(SnapshotUpload)
 }
 
 package enum RestoreResponse: Sendable {
     /// Nothing was proposed.
-    case failure(AdminResponse)
+    case failure(Response)
     /// `leftOut`: what Roost does not take of a snapshot of Consul; no text of the file.
     case ended(RestoreSequence.Ending, leftOut: [String])
 }

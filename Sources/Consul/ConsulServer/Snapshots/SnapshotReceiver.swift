@@ -78,7 +78,7 @@ final class SnapshotReceiver {
         }
     }
 
-    private func written(_ failure: AdminResponse?) {
+    private func written(_ failure: Response?) {
         if let failure { return fail(failure) }
         isWriting = false
         advance()
@@ -91,8 +91,8 @@ final class SnapshotReceiver {
         finish(with: SnapshotHandler.respond(response, loop), index: index)
     }
 
-    private func fail(_ failure: AdminResponse) {
-        finish(with: SnapshotHandler.respond(failure), index: 0)
+    private func fail(_ failure: Response) {
+        finish(with: failure, index: 0)
     }
 
     /// `takesBody` may have become true.

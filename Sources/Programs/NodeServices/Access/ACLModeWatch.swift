@@ -1,7 +1,9 @@
+import AdminProtocol
 import Bytes
 package import ClusterOverview
 package import ConsulServer
 package import Daemon
+import HTTP
 import LogCommands
 package import Logging
 import MembershipDriver
@@ -43,16 +45,16 @@ package actor ACLModeWatch: Service {
     package nonisolated func snapshot(from exporter: Exporter, isStale: Bool) async
         -> ExportResponse
     {
-        if let refusal = await snapshotRefusal() { return .failure(.failure(403, refusal)) }
+        if let refusal = await snapshotRefusal() { return .failure(.text(403, refusal)) }
         let response = await exporter.respond(isStale: isStale)
         // A server that was behind may have got its first tokens meanwhile.
-        if let refusal = await snapshotRefusal() { return .failure(.failure(403, refusal)) }
+        if let refusal = await snapshotRefusal() { return .failure(.text(403, refusal)) }
         return response
     }
 
     /// A restore replaces the tokens, so it is refused where a snapshot is.
     package nonisolated func beginUpload(to restorer: Restorer) async -> UploadResponse {
-        if let refusal = await snapshotRefusal() { return .failure(.failure(403, refusal)) }
+        if let refusal = await snapshotRefusal() { return .failure(.text(403, refusal)) }
         return await restorer.beginUpload()
     }
 
@@ -90,12 +92,12 @@ package actor ACLModeWatch: Service {
         var modes: [String: ACLMode] = [:]
         var silentVoters = 0
         for server in others {
-            // 503: it is starting or stopping. One before 0.8.0 responds, but has no mode to tell.
-            guard let response = responses[server.node.rawValue], response.status != 503 else {
+            // One before 0.8.0 responds, but has no mode to tell.
+            guard let response = responses[server.node.rawValue], !response.isUnavailable else {
                 if server.isVoter { silentVoters += 1 }
                 continue
             }
-            modes[server.name] = OwnReport(json: response.body)?.aclMode
+            modes[server.name] = response.content.flatMap(OwnReport.init(json:))?.aclMode
         }
         let voters = status.servers.count(where: \.isVoter)
         agreement.hear(Array(modes.values), isMajority: silentVoters * 2 < voters)

@@ -1,3 +1,4 @@
+package import AdminProtocol
 package import ConsulServer
 package import Daemon
 import GoFormats
@@ -8,7 +9,7 @@ package import NodeRuntime
 import Platform
 package import ProcessConfiguration
 import Raft
-package import Replica
+import Replica
 import Settings
 import Synchronization
 import TransportSecurity
@@ -46,8 +47,9 @@ package final class KeyringService: Service, Sendable {
         let description: String
     }
 
-    private static let empty = AdminResponse(status: 200, body: [])
-    private static let unknownKey = AdminResponse.failure(403, "it lacks the sender's primary key")
+    private static let unknownKey = AdminResponse.failure(
+        .denied("it lacks the sender's primary key")
+    )
 
     package init(
         _ engine: Engine,
@@ -80,7 +82,7 @@ package final class KeyringService: Service, Sendable {
         case .command(let command):
             Task {
                 if let refusal = await aclModes.snapshotRefusal() {
-                    return respond(.failure(403, refusal))
+                    return respond(.failure(.denied(refusal)))
                 }
                 respond(await perform(command))
             }
@@ -116,7 +118,7 @@ package final class KeyringService: Service, Sendable {
         let pools = KeyOutcome.Pool.all(in: datacenter, isLocalOnly: call.isLocalOnly)
         let key: PeerKey?
         do { key = PeerKey(bytes: try Base64.decoded(call.key)) } catch {
-            return .failure(500, KeyOutcome.errorText(error.text, of: pools))
+            return .failure(.failed(KeyOutcome.errorText(error.text, of: pools)))
         }
         let change: KeyringChange? =
             switch call.verb {
@@ -127,8 +129,8 @@ package final class KeyringService: Service, Sendable {
             }
         let servers = status.current.servers
         let outcome = await outcome(of: change, servers: servers, agents: call.liveAgents)
-        guard outcome.isSuccess else { return .failure(500, outcome.errorText(of: pools)) }
-        if change == nil { return AdminResponse(status: 200, body: outcome.json(of: pools)) }
+        guard outcome.isSuccess else { return .failure(.failed(outcome.errorText(of: pools))) }
+        if change == nil { return .content(outcome.json(of: pools)) }
         let released = admin.memberNames.filter { name in !servers.contains { $0.name == name } }
         let absent = released + call.failedAgents
         if !absent.isEmpty {
@@ -137,7 +139,7 @@ package final class KeyringService: Service, Sendable {
                 metadata: ["nodes": "\(absent.joined(separator: ","))"]
             )
         }
-        return Self.empty
+        return .done
     }
 
     private func outcome(
@@ -187,10 +189,8 @@ package final class KeyringService: Service, Sendable {
         if node == status.current.node { return await report(on: order) }
         guard let key = keys.first else { throw AskError(description: "the key was turned off") }
         let response = await admin.send(keyMessage: try order.sealed(with: key), to: node)
-        guard response.status == 200 else {
-            throw AskError(description: String(decoding: response.body, as: UTF8.self))
-        }
-        guard let report = KeyReport.open(response.body, with: [key])?.message else {
+        if let error = response.error { throw AskError(description: error.text) }
+        guard let report = KeyReport.open(response.content ?? [], with: [key])?.message else {
             throw AskError(description: "its report is not sealed with the key")
         }
         return report
@@ -214,8 +214,8 @@ package final class KeyringService: Service, Sendable {
     private func response(_ message: some SealedMessage, sealedWith key: PeerKey) -> AdminResponse {
         // It may have been removed while the request waited.
         guard keys.contains(key) else { return Self.unknownKey }
-        do { return AdminResponse(status: 200, body: try message.sealed(with: key)) } catch {
-            return .failure(500, "failed to seal the response")
+        do { return .content(try message.sealed(with: key)) } catch {
+            return .failure(.failed("failed to seal the response"))
         }
     }
 
@@ -232,7 +232,7 @@ package final class KeyringService: Service, Sendable {
             state.relay.receive(poll, now: now)
             return state.waiting.updateValue(waiting, forKey: poll.agent)
         }
-        replaced?.respond(Self.empty)
+        replaced?.respond(.done)
         answerPolls(of: [poll.agent])
     }
 
@@ -253,7 +253,7 @@ package final class KeyringService: Service, Sendable {
         }
         for (waiting, order) in due {
             let delivery = order.map { KeyDelivery($0, for: waiting.poll) }
-            waiting.respond(delivery.map { response($0, sealedWith: waiting.key) } ?? Self.empty)
+            waiting.respond(delivery.map { response($0, sealedWith: waiting.key) } ?? .done)
         }
     }
 }

@@ -1,8 +1,8 @@
+package import AdminProtocol
 import AgentState
 package import Bytes
 import GoFormats
 import Platform
-package import Replica
 package import Settings
 import Synchronization
 
@@ -38,13 +38,13 @@ package final class ServerTokens: Sendable {
     /// - Parameter name: the kind, as in the route's path.
     package func set(_ name: String, to secret: ByteString) async -> AdminResponse {
         guard let kind = AgentTokens.Kind(route: name) else {
-            return .failure(404, "Token \(Strconv.quoted(name)) is unknown")
+            return .failure(.notFound("Token \(Strconv.quoted(name)) is unknown"))
         }
         do {
             try await onOwnThread(named: "tokens") { try self.change(kind, to: secret) }
-            return AdminResponse(status: 200, body: [])
+            return .done
         } catch {
-            return .failure(500, "failed to store the token: \(error)")
+            return .failure(.failed("failed to store the token: \(error)"))
         }
     }
 

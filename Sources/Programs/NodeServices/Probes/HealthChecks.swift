@@ -1,4 +1,5 @@
 package import ConsulServer
+package import HTTP
 import Raft
 package import Replica
 
@@ -91,7 +92,7 @@ enum HealthCheck: String, CaseIterable {
 /// The response of /livez and /readyz in the format of Kubernetes' API server: "ok", or a line for
 /// each check. Unlike there, it includes the reasons.
 package enum HealthReport {
-    package static func respond(_ query: HealthQuery, _ inputs: HealthInputs) -> AdminResponse {
+    package static func respond(_ query: HealthQuery, _ inputs: HealthInputs) -> Response {
         let all = query.kind == .live ? HealthCheck.live : HealthCheck.ready
         guard query.check.isEmpty else { return respond(query, among: all, inputs: inputs) }
         let names = Set(all.map(\.rawValue))
@@ -122,7 +123,7 @@ package enum HealthReport {
         _ query: HealthQuery,
         among all: [HealthCheck],
         inputs: HealthInputs
-    ) -> AdminResponse {
+    ) -> Response {
         guard let check = all.first(where: { $0.rawValue == query.check }) else {
             let names = all.map(\.rawValue).joined(separator: ", ")
             return text(404, ["unknown health check; use \(names)"])
@@ -131,14 +132,14 @@ package enum HealthReport {
         return text(500, ["[-]\(check.rawValue) failed: \(failure)"])
     }
 
-    private static func text(_ status: Int, _ lines: [String]) -> AdminResponse {
+    private static func text(_ status: Int, _ lines: [String]) -> Response {
         let text = lines.map { $0 + "\n" }.joined()
-        return AdminResponse(status: status, body: Array(text.utf8))
+        return .text(status, text)
     }
 }
 
-extension AdminResponse {
-    fileprivate static var ok: AdminResponse {
-        AdminResponse(status: 200, body: Array("ok".utf8))
+extension Response {
+    fileprivate static var ok: Response {
+        .text(200, "ok")
     }
 }

@@ -1,12 +1,13 @@
 import ConsulProtocol
 package import ConsulServer
+package import HTTP
 import JSON
 package import Logging
 import NIOCore
 package import NodeRuntime
 package import ProcessOutputs
 import RaftStore
-package import Replica
+import Replica
 import ServerMetrics
 import Synchronization
 
@@ -42,7 +43,7 @@ package final class NodeStatusService: Sendable {
     /// Makes the node not ready from now on.
     package func leave() { isLeaving.store(true, ordering: .relaxed) }
 
-    package func respond(_ query: NodeQuery) -> AdminResponse {
+    package func respond(_ query: NodeQuery) -> Response {
         switch query {
         case .health(let query): HealthReport.respond(query, inputs)
         case .logLevel: level
@@ -76,7 +77,7 @@ package final class NodeStatusService: Sendable {
 
     // MARK: The log's level
 
-    private var level: AdminResponse {
+    private var level: Response {
         let due = reset.withLock { $0?.due }
         var json = JSONWriter()
         json.beginObject()
@@ -85,17 +86,17 @@ package final class NodeStatusService: Sendable {
         let left = due.map { max(0, $0 - HostClock.monotonic() + 999) / 1_000 } ?? 0
         json.member("RevertsInSeconds", UInt64(left))
         json.endObject()
-        return AdminResponse(status: 200, body: json.bytes)
+        return .json(json.bytes)
     }
 
-    private func setLevel(_ name: String, for milliseconds: Int64?) -> AdminResponse {
+    private func setLevel(_ name: String, for milliseconds: Int64?) -> Response {
         guard let level = Logger.Level(rawValue: name) else {
             let names = Logger.Level.allCases.map(\.rawValue).joined(separator: ", ")
-            return .failure(400, "unknown log level \"\(name)\"; use \(names)")
+            return .text(400, "unknown log level \"\(name)\"; use \(names)")
         }
         let range = 1...NodeServiceLimits.logLevelMillisecondsMax
         if let milliseconds, !range.contains(milliseconds) {
-            return .failure(400, "invalid ?duration=: must be above 0 and at most 24h")
+            return .text(400, "invalid ?duration=: must be above 0 and at most 24h")
         }
         reset.withLock { reset in
             reset?.task.cancel()

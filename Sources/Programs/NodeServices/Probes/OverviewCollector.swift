@@ -1,9 +1,10 @@
+package import AdminProtocol
 package import ClusterOverview
 import LogCommands
 import MembershipDriver
 package import NodeRuntime
 import Raft
-package import Replica
+import Replica
 package import ServerMetrics
 
 /// Makes the cluster's overview from the leader's list of members and each member's own report.
@@ -34,23 +35,23 @@ package actor OverviewCollector {
             latest.flatMap { now - $0.began < OverviewLimits.ageMillisecondsMax ? $0 : nil }
             ?? (began: now, json: Task { await collect().json })
         latest = current
-        return AdminResponse(status: 200, body: await current.json.value)
+        return .content(await current.json.value)
     }
 
     /// This node's `OwnReport`.
     package func ownReport() async -> AdminResponse {
         guard var report = try? await metrics.collected().ownReport else {
-            return .failure(503, "node is stopping")
+            return .failure(.unavailable("node is stopping"))
         }
         report.failures = nodeStatus.readinessFailures
         report.aclMode = aclMode
-        return AdminResponse(status: 200, body: report.json)
+        return .content(report.json)
     }
 
     private func collect() async -> Overview {
         let status = engine.sharedStatus.current
         async let list = Self.inTime { [admin = engine.admin] in
-            await admin.perform(AdminRequest(.members))
+            await admin.perform(.leader(.members))
         }
         async let counts = Self.inTime { [metrics] in try? await metrics.collected().stateCounts }
         let reports = await reports(status)
@@ -66,11 +67,11 @@ package actor OverviewCollector {
                 isVoter: $0.isVoter
             )
         }
-        if let list = await list, list.status == 200 { overview.add(memberList: list.body) }
+        if let list = await list?.content { overview.add(memberList: list) }
         for place in overview.members.indices {
             guard let response = reports[overview.members[place].id] else { continue }
             overview.members[place].hasResponded = true
-            overview.members[place].report = OwnReport(json: response.body)
+            overview.members[place].report = response.content.flatMap(OwnReport.init(json:))
         }
         overview.counts = await counts ?? []
         return overview

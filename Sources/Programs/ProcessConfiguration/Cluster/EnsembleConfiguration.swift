@@ -18,7 +18,7 @@ extension ServerConfiguration {
         return ReconfigSettings(allowsSingleVoter: !settings.bool(.standaloneEnabled)) {
             request,
             respond in
-            Task { respond(await admin.perform(request)) }
+            Task { respond(await admin.reconfigure(request)) }
         }
     }
 

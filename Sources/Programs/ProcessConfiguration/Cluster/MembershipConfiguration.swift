@@ -1,3 +1,4 @@
+import AdminProtocol
 import Bytes
 import ConsulProtocol
 import Crypto
@@ -17,7 +18,8 @@ extension ServerConfiguration {
             isLevelHeld: isLevelHeld,
             tickMilliseconds: RuntimeLimits.tickMilliseconds,
             autopilot: AutopilotConfiguration(settings),
-            autopilotOrigin: autopilotOrigin
+            autopilotOrigin: autopilotOrigin,
+            reportedVersion: ConsulVersion.reported
         )
     }
 

@@ -139,7 +139,11 @@ extension ZooKeeperLoop {
         return report
     }
 
-    private func serverReport(_ snapshots: [LoopSnapshot], usage: ProcessUsage, of frontEnd: ZooKeeperFrontEnd)
+    private func serverReport(
+        _ snapshots: [LoopSnapshot],
+        usage: ProcessUsage,
+        of frontEnd: ZooKeeperFrontEnd
+    )
         -> ServerReport?
     {
         guard let summary = readState({ view throws(StateError) in try view.summary }) else {
