@@ -73,9 +73,8 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "KeyRotation": "JSON Logging Platform TransportSecurity",
         "Membership": "Bytes LogCommands PeerProtocol Raft Settings StateMachine",
         "MembershipDriver": """
-        AdminProtocol Bytes ConsulProtocol GoFormats HTTP HistoryStore JSON LogCommands Logging
-        Membership NIOCore PeerProtocol PeerTransport Platform Raft RaftStore Replica Settings
-        StateMachine Watches
+        AdminProtocol Bytes GoFormats HTTP HistoryStore JSON LogCommands Logging Membership NIOCore
+        PeerProtocol PeerTransport Platform Raft RaftStore Replica Settings StateMachine Watches
         """,
         "PeerProtocol": "AdminProtocol Bytes HistoryStore LogCommands Raft Replica StateMachine",
         "PeerTransport": """

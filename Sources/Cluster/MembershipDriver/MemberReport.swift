@@ -1,5 +1,4 @@
 import Bytes
-import ConsulProtocol
 import JSON
 import LogCommands
 import PeerProtocol

@@ -1,5 +1,4 @@
 import AdminProtocol
-import ConsulProtocol
 import LogCommands
 import Membership
 import PeerProtocol

@@ -5,7 +5,7 @@
 ///
 /// Map: `Requests` (parameters and headers), `Models` (bodies of requests and responses, and the
 /// fields that filters see), `Objects` (prepared queries, their templates, config entries),
-/// `Settings` (what the configuration says of the node, the limits and autopilot).
+/// `Settings` (what the configuration says of the node and the limits).
 ///
 /// `ConsulVersion` is the version of Consul that clients are told.
 public enum ConsulVersion {
