@@ -7,7 +7,8 @@ import urllib.parse
 import urllib.request
 from pathlib import Path
 
-from servers import Roost, eventually, free_port, http_get, zookeeper_serves
+from servers import Roost, free_port, http_get, zookeeper_serves
+from waiting import eventually
 
 
 class Node(Roost):

@@ -9,7 +9,8 @@ from pathlib import Path
 
 import requests
 from configured import binary_of
-from servers import Server, die_with_parent, eventually
+from servers import Server, die_with_parent
+from waiting import eventually
 
 
 def environment(server: Server, variables: dict[str, str]) -> dict[str, str]:

@@ -7,9 +7,10 @@ import urllib.request
 from cluster import Cluster
 from kazoo.client import KazooClient
 from kazoo.security import make_digest_acl
-from servers import eventually, http_get
+from servers import http_get
 from test_agent import Agent
 from test_tokens import GUARDED, GuardedRoost
+from waiting import eventually
 
 MARKUP = "<img src=x onerror=window.wasRun=1>"
 MANAGEMENT = "3c1e7a52-9b0d-4f6e-8a21-5d4c3b2a1f00"

@@ -12,7 +12,8 @@ from pathlib import Path
 
 import requests
 from identity_providers import Key
-from servers import PEERS_HOME, REPOSITORY, Consul, Roost, Server, eventually, free_port, http_get
+from servers import PEERS_HOME, REPOSITORY, Consul, Roost, Server, free_port, http_get
+from waiting import eventually
 
 BINARY = Path(os.environ.get("CONSUL_BIN", PEERS_HOME / "consul/usr/bin/consul"))
 RECORDED = REPOSITORY / "Tests/Live/Recorded/consul"

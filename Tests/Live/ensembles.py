@@ -4,7 +4,8 @@ import json
 from pathlib import Path
 
 from cluster import Cluster
-from servers import Consul, ZooKeeper, consul_serves, eventually, free_port, http_get, word
+from servers import Consul, ZooKeeper, consul_serves, free_port, http_get, word
+from waiting import eventually
 
 
 class ZooKeeperMember(ZooKeeper):

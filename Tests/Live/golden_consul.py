@@ -8,9 +8,9 @@ import gzip
 import http.client
 import json
 import re
-import time
 
 import golden_filters
+from waiting import let_pass
 
 UUID = re.compile(r"[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}")
 NO_SESSION = "00000000-0000-0000-0000-000000000000"
@@ -374,7 +374,7 @@ def record_families(base, settles):
         answers = recorded[family] = []
         for request in requests:
             if request == SETTLE:
-                time.sleep(SETTLE_SECONDS if settles else 0)
+                let_pass(SETTLE_SECONDS if settles else 0, because="Consul updates its catalog in the background")
             else:
                 answers.append(recorder.record(*request))
     return recorded

@@ -14,11 +14,11 @@ import json
 import re
 import subprocess
 import sys
-import time
 import urllib.request
 from pathlib import Path
 
 from jute import Wire
+from waiting import let_pass
 
 GOLDEN = Path(__file__).parent / "Golden/metrics.json"
 # Of single znodes and of single followers.
@@ -54,7 +54,7 @@ def consul(base: str) -> dict[str, object]:
     use_consul(base)
     text = call(f"{base}/v1/agent/metrics?format=prometheus")
     rows = [line.split() for line in text.splitlines() if line.startswith("# TYPE consul_")]
-    time.sleep(11)
+    let_pass(11, because="Consul's JSON shows the last finished interval of 10 s")
     body = json.loads(call(f"{base}/v1/agent/metrics"))
     shape = {kind: sorted(found[0]) if found else [] for kind, found in body.items()
              if kind != "Timestamp"}

@@ -4,10 +4,10 @@ A request is as in golden_consul.py, or ("DNS", question). {id} is the last quer
 real server time to store coordinates. test_queries.py says how to ask the real one.
 """
 
-import time
 
 from golden_consul import NO_SESSION, Recorder, every_method, js
 from golden_dns import dig
+from waiting import let_pass
 
 MOVED = ("MOVED", "")
 MOVED_SECONDS = 6
@@ -223,7 +223,7 @@ def record_queries(server, is_real):
     for family, requests in FAMILIES.items():
         for request in requests:
             if request == MOVED:
-                time.sleep(MOVED_SECONDS if is_real else 0)
+                let_pass(MOVED_SECONDS if is_real else 0, because="Consul stores coordinates at intervals")
             elif request[0] == "DNS":
                 answers.append({"family": family, "ask": request, "body": dig(server.dns, request[1])})
             else:

@@ -9,7 +9,7 @@ import json
 import re
 
 from golden_later import LATER_POLICIES
-from servers import eventually
+from waiting import eventually
 
 UUID = re.compile(r"[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}")
 NONE = "00000000-0000-0000-0000-000000000009"

@@ -9,7 +9,8 @@ from pathlib import Path
 from cluster import Cluster, Node
 from ensembles import Ensemble, ZooKeeperMember
 from jute import Closed, Frame, Session, integer, long, ustring
-from servers import eventually, free_port
+from servers import free_port
+from waiting import eventually
 
 CONFIG = "/zookeeper/config"
 SUPER = b"super:word"

@@ -16,8 +16,9 @@ import pytest
 
 from cluster import Node, members, roost
 from load import consul_connection, put
-from servers import eventually, http_get
+from servers import http_get
 from test_rolling import caught_up
+from waiting import eventually
 
 NEWEST_LEVEL = 4
 

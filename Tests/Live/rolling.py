@@ -26,6 +26,7 @@ from requests.adapters import HTTPAdapter
 from urllib3.util.retry import Retry
 
 from jute import Closed, Reader, Session, create_body, path_watch, set_body
+from waiting import polls
 
 logging.getLogger("urllib3").setLevel(logging.ERROR)
 SLOW_SECONDS = 8
@@ -103,9 +104,9 @@ class Kazoo(Client):
 
     def close(self):
         last = self.done - 1
-        deadline = time.monotonic() + 10
-        while self.seen[-1] != last and time.monotonic() < deadline:
-            time.sleep(0.02)
+        for _ in polls(10):
+            if self.seen[-1] == last:
+                break
         assert self.seen[-1] == last, f"the watch's last word is {self.seen[-1]}, not {last}"
         assert self.seen == sorted(self.seen), "the watch went back"
         self.client.stop()
@@ -198,17 +199,15 @@ class Raw(Client):
         self.session.create(f"/{self.name}", b"-1")
 
     def _connect(self):
-        deadline = time.monotonic() + SLOW_SECONDS
         known = {} if self.session is None else {
             "session": self.session.id, "password": self.session.password,
             "last_zxid": self.last_zxid}
-        while time.monotonic() < deadline:
+        for _ in polls(SLOW_SECONDS, pause=0.02):
             self.at = self.nodes[next(self.turn) % len(self.nodes)]
             self.starts = self.at.starts
             try:
                 session = Session(self.at.zookeeper, timeout=self.timeout, **known)
             except (OSError, Closed, AssertionError):
-                time.sleep(0.02)
                 continue
             assert session.id != 0, "the session has expired"
             self.session = session
@@ -270,11 +269,9 @@ class Population:
     def work_on(self, seconds=20):
         """Until each of them has done something more."""
         before = {c: c.done for c in self.clients}
-        deadline = time.monotonic() + seconds
-        while time.monotonic() < deadline:
+        for _ in polls(seconds):
             if all(c.done > before[c] or not c.is_alive() for c in self.clients):
                 return
-            time.sleep(0.01)
         raise AssertionError(f"idle: {[c.name for c in self.clients if c.done == before[c]]}")
 
     def __exit__(self, *failure):

@@ -13,9 +13,10 @@ import signal
 import socket
 import subprocess
 import tempfile
-import time
 import urllib.request
 from pathlib import Path
+
+from waiting import eventually
 
 REPOSITORY = Path(__file__).resolve().parents[2]
 PEERS_HOME = Path(os.environ.get("PEERS_HOME", "/var/tmp/roost-peers"))
@@ -43,18 +44,6 @@ def free_port():
             d.bind(("127.0.0.1", port))
             HANDED_OUT.add(port)
             return port
-
-
-def eventually(condition, seconds=20, what=None, pause=0.02):
-    """Polls until the condition is true, and returns what it returned."""
-    deadline = time.monotonic() + seconds
-    while True:
-        value = condition()
-        if value:
-            return value
-        if time.monotonic() > deadline:
-            raise AssertionError(f"not within {seconds} s: {what or condition}; last: {value!r}")
-        time.sleep(pause)
 
 
 def die_with_parent():
@@ -96,7 +85,7 @@ class Server:
         self.wait_until_serving()
         return self
 
-    def wait_until_serving(self, seconds=START_SECONDS, pause=0.02):
+    def wait_until_serving(self, seconds=START_SECONDS, pause=None):
         def ready():
             if self.process.poll() is not None:
                 raise AssertionError(
@@ -326,7 +315,7 @@ class Pair:
         for server in self.servers:
             server.spawn()
 
-    def wait_until_serving(self, seconds=START_SECONDS, pause=0.02):
+    def wait_until_serving(self, seconds=START_SECONDS, pause=None):
         for server in self.servers:
             server.wait_until_serving(seconds, pause)
 

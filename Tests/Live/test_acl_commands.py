@@ -10,7 +10,8 @@ import pytest
 import requests
 from configured import OnLoopback, acl_settings, binary_of
 from golden_dns import dig
-from servers import REPOSITORY, eventually, http_get
+from servers import REPOSITORY, http_get
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

@@ -3,7 +3,8 @@
 import pytest
 import requests
 from cluster import Cluster, Node, roost
-from servers import eventually, http_get
+from servers import http_get
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

@@ -11,10 +11,11 @@ import pytest
 from cluster import Node, expecting, joining, listing, members, remove, roost
 from load import consul_connection, get_raw, put
 from names import Named, NameServer, Placed, Resolving
-from servers import eventually, free_port, http_get
+from servers import free_port, http_get
 from test_cluster import put_anywhere
 from test_identity import check_serves_nobody
 from test_members import is_followed
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

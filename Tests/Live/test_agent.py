@@ -16,7 +16,8 @@ import pytest
 from consul import Check
 
 import test_consul_py
-from servers import Server, eventually, free_port, http_get
+from servers import Server, free_port, http_get
+from waiting import eventually, throughout
 
 pytestmark = pytest.mark.roost_only
 
@@ -179,10 +180,7 @@ def test_a_short_restart_is_noticed_by_nobody(agent):
     for end in (one.kill, one.stop):
         end()
         one.spawn()
-        until = time.monotonic() + 5
-        while time.monotonic() < until:
-            assert listed(one.nodes[0], "web") == ["m1"]
-            time.sleep(0.05)
+        throughout(lambda: listed(one.nodes[0], "web") == ["m1"], 5, "the service is listed", pause=0.05)
         one.wait_until_serving()
     assert client.session.info(session)[1]["ID"] == session
 

@@ -1,8 +1,9 @@
 """An agent uses only servers of its own cluster and datacenter."""
 
 import pytest
-from servers import Roost, eventually, http_get
+from servers import Roost, http_get
 from test_agent import Agent, listed, names, put
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

@@ -11,9 +11,10 @@ import threading
 import pytest
 
 import certificates
-from servers import Roost, eventually, free_port, http_get
+from servers import Roost, free_port, http_get
 from test_agent import Agent, listed, names, put
 from test_checks import ask, becomes, register
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

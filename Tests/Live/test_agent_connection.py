@@ -14,8 +14,9 @@ import pytest
 
 import certificates
 from releases import each_release, metric, without_own_variables
-from servers import Roost, eventually, http_get
+from servers import Roost, http_get
 from test_agent import Agent, put
+from waiting import eventually, let_pass
 
 pytestmark = pytest.mark.roost_only
 
@@ -132,7 +133,7 @@ def test_equal_queries_share_a_request_and_keep_their_own_time(launch, agent_of,
     agent = agent_of(launch()).start()
     target = f"/v1/kv/a?raw&index={write(agent, 'a', b'old')}"
     first = send(agent, f"{target}&wait=1s")
-    time.sleep(0.5)
+    let_pass(0.5, because="the second query must begin in the middle of the first one's wait")
     began = time.monotonic()
     assert receive(send(agent, f"{target}&wait=1s"))[1] == receive(first)[1] == b"old"
     assert time.monotonic() - began > 0.95
@@ -214,7 +215,7 @@ def test_cached_results_that_do_not_change_cost_the_server_nothing(launch, agent
     began, before = time.monotonic(), metric(server, "roost_consul_requests_total")
     for number in range(50):
         assert receive(send(agent, f"/v1/health/service/s{number}?cached"))[0].status == 200
-    time.sleep(2.5)
+    let_pass(2.5, because="requests are counted over this time, and each look would be one more")
     count = metric(server, "roost_consul_requests_total") - before
     # Two for each result; the rest is for the agent's own requests, and for waits that end.
     assert count < 2 * 50 + 30 + 5 * (time.monotonic() - began)

@@ -13,8 +13,9 @@ import requests
 
 from golden_dns import CHOICES, NAME, Recursor, dig, fill, head, node, record, service
 from releases import each_release, without_own_variables
-from servers import DNS_FLAGS, REPOSITORY, Roost, eventually, free_port, http_get
+from servers import DNS_FLAGS, REPOSITORY, Roost, free_port, http_get
 from test_agent import Agent
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

@@ -3,9 +3,10 @@
 import json
 
 import pytest
-from servers import eventually, http_get
+from servers import http_get
 from test_agent import Agent, listed, put
 from test_agent_cluster import keep  # noqa: F401
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

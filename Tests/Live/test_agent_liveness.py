@@ -7,11 +7,12 @@ import pytest
 
 from cluster import Node
 from releases import without_own_variables
-from servers import eventually, http_get
+from servers import http_get
 from test_agent import Agent
 from test_agent_api import ask
 from test_agent_port import connect
 from test_agent_rights import DENYING, ROOT, WEB, create, lists_node
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 ID, OTHER = str(uuid.UUID(int=1)), str(uuid.UUID(int=2))

@@ -13,8 +13,8 @@ import pytest
 from certificates import Authority, arguments
 from cluster import Node
 from multiplexed import Multiplexed, NotAdmitted
-from servers import eventually
 from test_consul_configuration import Configured, usual
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 KEY, OTHER = (base64.b64encode(bytes([n]) * 32).decode() for n in (1, 2))

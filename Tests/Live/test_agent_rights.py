@@ -6,9 +6,10 @@ import re
 import pytest
 
 from releases import each_release, without_own_variables
-from servers import REPOSITORY, Roost, eventually
+from servers import REPOSITORY, Roost
 from test_agent import Agent
 from test_agent_api import TTL, ask, shown
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

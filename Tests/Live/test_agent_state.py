@@ -3,11 +3,12 @@
 import json
 
 import pytest
-from servers import Roost, eventually
+from servers import Roost
 from test_agent import Agent, listed
 from test_agent_cluster import keep  # noqa: F401
 from test_agent_configuration import Configured
 from test_checks import ask, put, register
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

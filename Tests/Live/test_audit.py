@@ -15,8 +15,8 @@ from kazoo.client import KazooClient
 from kazoo.exceptions import NoAuthError
 from kazoo.security import make_digest_acl, make_digest_acl_credential
 from cluster import Node
-from servers import eventually
 from test_agent import Agent
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

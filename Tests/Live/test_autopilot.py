@@ -9,7 +9,7 @@ import pytest
 import requests
 
 from cluster import Cluster, make_leader, members, voters
-from servers import eventually
+from waiting import eventually
 
 DEFAULTS = {"CleanupDeadServers": True, "LastContactThreshold": "200ms", "MaxTrailingLogs": 250, "MinQuorum": 0,
             "ServerStabilizationTime": "10s", "RedundancyZoneTag": "", "DisableUpgradeMigration": False,

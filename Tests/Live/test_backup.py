@@ -16,7 +16,8 @@ from kazoo.client import KazooClient
 
 from cluster import Cluster
 from load import Load, consul_connection, put
-from servers import PEERS_HOME, Roost, eventually, http_get, open_files
+from servers import PEERS_HOME, Roost, http_get, open_files
+from waiting import eventually, throughout
 
 pytestmark = pytest.mark.roost_only
 
@@ -389,8 +390,7 @@ def test_a_restart_does_not_begin_the_interval_anew(tmp_path):
         server.stop()
         server.start()
         assert put(consul_connection(server.http), "a", b"b") == (200, b"true")
-        time.sleep(1)
-        assert sorted(shelf.iterdir()) == first
+        throughout(lambda: sorted(shelf.iterdir()) == first, 1, "there is no second backup")
     finally:
         server.discard()
 

@@ -8,8 +8,9 @@ import pytest
 from cluster import Cluster, roost
 from jute import Closed, Session
 from load import consul_connection, put
-from servers import eventually, http_get, zookeeper_serves
+from servers import http_get, zookeeper_serves
 from test_disk_full import take_every_block
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

@@ -7,8 +7,9 @@ import pytest
 from cluster import expecting, free_address, joining, listing, remove, voters
 from jute import Closed, Session
 from load import consul_connection, get_raw
-from servers import eventually, http_get, word
+from servers import http_get, word
 from test_cluster import put_anywhere
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

@@ -31,8 +31,9 @@ import boundary_wire
 from boundary_http import ACCESSOR, Places, Request
 from boundary_values import INJECTED, encoded, field_names, source
 from jute import Closed, Session, create_body, path_watch
-from servers import REPOSITORY, Roost, eventually, free_port, word
+from servers import REPOSITORY, Roost, free_port, word
 from test_agent import Agent
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

@@ -10,7 +10,8 @@ from kazoo.client import KazooClient
 from kazoo.exceptions import NoAuthError
 from kazoo.security import ACL, Id
 
-from servers import Roost, eventually, open_files, word
+from servers import Roost, open_files, word
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 ASK = b"GET /v1/status/leader HTTP/1.1\r\nHost: x\r\n\r\n"

@@ -12,10 +12,11 @@ from cluster import Node
 from kazoo.client import KazooClient
 from kazoo.exceptions import NoAuthError
 from kazoo.security import make_acl, make_digest_acl
-from servers import Roost, consul_serves, eventually, free_port
+from servers import Roost, consul_serves, free_port
 from test_agent import Agent
 from test_agent_rights import DENYING, ROOT, agent_of, server, start_server, token_with  # noqa: F401
 from test_audit import line
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

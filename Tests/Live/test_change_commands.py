@@ -8,8 +8,8 @@ import pytest
 import requests
 from commands import background, error, objects, put, run, stored, text
 from releases import each_release
-from servers import eventually
 from test_agent import Agent
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

@@ -15,8 +15,9 @@ import certificates
 import jute
 from configured import binary_of
 from releases import each_release
-from servers import eventually, free_port, http_get
+from servers import free_port, http_get
 from test_agent import Agent, put
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

@@ -8,9 +8,10 @@ import threading
 import pytest
 
 import certificates
-from servers import Roost, eventually, free_port
+from servers import Roost, free_port
 from test_agent import Agent
 from test_checks import Page, ask, put
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

@@ -12,7 +12,8 @@ import time
 import pytest
 
 from cluster import Cluster
-from servers import eventually, free_port
+from servers import free_port
+from waiting import eventually, polls, throughout
 
 
 def ask(server, method, path, body=None, source="127.0.0.1"):
@@ -95,8 +96,7 @@ def test_a_page_says_how_its_service_is(consul, name, page):
     put(consul, f"/v1/agent/service/deregister/{name}")
     count = len(page.seen)
     # One run may be on its way.
-    time.sleep(2.5)
-    assert len(page.seen) <= count + 1
+    throughout(lambda: len(page.seen) <= count + 1, 2.5, "the page is left alone")
 
 
 def test_a_page_is_asked_as_the_check_says(consul, name, page):
@@ -203,14 +203,12 @@ def test_a_service_outlives_the_server_that_registered_it(cluster, page, kind):
     eventually(lambda: instances(others[0], "web") == [(first.name, True)], what="the service is healthy")
     turns = itertools.cycle(others)
     first.kill()
-    end = time.monotonic() + 15
-    while time.monotonic() < end:
+    for _ in polls(15, pause=0.3):
         server = next(turns)
         if kind == "heartbeats":
             put(server, "/v1/agent/check/pass/service:web-1")
         seen = instances(server, "web")
         assert len(seen) == 1 and seen[0][1], seen
-        time.sleep(0.3)
     assert instances(others[0], "web")[0][0] != first.name
     # Registered again by a server that has or has not got it, it is still one.
     for server in others:
@@ -259,10 +257,7 @@ def test_machines_with_one_id_are_two(cluster):
         status, text = ask(three.nodes[2], "GET", "/v1/health/service/web?passing&stale")
         return [i["Service"]["Address"] for i in json.loads(text)]
     eventually(lambda: addresses() == machines[:1], 15, "only the other machine's fails", pause=0.3)
-    end = time.monotonic() + 5
-    while time.monotonic() < end:
-        assert addresses() == machines[:1]
-        time.sleep(0.3)
+    throughout(lambda: addresses() == machines[:1], 5, "only the first machine's is healthy", pause=0.3)
 
 
 @pytest.mark.roost_only

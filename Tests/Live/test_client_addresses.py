@@ -8,9 +8,10 @@ import subprocess
 import pytest
 
 from cluster import Cluster
-from servers import Roost, eventually, http_get, word
+from servers import Roost, http_get, word
 from test_agent import Agent
 from test_dns import asked, framed, own_network, told
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 TWO = ["127.0.0.1", "127.0.0.2"]

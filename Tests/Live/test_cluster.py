@@ -14,7 +14,8 @@ from kazoo.client import KazooClient
 from cluster import Node, free_address, members, roost
 from jute import Session, set_body, ustring
 from load import consul_connection, get_raw, put
-from servers import eventually, http_get
+from servers import http_get
+from waiting import eventually, let_pass
 
 pytestmark = pytest.mark.roost_only
 
@@ -283,7 +284,7 @@ def test_nothing_acknowledged_is_lost_while_nodes_are_killed(cluster, seeded, is
         victims = seeded.sample(three.nodes, seeded.choice([1, 1, 2, 3]))
         before = len(acknowledged)
         eventually(lambda: len(acknowledged) > before + 20, 60, "writes between two crashes")
-        time.sleep(seeded.random() * 0.5)  # when the crash comes is the random part
+        let_pass(seeded.random() * 0.5, because="the crash comes at a random moment")
         for victim in victims:
             victim.kill()
         for victim in victims:

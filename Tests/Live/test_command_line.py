@@ -24,7 +24,8 @@ from kazoo.client import KazooClient
 from kazoo.security import make_digest_acl
 
 from cluster import roost
-from servers import PEERS_HOME, REPOSITORY, Server, eventually
+from servers import PEERS_HOME, REPOSITORY, Server
+from waiting import eventually, throughout
 
 MANUAL = REPOSITORY / "Sources/Documentation"
 BINARY = os.environ.get("ROOST_BIN", str(REPOSITORY / ".build/debug/roost"))
@@ -348,13 +349,11 @@ def test_what_the_command_started_does_not_outlive_the_lock(consul, name, tmp_pa
             requests.put(f"{consul.http}/v1/session/destroy/{session}", timeout=5)
         else:
             process.send_signal(signal.SIGTERM)
-            time.sleep(1)
-            assert held(consul, name), "the lock is held while the child runs"
+            throughout(lambda: held(consul, name), 1, "the lock is held while the child runs")
         assert process.wait(20) == (125 if how == "lost" else 128 + 15)
         assert 1.8 < time.monotonic() - began < 10
         last = alive.read_text()
-        time.sleep(0.5)
-        assert alive.read_text() == last, "the child runs without the lock"
+        throughout(lambda: alive.read_text() == last, 0.5, "the child does not run without the lock")
 
 
 class SilentAtTheEnd(http.server.BaseHTTPRequestHandler):
@@ -441,7 +440,7 @@ def test_a_lock_survives_a_server_that_is_away_for_less_than_its_ttl(launch, nam
     with running(server, "lock", "--ttl", "10s", name, "sh", "-c", script) as process:
         eventually(ready.exists, 20, "it runs")
         server.kill()
-        time.sleep(2)
+        throughout(lambda: process.poll() is None, 2, "the command runs while the server is away")
         server.start()
         back.touch()
         assert process.wait(30) == 0, process.stderr.read()

@@ -13,8 +13,8 @@ from console_scene import (
 from jute import Session
 from kazoo.security import make_acl, make_digest_acl
 from playwright.sync_api import expect
-from servers import eventually
 from test_quotas import HOUR, timed
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

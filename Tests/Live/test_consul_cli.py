@@ -18,7 +18,8 @@ import requests
 
 import consul_cli_steps as steps
 from configured import PRODUCTS, OnLoopback, binary_of
-from servers import eventually, http_get
+from servers import http_get
+from waiting import eventually
 
 CONSUL = Path(binary_of("consul"))
 pytestmark = [pytest.mark.long, pytest.mark.roost_only,

@@ -11,7 +11,8 @@ import urllib.request
 import pytest
 
 from cluster import members, roost
-from servers import PEERS_HOME, REPOSITORY, Server, consul_serves, eventually, free_port, http_get
+from servers import PEERS_HOME, REPOSITORY, Server, consul_serves, free_port, http_get
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 BINARY = os.environ.get("ROOST_BIN", str(REPOSITORY / ".build/debug/roost"))

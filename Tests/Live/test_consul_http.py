@@ -10,7 +10,7 @@ import time
 import pytest
 import requests
 
-from servers import eventually
+from waiting import eventually, throughout
 
 
 class Api:
@@ -317,10 +317,8 @@ def test_a_session_without_renewal_expires_and_lets_go(api, name, behaviour):
 
 def test_renewal_keeps_a_session(api):
     session = api.session(TTL="10s", LockDelay="0s")
-    deadline = time.monotonic() + 22
-    while time.monotonic() < deadline:
-        assert api.put(f"session/renew/{session}").json()[0]["ID"] == session
-        time.sleep(4)  # the time between two renewals of a real client
+    # The pause is that between two renewals of a real client.
+    throughout(lambda: api.put(f"session/renew/{session}").json()[0]["ID"] == session, 22, "it is renewed", pause=4)
     assert api.get(f"session/info/{session}").json()[0]["TTL"] == "10s"
     api.put(f"session/destroy/{session}")  # its end would wake who waits for the list of sessions
 

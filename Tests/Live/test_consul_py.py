@@ -8,7 +8,7 @@ import pytest
 from consul import Check
 from consul.exceptions import ClientError
 
-from servers import eventually
+from waiting import eventually
 
 
 @pytest.fixture

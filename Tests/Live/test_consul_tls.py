@@ -10,9 +10,10 @@ import subprocess
 import pytest
 
 from cluster import members
-from servers import eventually, free_port, http_get
+from servers import free_port, http_get
 from test_agent import put
 from test_consul_configuration import CONSUL, Configured, run, usual
+from waiting import eventually
 
 pytestmark = [pytest.mark.roost_only, pytest.mark.skipif(not CONSUL.exists(), reason="needs the consul program")]
 VERIFYING = "verify_outgoing = true\nverify_server_hostname = true\n"

@@ -7,7 +7,8 @@ import pytest
 
 from jute import OP, Session, Wire, connect_body, create_body, integer, path_watch
 from load import consul_connection, get_raw, put
-from servers import eventually, open_files
+from servers import open_files
+from waiting import eventually
 
 SLACK = 12  # files that a server opens once, on first use
 

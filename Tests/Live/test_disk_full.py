@@ -15,8 +15,9 @@ from kazoo.client import KazooClient
 
 from jute import Reader, Session, create_body, delete_body, path_watch
 from load import consul_connection, get_raw, put
-from servers import Roost, eventually, http_get
+from servers import Roost, http_get
 from test_roost_log import roost_log
+from waiting import eventually
 
 MEBIBYTE = 1 << 20
 BALLAST_BYTES = 16 * MEBIBYTE

@@ -16,8 +16,9 @@ import pytest
 from cluster import Cluster, Node, members, roost
 from jute import Closed, Session, set_body
 from load import consul_connection, get_raw, put
-from servers import eventually, http_get
+from servers import http_get
 from test_roost_log import run_tool
+from waiting import eventually, throughout
 
 pytestmark = pytest.mark.roost_only
 
@@ -214,8 +215,7 @@ def test_a_leader_whose_state_is_wrong_gives_up(three: Cluster) -> None:
     eventually(lambda: "snapshot failed" in leader.log(), 20, "the snapshot fails")
     assert is_stopped(victim)
     # It was tried ten times a second: on a disk with too little room each attempt fills it.
-    time.sleep(2)
-    assert failed_snapshots(leader) <= 2
+    throughout(lambda: failed_snapshots(leader) <= 2, 2, "the snapshot is tried at most twice", pause=0.25)
     aside.rename(snapshots)
     eventually(lambda: get_stale(victim, "spoilt") == GOOD, 30, "it is refilled all the same")
     victim.wait_until_serving()

@@ -13,7 +13,8 @@ import requests
 
 from cluster import Cluster
 from golden_dns import CATALOG, NAME, Recursor, dig, encoded, fill, head, node, record, service
-from servers import Roost, eventually, free_port, http_get, open_files
+from servers import Roost, free_port, http_get, open_files
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

@@ -15,7 +15,7 @@ import pytest
 import requests
 
 from configured import OnLoopback, acl_settings
-from servers import eventually
+from waiting import eventually
 
 ROOT = "7d1f0c52-9b3e-4a68-8c47-2e5a6b9d0f13"
 ACLS = acl_settings("deny", ROOT)

@@ -2,8 +2,8 @@
 
 import requests
 
-from servers import eventually
 from test_tokens import guarded  # noqa: F401
+from waiting import eventually
 
 RULES = """
 node_prefix "a" { policy = "read" }

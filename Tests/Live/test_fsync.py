@@ -8,7 +8,7 @@ import sys
 import pytest
 
 from load import Load, consul_connection, put
-from servers import eventually
+from waiting import eventually
 
 
 CALLS = {

@@ -13,7 +13,8 @@ import requests
 from kazoo.client import KazooClient
 
 from cluster import roost
-from servers import Roost, eventually, http_get
+from servers import Roost, http_get
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

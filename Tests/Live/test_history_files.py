@@ -9,9 +9,10 @@ import pytest
 
 from load import consul_connection, put
 from releases import metric
-from servers import eventually, http_get
+from servers import http_get
 from test_cluster import write_many
 from test_roost_log import lines, roost_log
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

@@ -11,7 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from servers import PEERS_HOME, Roost, eventually
+from servers import PEERS_HOME, Roost
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 CONSUL = next((p for p in (Path("/usr/bin/consul"), PEERS_HOME / "consul/usr/bin/consul") if p.exists()), None)

@@ -7,8 +7,9 @@ import pytest
 from cluster import expecting, joining, make_leader, members, remove, voters
 from jute import Closed, Session, create_body
 from load import consul_connection, get_raw
-from servers import eventually, http_get
+from servers import http_get
 from test_cluster import put_anywhere
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

@@ -11,7 +11,8 @@ from configured import binary_of
 from consul_scene import AMBIGUOUS, APP, LEGACY, MANAGEMENT, RECORDED, ROOST_ACLS, ImportedServer, ask, demand
 from kazoo.client import KazooClient
 from kazoo.security import make_digest_acl
-from servers import Roost, eventually
+from servers import Roost
+from waiting import eventually
 
 SNAPSHOT = RECORDED / "1.8.7.snap"
 ZOOKEEPER = RECORDED.parent / "zookeeper/3.9-snappy"

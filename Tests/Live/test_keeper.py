@@ -24,7 +24,7 @@ from jute import (
     ustring,
     vector,
 )
-from servers import eventually
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

@@ -10,7 +10,8 @@ from pathlib import Path
 import pytest
 from commands import environment, error, objects, put, run, stored, text
 from configured import OnLoopback, acl_settings, binary_of
-from servers import Consul, eventually
+from servers import Consul
+from waiting import eventually
 
 ROOT = "5d0c5e2a-7b1f-4c3d-9e8a-6f4b2a1c0d9e"
 

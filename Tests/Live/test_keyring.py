@@ -10,9 +10,10 @@ import pytest
 import requests
 
 from configured import PRODUCTS, OnLoopback, acl_settings, binary_of
-from servers import eventually, free_port
+from servers import free_port
 from test_agent import Agent
 from test_peer_key import FIRST, SECOND, build, is_kept_out, reload, serves_everywhere  # noqa: F401
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 THIRD = base64.b64encode(b"\xff" * 16).decode()

@@ -6,7 +6,8 @@ import time
 
 from jute import Session
 from load import Load, consul_connection, put
-from servers import eventually, http_get
+from servers import http_get
+from waiting import eventually, let_pass
 
 
 def create_consul_session(base):
@@ -34,7 +35,7 @@ def test_nothing_acknowledged_is_lost_by_kill_9(launch, seeded, request, is_long
         enough = seeded.randrange(1, 200)
         with Load(server, f"r{number}", payload) as load:
             eventually(lambda: min(load.acknowledged()) >= enough or load.errors, 60, "the load writes")
-            time.sleep(seeded.random() * 0.05)  # the moment of the crash is the random part of this test
+            let_pass(seeded.random() * 0.05, because="the crash comes at a random moment")
             server.kill()
         assert not load.errors
         started = time.monotonic()

@@ -8,9 +8,10 @@ import requests
 from kazoo.client import KazooClient
 from kazoo.exceptions import KazooException
 
-from servers import Roost, eventually, http_get
+from servers import Roost, http_get
 from test_disk_full import disk, take_every_block  # noqa: F401
 from test_roost_log import roost_log
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

@@ -13,10 +13,11 @@ import requests
 from certificates import Authority
 from golden_tokens import bootstrapped
 from identity_providers import Key, Provider, encoded, signed_part
-from servers import eventually, http_get
+from servers import http_get
 from test_agent import Agent
 from test_policies import CONSUL, ask
 from test_tokens import guarded  # noqa: F401
+from waiting import eventually
 
 REVIEWS = "/apis/authentication.k8s.io/v1/tokenreviews"
 

@@ -15,7 +15,8 @@ import pytest
 
 from cluster import members
 from jute import Session, create_body, set_body
-from servers import die_with_parent, eventually
+from servers import die_with_parent
+from waiting import eventually, let_pass
 
 pytestmark = [pytest.mark.roost_only, pytest.mark.long]
 
@@ -128,14 +129,14 @@ def test_writes_go_on_while_a_node_comes_back_to_a_large_state(roomy):
         for writer in writers:
             writer.start()
         meter.start()
-        time.sleep(2)
+        let_pass(2, because="the writers warm up")
         begin = time.monotonic()
-        time.sleep(10)
+        let_pass(10, because="the rate before the return is measured")
         came = time.monotonic()
         away.spawn()
         eventually(lambda: is_level(three, away), 600, "it has caught up", pause=0.25)
         level = time.monotonic()
-        time.sleep(5)
+        let_pass(5, because="the rate after the return is measured")
         end = time.monotonic()
     finally:
         meter.stopping.set()

@@ -8,7 +8,8 @@ import pytest
 from cluster import Cluster
 from jute import Session, create_body, multi_body, multi_results, operation, ustring
 from releases import metric
-from servers import eventually, http_get
+from servers import http_get
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

@@ -11,8 +11,9 @@ import pytest
 
 from cluster import Node
 from load import consul_connection, get_raw, put
-from servers import REPOSITORY, Roost, eventually
+from servers import REPOSITORY, Roost
 from test_roost_log import roost_log
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

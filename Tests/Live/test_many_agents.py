@@ -8,8 +8,9 @@ import time
 
 import pytest
 
-from servers import eventually, http_get
+from servers import http_get
 from test_agent import Agent
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 # Within this time the catalog must be right again.

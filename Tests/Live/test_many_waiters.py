@@ -9,7 +9,8 @@ import pytest
 
 from jute import CHANGED, OP, Reader, Session, connect_body, integer, path_watch, set_body, ustring
 from load import consul_connection, put
-from servers import eventually, resident_kib
+from servers import resident_kib
+from waiting import eventually
 
 SECONDS = 120
 

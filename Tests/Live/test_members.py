@@ -8,7 +8,8 @@ import pytest
 from cluster import Node, members, roost
 from jute import Closed, Session, path_watch
 from load import consul_connection, put
-from servers import eventually, http_get
+from servers import http_get
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from jute import Session, create_body
-from servers import eventually
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

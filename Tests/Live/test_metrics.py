@@ -14,7 +14,8 @@ from kazoo.client import KazooClient
 
 from cluster import Cluster
 from jute import Wire
-from servers import Roost, Server, eventually, free_port, http_get
+from servers import Roost, Server, free_port, http_get
+from waiting import eventually
 
 HERE = Path(__file__).parent
 PROMETHEUS = HERE.parents[1] / ".build-live/prometheus/usr/bin"

@@ -8,7 +8,8 @@ import requests
 from kazoo.client import KazooClient
 
 from cluster import Node
-from servers import Roost, ZooKeeper, eventually
+from servers import Roost, ZooKeeper
+from waiting import eventually
 
 LAST_SEEN = 0x500000007
 

@@ -21,9 +21,10 @@ from releases import (
     wait_until_all_can_rise,
     wait_until_risen,
 )
-from servers import eventually, http_get
+from servers import http_get
 from test_cluster import put_anywhere
 from test_rolling import caught_up
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

@@ -3,7 +3,7 @@
 import pytest
 
 from cluster import members, roost
-from servers import eventually
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

@@ -5,10 +5,11 @@ from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import quote
 
 import pytest
-from servers import PEERS_HOME, Consul, eventually
+from servers import PEERS_HOME, Consul
 from test_agent import Agent
 from test_agent_api import ask
 from test_agent_rights import ROOT, server, token_with  # noqa: F401
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

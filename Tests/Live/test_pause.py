@@ -5,12 +5,11 @@ its clock.
 """
 
 import threading
-import time
 
 import pytest
 
 from jute import Closed, Session
-from servers import eventually
+from waiting import eventually, let_pass
 
 pytestmark = pytest.mark.roost_only
 
@@ -39,7 +38,7 @@ def test_sessions_that_ping_outlive_the_servers_own_pause(launch):
         thread.start()
     try:
         server.pause()
-        time.sleep(PAUSE_SECONDS)
+        let_pass(PAUSE_SECONDS, because="the pause must outlast the sessions' timeout")
         server.go_on()
         observer = Session(server.zookeeper, timeout=40000)
         eventually(lambda: not observer.exists(f"/alive{SESSIONS}"), 2 * TIMEOUT_SECONDS, "the silent session ends")

@@ -9,7 +9,8 @@ import threading
 import pytest
 
 import pods
-from servers import eventually, http_get
+from servers import http_get
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

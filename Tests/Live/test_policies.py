@@ -11,8 +11,8 @@ import requests
 import servers
 from golden_tokens import bootstrapped
 from releases import each_release, exchange
-from servers import eventually
 from test_tokens import guarded  # noqa: F401
+from waiting import eventually
 
 CONSUL = servers.PEERS_HOME / "consul/usr/bin/consul"
 READ_APP = 'key_prefix "app/" { policy = "read" }'

@@ -14,8 +14,9 @@ from pathlib import Path
 import pytest
 
 from load import consul_connection, get_raw, put
-from servers import Roost, eventually, http_get
+from servers import Roost, http_get
 from test_agent import Agent
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 both = pytest.mark.parametrize("role", ["server", "agent"])

@@ -13,8 +13,9 @@ import pytest
 import requests
 
 from golden_dns import dig
-from servers import REPOSITORY, Server, eventually, free_port, http_get
+from servers import REPOSITORY, Server, free_port, http_get
 from test_checks import Page, put, register
+from waiting import eventually, let_pass, throughout
 
 UNPACKED = REPOSITORY / ".build-live"
 
@@ -153,10 +154,9 @@ def test_prometheus_scrapes_what_is_registered(launch, relay, pages, tmp_path):
         eventually(lambda: ("GET", "/numbers") in [seen[:2] for seen in page.seen], 10, "a scrape")
 
         # It asks each second, but for answers that wait: none comes while nothing changes.
-        time.sleep(1.5)
+        let_pass(1.5, because="Prometheus sends its next query a second after the last answer")
         asked = len(between.seen)
-        time.sleep(4)
-        assert between.seen[asked:] == []
+        throughout(lambda: between.seen[asked:] == [], 4, "its queries wait")
         assert all("wait=120000ms" in path for path in between.seen if "/v1/agent/" not in path), between.seen
 
         service(consul, "api-1", "api", page.server_port, Tags=["metrics"], Address="localhost")
@@ -435,8 +435,7 @@ def test_spring_sends_heartbeats(consul, name):
     for _ in range(3):
         spring.put(f"/v1/agent/check/pass/service:{name}-1")
         eventually(lambda: spring.healthy(name) == [f"{name}-1"], 5, "it is alive")
-        time.sleep(1)
-        assert spring.healthy(name) == [f"{name}-1"]
+        throughout(lambda: spring.healthy(name) == [f"{name}-1"], 1, "it stays alive")
     eventually(lambda: spring.healthy(name) == [], 10, "without heartbeats it is not")
     spring.put(f"/v1/agent/service/deregister/{name}-1")
 

@@ -10,10 +10,10 @@ import pytest
 
 from golden_dns import dig
 from golden_queries import record_queries
-from servers import eventually
 from test_agent import Agent
 from test_agent_api import ask
 from test_golden import compare
+from waiting import eventually
 
 QUICK = "--coordinate-interval-milliseconds=300"
 

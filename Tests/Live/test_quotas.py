@@ -4,7 +4,7 @@ import pytest
 import requests
 import servers
 from jute import DELETED, ERR, Event, Session, create_body, long, multi_body, multi_results, operation, set_body
-from servers import eventually
+from waiting import eventually
 
 QUOTA_EXCEEDED = -125
 SETTINGS = {

@@ -8,7 +8,8 @@ import pytest
 from cluster import Cluster, make_leader, members, roost, voters
 from jute import CHANGED, ERR, Closed, Event, Reader, Session
 from reconfigurable import CONFIG, Reconfigurable, parsed, reconfig
-from servers import Roost, eventually
+from servers import Roost
+from waiting import eventually
 
 NO_QUORUM, IN_PROGRESS = -13, -14
 ABSENT = "server.9=127.0.0.1:1:2:observer;0.0.0.0:3"

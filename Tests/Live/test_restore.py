@@ -18,11 +18,12 @@ from kazoo.client import KazooClient
 import recorded
 from cluster import members
 from jute import Reader, Session, buffer, integer, long, ustring, vector
-from servers import PEERS_HOME, Consul, eventually, free_port, resident_kib
+from servers import PEERS_HOME, Consul, free_port, resident_kib
 from test_agent import Agent
 from test_audit import ACLS, ROOT, ask, line
 from test_backup import MEBIBYTE, everything, roost, save
 from test_zookeeper_raw import digest
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

@@ -7,7 +7,7 @@ import pytest
 
 from cluster import Node, members, roost
 from rolling import Population
-from servers import eventually
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

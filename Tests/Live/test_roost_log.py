@@ -13,7 +13,8 @@ from kazoo.client import KazooClient
 from kazoo.exceptions import BadVersionError
 
 from load import consul_connection, put
-from servers import REPOSITORY, Roost, eventually
+from servers import REPOSITORY, Roost
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

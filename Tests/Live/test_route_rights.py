@@ -8,9 +8,10 @@ import re
 
 import pytest
 from boundary_values import source
-from servers import REPOSITORY, eventually
+from servers import REPOSITORY
 from test_agent_api import ask
 from test_agent_rights import ROOT, agent_of, server, token_with  # noqa: F401
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

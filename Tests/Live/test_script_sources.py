@@ -6,8 +6,9 @@ import signal
 import pytest
 
 from cluster import Cluster
-from servers import eventually, http_get
+from servers import http_get
 from test_agent import Agent, put
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

@@ -7,9 +7,9 @@ import pytest
 import requests
 
 from cluster import Cluster
-from servers import eventually
 from test_agent import Agent
 from test_dns import answers
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

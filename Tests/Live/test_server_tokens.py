@@ -4,10 +4,10 @@ import json
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from servers import eventually
 from test_agent import names
 from test_checks import ask, put
 from test_consul_configuration import Configured, started, usual  # noqa: F401
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

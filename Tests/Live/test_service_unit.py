@@ -10,8 +10,9 @@ import socket
 import pytest
 
 from cluster import Cluster, expecting
-from servers import Roost, eventually, http_get
+from servers import Roost, http_get
 from test_agent import Agent
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

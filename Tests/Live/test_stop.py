@@ -1,11 +1,11 @@
 """SIGTERM and SIGINT at every time of a server's life."""
 
 import signal
-import time
 
 import pytest
 
-from servers import Roost, eventually, free_port
+from servers import Roost, free_port
+from waiting import eventually, polls
 
 pytestmark = pytest.mark.roost_only
 
@@ -54,9 +54,9 @@ def test_a_hangup_does_not_end_a_node_that_waits_for_the_others(server):
 
 def test_more_signals_change_nothing(server):
     server.start()
-    until = time.monotonic() + 20
-    while server.process.poll() is None and time.monotonic() < until:
+    for _ in polls(20, pause=0.001):
+        if not server.alive():
+            break
         server.process.send_signal(signal.SIGTERM)
-        time.sleep(0.001)
     assert server.process.wait(1) == 0
     assert server.log().count("] stopped") == 1

@@ -17,8 +17,9 @@ from kazoo.exceptions import KazooException
 
 from certificates import Authority, arguments
 from cluster import Cluster, members
-from servers import eventually, free_port
+from servers import free_port
 from test_roost_log import run_tool
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 WRITERS = 4

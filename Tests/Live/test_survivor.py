@@ -8,7 +8,8 @@ import pytest
 
 from cluster import Cluster, Node, members
 from load import Load, consul_connection, put
-from servers import Roost, eventually, http_get
+from servers import Roost, http_get
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

@@ -8,8 +8,8 @@ import socket
 import pytest
 
 from configured import OnLoopback
-from servers import eventually
 from test_events import ask, node, nodes, put, token_with  # noqa: F401
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

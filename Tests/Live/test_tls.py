@@ -16,7 +16,8 @@ import pytest
 from kazoo.client import KazooClient
 
 from certificates import Authority, Paper, arguments
-from servers import REPOSITORY, Roost, eventually, free_port, http_get, open_files
+from servers import REPOSITORY, Roost, free_port, http_get, open_files
+from waiting import eventually, throughout
 
 pytestmark = pytest.mark.roost_only
 BINARY = os.environ.get("ROOST_BIN", str(REPOSITORY / ".build/debug/roost"))
@@ -546,8 +547,7 @@ def test_broken_new_files_are_refused_and_the_old_ones_stay(start, authority, ki
         case "cut": paper.certificate.write_bytes(good[0][:len(good[0]) // 2])
     eventually(lambda: "TLS reload failed" in server.log(), 10)
     assert serial(server.secure["https"], authority) == first
-    time.sleep(2.5)
-    assert server.log().count("TLS reload failed") == 1, "told again and again"
+    throughout(lambda: server.log().count("TLS reload failed") == 1, 2.5, "the failure is logged once")
     key = good[1].decode().split("\n")[1]
     assert key not in server.log()
     # A good one is taken afterwards.

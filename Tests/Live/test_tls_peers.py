@@ -13,8 +13,8 @@ from certificates import Authority, Paper, arguments
 from cluster import Cluster, Node, members
 from jute import Session, set_body
 from load import consul_connection, get_raw, put
-from servers import eventually
 from test_long_away import pipelined
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

@@ -11,8 +11,8 @@ import requests
 import servers
 from golden_policies import record_policies
 from golden_tokens import ANONYMOUS, Recorder, bootstrapped, js, record_requests, record_tokens
-from servers import eventually
 from test_golden import compare
+from waiting import eventually
 
 GUARDED = ["--acl-enabled=true", "--acl-default-policy=deny"]
 

@@ -31,12 +31,13 @@ from releases import (
     wait_until_risen,
 )
 from rolling import Population
-from servers import Roost, eventually, http_get
+from servers import Roost, http_get
 from test_addresses import move_at_once
 from test_cluster import write_many
 from test_identity import check_are_refused, leave_two_members_behind
 from test_long_away import pipelined
 from test_rolling import caught_up
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

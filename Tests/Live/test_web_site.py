@@ -4,9 +4,10 @@ import pytest
 import requests
 from certificates import Authority
 from cluster import expecting
-from servers import eventually, http_get
+from servers import http_get
 from test_agent import Agent
 from test_tls import Secure
+from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 

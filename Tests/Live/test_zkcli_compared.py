@@ -15,7 +15,8 @@ import pytest
 import zkcli_steps as steps
 from random_programs.zookeeper import ZooKeeperComparison
 from reconfigurable import Reconfigurable
-from servers import Roost, ZooKeeper, eventually
+from servers import Roost, ZooKeeper
+from waiting import eventually
 
 # Jute comes first: the manifest of zookeeper.jar names the older one of this system.
 NAMES = ("zookeeper-jute", "commons-cli", "commons-io", "zookeeper")

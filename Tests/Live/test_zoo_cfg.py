@@ -19,7 +19,8 @@ import requests
 from certificates import Authority
 from configured import binary_of
 from kazoo.security import make_digest_acl
-from servers import REPOSITORY, eventually, free_port, http_get, word
+from servers import REPOSITORY, free_port, http_get, word
+from waiting import eventually
 from zoo_cfg import ZooCfgServer, shapes
 
 pytestmark = pytest.mark.roost_only

@@ -9,7 +9,8 @@ from kazoo.exceptions import ConnectionLoss, NewConfigNoQuorumError, NoAuthError
 from kazoo.security import make_digest_acl
 
 from reconfigurable import CONFIG, SUPER, SUPER_DIGEST
-from servers import eventually, free_port, word
+from servers import free_port, word
+from waiting import eventually
 from zoo_cfg import ZooCfgServer
 
 pytestmark = pytest.mark.roost_only

@@ -11,7 +11,8 @@ import pytest
 
 from jute import Closed, Session, buffer, path_watch
 from kerberos_realm import Realm
-from servers import Roost, ZooKeeper, eventually, free_port
+from servers import Roost, ZooKeeper, free_port
+from waiting import eventually
 
 CLASSPATH = "/usr/share/java/zookeeper.jar:/usr/share/java/netty-all.jar:/usr/share/java/*"
 AUTH = "org.apache.zookeeper.server.auth"

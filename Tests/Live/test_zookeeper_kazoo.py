@@ -10,7 +10,7 @@ from kazoo.exceptions import BadVersionError, NoAuthError, NodeExistsError, NoNo
 from kazoo.protocol.states import EventType, KazooState
 from kazoo.recipe.cache import TreeCache, TreeEvent
 from kazoo.security import make_acl, make_digest_acl
-from servers import eventually
+from waiting import eventually
 
 SECONDS = 20
 
@@ -73,8 +73,8 @@ def test_an_ephemeral_vanishes_when_its_client_closes(connect):
 
 
 def test_an_ephemeral_vanishes_when_its_client_is_killed(connect, zookeeper, path):
-    script = ("import sys, time; from kazoo.client import KazooClient; c = KazooClient(sys.argv[1], timeout=4.0);"
-              "c.start(); c.create(sys.argv[2], ephemeral=True); print('made', flush=True); time.sleep(600)")
+    script = ("import signal, sys; from kazoo.client import KazooClient; c = KazooClient(sys.argv[1], timeout=4.0);"
+              "c.start(); c.create(sys.argv[2], ephemeral=True); print('made', flush=True); signal.alarm(600); signal.pause()")
     other = connect()
     gone = threading.Event()
     with subprocess.Popen([sys.executable, "-c", script, zookeeper.zookeeper, path], stdout=subprocess.PIPE) as owner:

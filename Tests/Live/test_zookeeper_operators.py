@@ -10,7 +10,8 @@ import pytest
 from cluster import Cluster
 from jute import (ALL, Closed, Session, create_body, integer, multi_body, operation, path_watch,
                   set_body, ustring, vector)
-from servers import Roost, eventually, http_get, word
+from servers import Roost, http_get, word
+from waiting import eventually, let_pass
 
 pytestmark = pytest.mark.roost_only
 
@@ -107,7 +108,7 @@ def test_a_client_that_reads_slowly_gets_a_large_answer(tmp_path):
             part = reader.socket.recv(50_000)
             assert part, f"closed after {got} bytes and {time.monotonic() - began:.1f} s"
             got += len(part)
-            time.sleep(max(0, began + got / 2_500_000 - time.monotonic()))  # the line's speed
+            let_pass(began + got / 2_500_000 - time.monotonic(), because="the line carries 2.5 MB a second")
         over.set()
         changing.join()
         assert time.monotonic() - began > 5

@@ -9,7 +9,7 @@ import pytest
 
 from jute import (ALL, CREATE, DELETE, ERR, OP, READ, Reader, Wire, acl, connect_body, create_body, delete_body,
                   integer, path_watch, set_body, ustring, vector)
-from servers import eventually
+from waiting import eventually
 
 
 # Connect and sessions

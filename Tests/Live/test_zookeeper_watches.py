@@ -4,8 +4,8 @@ import pytest
 
 from jute import (ALL, CHANGED, CHILDREN, CREATED, DELETED, ERR, acl, create_body, delete_body, integer,
                   long, multi_body, operation, path_watch, set_body, ustring, vector)
-from servers import eventually
 from test_zookeeper_raw import digest, word
+from waiting import eventually
 
 CHILDREN_WATCH, DATA_WATCH, ANY_WATCH, PERSISTENT_WATCH, RECURSIVE_WATCH = 1, 2, 3, 4, 5
 

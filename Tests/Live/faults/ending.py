@@ -2,6 +2,7 @@
 
 import base64
 import json
+import math
 import random
 import time
 
@@ -11,6 +12,7 @@ from faults.clients.ephemerals import Nursery
 from faults.clients.znodes import ZooKeeperClient
 from faults.nodes import Cluster
 from jute import Reader, path_watch, ustring
+from waiting import attempts, polls
 
 EQUAL_SECONDS = 20
 LOOKS_MIN = 3
@@ -29,14 +31,13 @@ class LastReader(ZooKeeperClient):
 
     def insist(self, what, *arguments):
         """All is healed: some node answers within a few tries."""
-        for _ in range(TRIES):
+        for _ in attempts(TRIES, pause=0.1):
             try:
                 return what(*arguments)
             except (Lost, Unasked):
                 self.move()
             except Expired:
                 self.link.forget()
-            time.sleep(0.1)
         raise AssertionError(f"{self.place.name} does not answer after all was healed")
 
     def read_all(self) -> None:
@@ -113,11 +114,11 @@ class Dump(ZooKeeperClient):
                 for e in answer.json() or []}
 
     def everything(self) -> dict[str, tuple]:
-        for _ in range(TRIES):
+        for _ in attempts(TRIES, pause=0.1):
             try:
                 return self.znodes() | self.keys() | self.sessions()
             except (Lost, Unasked):
-                time.sleep(0.1)
+                continue
             except Expired:
                 self.link.forget()
         raise AssertionError(f"{self.place.name} cannot be read after all was healed")
@@ -137,15 +138,13 @@ def wait_for_equal(world: World) -> tuple[dict[str, dict[str, tuple]], list[str]
     """The nodes' data, and where they differ for good. After an hour of additions a look takes
     long, and a session with a TTL may end between two nodes' looks: one look is none."""
     deadline = time.monotonic() + EQUAL_SECONDS
-    looks = 0
-    while True:
+    for looks, _ in enumerate(polls(math.inf, pause=0.3), 1):
         found = dumps(world)
-        looks += 1
         first, *others = found.items()
         differing = [difference(first, other) for other in others if other[1] != first[1]]
         if not differing or looks >= LOOKS_MIN and time.monotonic() > deadline:
-            return found, differing
-        time.sleep(0.3)
+            break
+    return found, differing
 
 
 def difference(one: tuple[str, dict], other: tuple[str, dict]) -> str:
@@ -161,13 +160,13 @@ def wait_for_gone(world: World, nursery: Nursery, since: float) -> tuple[float, 
     longest, violations = 0.0, []
     for ending in nursery.endings:
         due = max(since, ending.abandoned) + ending.timeout_ms / 1000
-        while reader.insist(reader.read_now, ending.path) is not None:
-            if time.monotonic() > due + GONE_SECONDS:
-                violations.append(f"{ending.path} is still there {GONE_SECONDS} s after its "
-                                  "session's timeout")
+        for _ in polls(due + GONE_SECONDS - time.monotonic(), pause=0.1):
+            if reader.insist(reader.read_now, ending.path) is None:
                 break
-            time.sleep(0.1)
             longest = max(longest, time.monotonic() - due)
+        else:
+            violations.append(f"{ending.path} is still there {GONE_SECONDS} s after its "
+                              "session's timeout")
     reader.leave()
     return longest, violations
 

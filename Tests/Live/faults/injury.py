@@ -7,6 +7,7 @@ from faults import members
 from faults.network import CLIENTS
 from faults.nodes import Cluster, Node, leader, request
 from faults.plan import Fault
+from waiting import let_pass
 
 # Writes that use up what a log has set aside, and how long a full leader may take to give up.
 LARGE_VALUE, LARGE_WRITES_MAX = bytes(256 << 10), 100
@@ -166,7 +167,7 @@ class Injury:
         node = self.dice.choice(self.cluster.nodes)
         copy = self.cluster.directory / f"{node.name}.copy"
         node.copy_data(copy)
-        time.sleep(self.dice.uniform(0.05, seconds_max))
+        let_pass(self.dice.uniform(0.05, seconds_max), because="the copy gets a random age")
         node.kill()
         other = self.cluster.node(self.others(node)[0])
         deadline = time.monotonic() + HANDOVER_SECONDS

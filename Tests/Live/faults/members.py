@@ -3,10 +3,10 @@
 import json
 import random
 import shutil
-import time
 from collections.abc import Callable
 
 from faults.nodes import Cluster, Node, Server, ask, request
+from waiting import eventually
 
 # A copy gives up after seconds of refusals, and a start on a busy machine takes some too.
 WAIT_SECONDS = 40
@@ -17,11 +17,7 @@ EARLIER_KEY, LATER_KEYS = "/v1/kv/earlier?stale", "/v1/kv/probe/?keys&stale"
 
 
 def await_that(what: str, condition: Callable[[], object]) -> None:
-    deadline = time.monotonic() + WAIT_SECONDS
-    while not condition():
-        if time.monotonic() > deadline:
-            raise AssertionError(f"not within {WAIT_SECONDS} s: {what}")
-        time.sleep(POLL_SECONDS)
+    eventually(condition, WAIT_SECONDS, what, POLL_SECONDS)
 
 
 def voters(node: Node) -> dict[str, bool] | None:

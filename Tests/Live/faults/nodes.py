@@ -6,10 +6,10 @@ import os
 import shutil
 import signal
 import subprocess
-import time
 from pathlib import Path
 
 from faults.network import CLIENTS, Network, address, compile_c, die_with_parent, run
+from waiting import polls
 
 # What is written stays, in the log and in the state, and a copy of the state needs room too.
 DISK_MEBIBYTES, DISK_MEBIBYTES_PER_MINUTE = 160, 30
@@ -306,12 +306,10 @@ def request(server: Server, method: str, path: str, body: bytes = b"") -> int:
 
 def leader(cluster: Cluster, seconds: float = 10) -> Node | None:
     """The node that a majority takes for the leader."""
-    deadline = time.monotonic() + seconds
-    while time.monotonic() < deadline:
+    for _ in polls(seconds, pause=0.05):
         running = [n for n in cluster.nodes if n.alive() and not n.paused]
         named = [leader_known_by(n) for n in running]
         for node in cluster.nodes:
             if named.count(node.peer_host) >= cluster.majority:
                 return node
-        time.sleep(0.05)
     return None

@@ -1,5 +1,6 @@
 """One run: a cluster, its clients, its faults, its end, and the verdict."""
 
+import math
 import subprocess
 import time
 from dataclasses import dataclass, field
@@ -20,6 +21,7 @@ from faults.members import NEED_EARLIER_CLUSTER, found_earlier_cluster
 from faults.nodes import Cluster, Node
 from faults.plan import KINDS, Step, steps
 from faults.wrong import WRONGS
+from waiting import polls
 
 PACE_SECONDS = 0.04
 START_SECONDS = 60
@@ -168,7 +170,9 @@ class Run:
     def recover(self, struck: float) -> None:
         """Where a majority is well, one of its nodes takes a write that was asked for after."""
         deadline = struck + RECOVERY_SECONDS
-        while fit := self.cluster.fit():
+        for _ in polls(math.inf, POLL_SECONDS):
+            if not (fit := self.cluster.fit()):
+                return
             if any(self.signs.since("Consul", n.name, struck) for n in fit):
                 self.times.recovered.append(time.monotonic() - struck)
                 self.say(f"  recovered after {self.times.recovered[-1]:.2f} s")
@@ -177,11 +181,10 @@ class Run:
                 self.history.violate(f"{[n.name for n in fit]} took no write within "
                                      f"{RECOVERY_SECONDS} s")
                 return
-            time.sleep(POLL_SECONDS)
 
     def serve(self, nodes: list[Node], since: float, seconds: float, after: str) -> None:
         deadline = since + seconds
-        while True:
+        for _ in polls(math.inf, POLL_SECONDS):
             silent = [f"{n.name} ({protocol})" for n in nodes for protocol in
                       ("Consul", "ZooKeeper") if not self.signs.since(protocol, n.name, since)]
             if not silent:
@@ -193,7 +196,6 @@ class Run:
             if ended := self.cluster.revive():
                 self.violate_all([f"after {after}: {text}" for text in ended])
                 return
-            time.sleep(POLL_SECONDS)
 
     def end(self, healed: float) -> tuple[dict, list[str]]:
         self.world.stopping.wait(2)

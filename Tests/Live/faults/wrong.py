@@ -10,7 +10,6 @@ import random
 import socket
 import struct
 import threading
-import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -19,6 +18,7 @@ from faults.clients.base import Place
 from faults.network import run
 from faults.nodes import Cluster
 from jute import OP
+from waiting import let_pass
 
 EVENT_XID = -1
 HEADER = struct.Struct(">iqi")
@@ -42,7 +42,7 @@ class Proxy:
     @staticmethod
     def act(cluster: Cluster, seconds: float) -> None:
         """What is done to the nodes themselves, once."""
-        time.sleep(seconds)
+        let_pass(seconds, because="the clients work for this long")
 
     def _listen_to_http(self) -> tuple[str, int]:
         proxy = self
@@ -278,7 +278,7 @@ class RolledBack(Proxy):
             node.kill()
             run("cp", "-a", "--sparse=always", node.data, f"{node.data}.old")
             node.start()
-        time.sleep(seconds)
+        let_pass(seconds, because="the clients work for this long")
         for node in cluster.nodes:
             node.kill()
         for node in cluster.nodes:

@@ -17,7 +17,8 @@ from pathlib import Path
 
 from configured import Configured
 from golden_dns import dig
-from servers import PEERS_HOME, Server, eventually
+from servers import PEERS_HOME, Server
+from waiting import eventually, let_pass
 
 PROGRAMS = PEERS_HOME / "hashicorp/bin"
 NETWORK = "10.89.0"
@@ -186,7 +187,7 @@ class Datacenter:
             what = f"{'leader' if machine is leader else 'follower'} {machine.name}"
             process.kill() if fault == "killed" else process.pause()
             say(f"{what} is {fault}")
-            time.sleep(FAULT_SECONDS)
+            let_pass(FAULT_SECONDS, because="the fault lasts this long")
             # Consul's clients wait for a paused server until its gossip fails, and their open queries even longer.
             if fault == "paused" and self.product == "consul":
                 process.go_on()

@@ -10,6 +10,7 @@ import servers
 
 from moving import ensemble
 from moving.round_trip import say
+from waiting import eventually
 
 HOME = servers.PEERS_HOME / "clickhouse"
 ROWS = 100
@@ -59,7 +60,7 @@ class Replica(servers.Server):
 
     def must(self, text):
         """Repeats it while the table is read-only: ClickHouse opens a new session after every lost connection."""
-        servers.eventually(lambda: self.query(text) is not None, 90, f"{text}; see {self.log_path}", pause=0.5)
+        eventually(lambda: self.query(text) is not None, 90, f"{text}; see {self.log_path}", pause=0.5)
 
 
 def insert(replica, block):

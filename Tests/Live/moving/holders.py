@@ -8,6 +8,7 @@ from kazoo.client import KazooClient, KazooState
 from kazoo.retry import KazooRetry
 
 from moving.ensemble import SESSION_MILLISECONDS, class_path
+from waiting import eventually
 
 
 class Kazoo:
@@ -23,7 +24,7 @@ class Kazoo:
 
     def check(self):
         """It has its session and its lock, and its next write gets a higher zxid."""
-        servers.eventually(lambda: self.client.connected, 60, "kazoo is connected")
+        eventually(lambda: self.client.connected, 60, "kazoo is connected")
         stat = self.client.retry(self.client.set, f"/kazoo-lock/{self.lock.node}", b"holder")
         assert KazooState.LOST not in self.states, "kazoo lost its session"
         assert (self.client.client_id[0], stat.ephemeralOwner) == (self.session, self.session)
@@ -51,7 +52,7 @@ class Java:
         return line != "away\n" and [int(word) for word in line.split()]
 
     def check(self):
-        owner, zxid = servers.eventually(self.write, 60, "the Java client is connected")
+        owner, zxid = eventually(self.write, 60, "the Java client is connected")
         assert owner == self.session
         assert zxid > self.zxid, "zxids went back"
         self.zxid = zxid

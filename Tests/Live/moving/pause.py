@@ -13,6 +13,7 @@ from kazoo.exceptions import ConnectionLoss
 
 from moving import benchmark, ensemble, holders
 from moving.round_trip import say
+from waiting import eventually
 
 WAIT_SECONDS = 240
 
@@ -61,7 +62,7 @@ class Appender(threading.Thread):
     def pause(self) -> float:
         """The longest time without a write since the last call. No write is lost, and no name given twice."""
         count = len(self.written)
-        servers.eventually(lambda: len(self.written) > count + 10, WAIT_SECONDS, "the client writes")
+        eventually(lambda: len(self.written) > count + 10, WAIT_SECONDS, "the client writes")
         times, names = zip(*self.written[:], strict=True)
         assert list(names) == sorted(set(names)), "a sequential name came twice, or went back"
         lost = set(names) - set(self.client.retry(self.client.get_children, "/appended"))

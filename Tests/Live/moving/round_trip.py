@@ -7,6 +7,7 @@ import shutil
 import servers
 
 from moving import ensemble, history, holders
+from waiting import eventually
 
 
 def say(text):
@@ -29,7 +30,7 @@ def load(addresses, chance, version, requests):
     for writer in writers:
         writer.start()
     goal = chance.randrange(requests // 2, requests)
-    servers.eventually(lambda: sum(writer.answered for writer in writers) >= goal, 300, "the load is answered")
+    eventually(lambda: sum(writer.answered for writer in writers) >= goal, 300, "the load is answered")
     return writers
 
 

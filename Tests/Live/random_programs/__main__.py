@@ -29,6 +29,7 @@ from random_programs.consul import ConsulComparison
 from random_programs.programs import Comparison, Outcome, Step, Unusable, lines_of, run, shortest
 from random_programs.reconfig import ReconfigComparison
 from random_programs.zookeeper import ZooKeeperComparison
+from waiting import let_pass
 
 CANNOT_RUN = 69
 PROGRESS_SECONDS = 10
@@ -108,7 +109,7 @@ class Series:
                 if time.monotonic() > self.told + PROGRESS_SECONDS:
                     self.progress(seed)
                 seed += 1
-                time.sleep(self.options.pause)
+                let_pass(self.options.pause, because="--pause leaves the processor to others")
         except Unusable as failure:
             self.say(f"seed {seed}: {failure}\n  repeat it with: {self.repeat(seed)}")
             return 1

@@ -9,6 +9,7 @@ import json
 import time
 from collections import Counter
 from collections.abc import Callable
+from itertools import chain
 from pathlib import Path
 
 from configured import OnLoopback
@@ -19,7 +20,7 @@ from random_programs.consul import Reply, Side, endpoint
 from random_programs.consul_requests import Step
 from random_programs.explained import Difference, Verdict, differences
 from random_programs.programs import Answers, Comparison
-from servers import eventually
+from waiting import attempts, eventually, polls
 
 ANSWER_SECONDS = 60
 POLL_SECONDS = 0.1
@@ -183,17 +184,13 @@ class AgentConversation:
     def settled(self, compare: Callable[[Counter[str]], Answers]) -> Answers:
         """The first equal answers, or those that still differ long after Consul's catalog has what its agent has."""
         has_alias = any(check["Type"] == "alias" for check in self.sides[0].value("/v1/agent/checks").values())
-        for pause in [POLL_SECONDS] * POLLS_MAX + [1.0] * ALIAS_POLLS_MAX * has_alias:
-            deadline = time.monotonic() + CONSUL_SYNC_SECONDS
-            while not self.sides[0].is_in_sync():
-                if time.monotonic() > deadline:
-                    return self.given_up("Consul's catalog did not follow its agent")
-                time.sleep(POLL_SECONDS)
+        for _ in chain(attempts(POLLS_MAX, POLL_SECONDS), attempts(ALIAS_POLLS_MAX * has_alias, pause=1)):
+            if not any(self.sides[0].is_in_sync() for _ in polls(CONSUL_SYNC_SECONDS, POLL_SECONDS)):
+                return self.given_up("Consul's catalog did not follow its agent")
             explained: Counter[str] = Counter()
             answers = compare(explained)
             if not answers.what:
                 break
-            time.sleep(pause)
         if answers.what and any(side.agent.product == "consul" and side.has_idle_alias() for side in self.sides):
             return self.given_up("Consul lost the first result of an alias")
         self.explained.update(explained)

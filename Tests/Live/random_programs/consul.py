@@ -12,7 +12,6 @@ A request has one mistake at most: which of several is told first is each server
 import http.client
 import json
 import re
-import time
 from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -22,7 +21,8 @@ from golden_consul import LEFT_OUT, NO_SESSION, UUID
 from golden_later import as_recorded
 from random_programs.consul_requests import Generator, Step
 from random_programs.programs import Answers, Comparison, Ranks, Unusable
-from servers import Consul, Roost, eventually
+from servers import Consul, Roost
+from waiting import eventually, polls
 
 ANSWER_SECONDS = 8
 SETTLE_SECONDS = 4
@@ -233,12 +233,10 @@ class ConsulConversation:
         self.note_registration(step)
         if step.kind == "watched" and not self.seen:
             self.seen = [self.look(side) for side in self.sides]
-        answers = self.asked(step)
-        if step.kind == "settled":
-            deadline = time.monotonic() + SETTLE_SECONDS
-            while answers.what and time.monotonic() < deadline:
-                time.sleep(POLL_SECONDS)
-                answers = self.asked(step)
+        for _ in polls(SETTLE_SECONDS, POLL_SECONDS):
+            answers = self.asked(step)
+            if step.kind != "settled" or not answers.what:
+                break
         if answers.what and is_deliberate(step):
             return replace(answers, what="")
         return self.judged(answers) if step.kind == "watched" and not answers.what else answers

@@ -8,7 +8,8 @@ from pathlib import Path
 from jute import Closed, Reader
 from random_programs.programs import Answers, Comparison, Step
 from reconfigurable import CONFIG, Reconfigurable, parsed, reconfig
-from servers import eventually, zookeeper_serves
+from servers import zookeeper_serves
+from waiting import eventually
 
 LOST = "connection lost"
 NO_QUORUM = "error -13"
