@@ -35,6 +35,10 @@ class Release:
     def knows(self, flag):
         return flag in self.run("server", "--help")
 
+    @functools.cached_property
+    def version(self):
+        return tuple(map(int, re.search(r"(\d+)\.(\d+)\.(\d+)", self.run("--version")).groups()))
+
     def run(self, *words):
         return subprocess.run([self.binary, *map(str, words)], env=without_own_variables(os.environ),
                               stdout=subprocess.PIPE, text=True, timeout=60, check=True).stdout
@@ -57,6 +61,15 @@ class Release:
 # Not for the servers of other tests, which would warn of it.
 RELEASES = [Release(path) for path in os.environ.pop("ROOST_OLD_BIN", "").split(":") if path]
 OLDEST, NEWEST = RELEASES[:1], RELEASES[-1:]
+
+
+def newest_before(*version):
+    """In place of NEWEST, for a test of what changed with that version."""
+    return [release for release in RELEASES if release.version < version][-1:]
+
+
+#: The newest release from which an upgrade raises the level.
+LOWER_LEVEL = newest_before(0, 9)
 
 
 def cases(*values, usual=NEWEST, name=None):
@@ -108,7 +121,8 @@ def tool(server, *words, code=0):
 
 def downgrade(node, release):
     """Of a stopped node, whose next start is with that release."""
-    tool(node, "downgrade", "--data-dir", node.data, "--to", {1: "0.5.0", 2: "0.6.0", 3: "0.7.0"}[release.level])
+    if release.level < NEWEST_LEVEL:
+        tool(node, "downgrade", "--data-dir", node.data, "--to", {1: "0.5.0", 2: "0.6.0", 3: "0.7.0"}[release.level])
     node.release = release
 
 

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 import certificates
-from releases import each_release, metric, without_own_variables
+from releases import NEWEST, each_release, metric, newest_before, without_own_variables
 from servers import Roost, http_get
 from test_agent import Agent, put
 from waiting import eventually, let_pass
@@ -298,7 +298,7 @@ def test_an_agent_goes_back_to_its_server(cluster, agent_of):
     eventually(lambda: http_get(f"{agent.http}/v1/agent/self")[0] == 200 and is_connected(agent, own), 40, pause=0.5)
 
 
-@each_release()
+@each_release(usual=newest_before(0, 7) + NEWEST)
 def test_an_older_server_is_used_until_it_is_upgraded(release, agent_of, send, tmp_path, request):
     if release.level < 2:
         pytest.skip(f"{release.name} takes no agents")

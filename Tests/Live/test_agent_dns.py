@@ -12,7 +12,7 @@ import pytest
 import requests
 
 from golden_dns import CHOICES, NAME, Recursor, dig, fill, head, node, record, service
-from releases import each_release, without_own_variables
+from releases import NEWEST, each_release, newest_before, without_own_variables
 from servers import DNS_FLAGS, REPOSITORY, Roost, free_port, http_get
 from test_agent import Agent
 from waiting import eventually
@@ -103,7 +103,7 @@ def test_the_agents_settings_decide_and_not_the_servers(launch, agent, choice):
     assert "set them on agents too" in server.log() and "--dns-service-ttl-seconds" in server.log()
 
 
-@each_release()
+@each_release(usual=newest_before(0, 7) + NEWEST)
 def test_servers_of_a_release_are_enough(release, agent, tmp_path, request):
     class Released(Roost):
         binary = release.binary

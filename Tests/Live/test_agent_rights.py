@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from releases import each_release, without_own_variables
+from releases import NEWEST, each_release, newest_before, without_own_variables
 from servers import REPOSITORY, Roost
 from test_agent import Agent
 from test_agent_api import TTL, ask, shown
@@ -196,7 +196,7 @@ def test_an_agent_may_deny_by_default_what_the_servers_allow(tmp_path, request, 
     assert ask(agent, "GET", "agent/self", token=ROOT).ok
 
 
-@each_release()
+@each_release(usual=newest_before(0, 7) + NEWEST)
 def test_servers_of_a_release_say_all_or_nothing(release, tmp_path, request, agent_of):
     class Released(Roost):
         binary = release.binary

@@ -7,7 +7,7 @@ import signal
 import pytest
 import requests
 from commands import background, error, objects, put, run, stored, text
-from releases import each_release
+from releases import each_release, newest_before
 from test_agent import Agent
 from waiting import eventually
 
@@ -90,8 +90,10 @@ def test_without_history_a_watch_uses_blocking_queries(launch, tmp_path):
         assert "history" in error(server, *words, code=2)
 
 
-@each_release()
+@each_release(usual=newest_before(0, 8))
 def test_with_an_older_server_a_watch_uses_blocking_queries(release, tmp_path):
+    if release.knows("--history-megabytes"):
+        pytest.skip("this release has history")
     server = release.node(tmp_path / "old", "n1", [])
     try:
         follows_a_key_and_a_service(server.start(), "web", tmp_path)

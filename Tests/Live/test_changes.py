@@ -14,7 +14,7 @@ import pytest
 import certificates
 import jute
 from configured import binary_of
-from releases import each_release
+from releases import each_release, newest_before
 from servers import free_port, http_get
 from test_agent import Agent, put
 from waiting import eventually
@@ -167,7 +167,7 @@ def test_an_agents_client_notices_no_server_that_goes(cluster, agent_of):
             "app/12", "app/11", "app/10", "app/02", "app/01", "app/00"]
 
 
-@each_release()
+@each_release(usual=newest_before(0, 8))
 def test_an_agent_says_that_its_servers_are_too_old(release, plan, agent_of):
     if release.knows("--history-megabytes"):
         pytest.skip("this release has history")

@@ -5,9 +5,10 @@ import pytest
 from cluster import expecting, joining, listing, make_leader, members, roost
 from load import consul_connection, get_raw, put
 from releases import (
+    LOWER_LEVEL,
+    NEWEST,
     NEWEST_LEVEL,
     OLDEST,
-    RELEASES,
     Held,
     Versioned,
     cases,
@@ -95,7 +96,7 @@ def test_listed_voters_of_two_versions_found_a_cluster(plan, release, older):
 
 
 @pytest.mark.parametrize(("release", "flags", "are_others_older"), [
-    *cases(listing, False, name="cluster", usual=RELEASES),
+    *cases(listing, False, name="cluster", usual=OLDEST + NEWEST),
     *cases(listing, True, name="cluster of older nodes", usual=()),
     *cases(joining, False, name="join", usual=()),
     *cases(expecting, False, name="bootstrap-expect"),
@@ -125,7 +126,7 @@ def objection(level, node, release):
     return f"the cluster is at level {level}, and {node.name} applies levels 1 to {release.level}"
 
 
-@each_release()
+@each_release(usual=LOWER_LEVEL)
 def test_a_node_that_goes_back_too_late_is_told_so(cluster, release):
     """The level rises while it hangs, so that its own state is still one that the older version knows."""
     release.require_lower_level()
@@ -148,7 +149,7 @@ def test_a_node_that_goes_back_too_late_is_told_so(cluster, release):
     compare_states(three)
 
 
-@each_release(usual=RELEASES)
+@each_release(usual=OLDEST + LOWER_LEVEL)
 def test_an_older_node_cannot_join_a_cluster_that_has_risen(cluster, release):
     release.require_lower_level()
     one = cluster(1)
@@ -164,7 +165,7 @@ def test_an_older_node_cannot_join_a_cluster_that_has_risen(cluster, release):
     eventually(lambda: caught_up(one, second), 30, "with this version, it joins")
 
 
-@each_release(usual=RELEASES)
+@each_release(usual=OLDEST + LOWER_LEVEL)
 def test_an_older_version_refuses_a_directory_that_has_risen_and_leaves_it_whole(cluster, release):
     release.require_lower_level()
     one = cluster(1, kind=Versioned, flags=joining)

@@ -8,13 +8,14 @@ import pytest
 
 from certificates import Authority, arguments
 from cluster import Cluster, Node
+from releases import newest_before
 from servers import http_get
 from test_tls_peers import holds, is_whole, newcomer, restart, write
-from test_upgrade import OLD
 from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 FIRST, SECOND = (base64.b64encode(bytes([n]) * 32).decode() for n in (1, 2))
+OLD = next((release.binary for release in newest_before(0, 7)), None)
 
 
 def ignores_key(binary):

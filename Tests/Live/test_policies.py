@@ -10,7 +10,7 @@ import pytest
 import requests
 import servers
 from golden_tokens import bootstrapped
-from releases import each_release, exchange
+from releases import LOWER_LEVEL, each_release, exchange
 from test_tokens import guarded  # noqa: F401
 from waiting import eventually
 
@@ -102,7 +102,7 @@ def test_a_query_that_waits_ends_when_its_token_expires(managed):
 
 
 @pytest.mark.roost_only
-@each_release()
+@each_release(usual=LOWER_LEVEL)
 def test_tokens_keep_their_rights_while_servers_are_upgraded(plan, release):
     release.require_lower_level()
     root = str(uuid.uuid4())

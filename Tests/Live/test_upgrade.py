@@ -13,10 +13,9 @@ from cluster import expecting, joining, listing, roost
 from jute import Session, set_body
 from load import consul_connection, get_raw, put
 from releases import (
-    NEWEST,
+    LOWER_LEVEL,
     NEWEST_LEVEL,
     OLDEST,
-    RELEASES,
     Held,
     cases,
     compare_states,
@@ -40,8 +39,6 @@ from test_rolling import caught_up
 from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
-
-OLD = NEWEST[0].binary if NEWEST else None
 
 
 # MARK: Recorded data
@@ -116,7 +113,7 @@ def start_old(plan, release, flags=listing, is_restored=False, **options):
 @pytest.mark.parametrize(("release", "flags", "is_restored"), [
     *cases(listing, False, name="cluster"),
     *cases(joining, False, name="join", usual=OLDEST),
-    *cases(expecting, False, name="bootstrap-expect"),
+    *cases(expecting, False, name="bootstrap-expect", usual=LOWER_LEVEL),
     *cases(joining, True, name="restore"),
 ])
 def test_a_cluster_is_upgraded_node_by_node_under_load(plan, release, flags, is_restored):
@@ -137,7 +134,8 @@ def test_a_cluster_is_upgraded_node_by_node_under_load(plan, release, flags, is_
     assert {get_raw(consul_connection(n.http), "of") for n in three.nodes} == {b"before"}
 
 
-@pytest.mark.parametrize(("release", "role"), [*cases("follower", name="follower"), *cases("leader", name="leader")])
+@pytest.mark.parametrize(("release", "role"), [*cases("follower", name="follower", usual=LOWER_LEVEL),
+                                               *cases("leader", name="leader")])
 def test_a_node_is_killed_while_the_others_are_upgraded_under_load(plan, release, role):
     three = start_old(plan, release)
     first, second, leader = *three.followers(), three.leader()
@@ -192,7 +190,7 @@ def test_an_older_node_is_refilled_by_a_newer_leader_before_the_level_rises(plan
     compare_states(three)
 
 
-@each_release(usual=RELEASES)
+@each_release(usual=OLDEST + LOWER_LEVEL)
 def test_the_level_is_held_until_an_operator_raises_it(plan, release):
     """So long, a node can go back to the older version."""
     release.require_lower_level()
@@ -233,7 +231,7 @@ def test_a_held_cluster_goes_back_and_forth_under_load(plan, release):
     compare_states(three)
 
 
-@each_release()
+@each_release(usual=LOWER_LEVEL)
 def test_an_upgraded_cluster_refuses_members_of_an_earlier_one_with_the_same_list(plan, release):
     """The older version gave both the hash of the list for an ID."""
     release.require_lower_level()
