@@ -21,8 +21,13 @@ from waiting import eventually
 REPOSITORY = Path(__file__).resolve().parents[2]
 PEERS_HOME = Path(os.environ.get("PEERS_HOME", "/var/tmp/roost-peers"))
 START_SECONDS = 60
+OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+#: For a program that ends within seconds, the optimising compiler costs more than it saves.
+JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"]
 
-
+# Below the ports that the kernel hands to outgoing connections, and around those of Tools/develop/peers.
+SINGLE_PORTS = [*range(10000, 21000), *range(22000, 31000)]
+PORT_ROWS = range(31000, 32700)
 HANDED_OUT = set()
 
 
@@ -32,18 +37,27 @@ def port_claims():
     return open(Path(tempfile.gettempdir()) / f"roost-test-ports.{os.getuid()}", "ab")  # noqa: SIM115, held for life
 
 
-def free_port():
-    """A port below the range that the kernel hands to outgoing connections, and none twice in a run."""
-    while True:
-        port = random.SystemRandom().randrange(22000, 31000)
-        if port in HANDED_OUT:
-            continue
-        with socket.socket() as s, socket.socket(type=socket.SOCK_DGRAM) as d, contextlib.suppress(OSError):
-            fcntl.lockf(port_claims(), fcntl.LOCK_EX | fcntl.LOCK_NB, 1, port)
-            s.bind(("127.0.0.1", port))
-            d.bind(("127.0.0.1", port))
-            HANDED_OUT.add(port)
-            return port
+def claim(port):
+    """Whether the port is free, and is now this process's."""
+    if port in HANDED_OUT:
+        return False
+    with socket.socket() as s, socket.socket(type=socket.SOCK_DGRAM) as d, contextlib.suppress(OSError):
+        fcntl.lockf(port_claims(), fcntl.LOCK_EX | fcntl.LOCK_NB, 1, port)
+        s.bind(("127.0.0.1", port))
+        d.bind(("127.0.0.1", port))
+        HANDED_OUT.add(port)
+        return True
+    return False
+
+
+def free_port(count=1):
+    """The first of so many ports in a row; none twice in a run."""
+    ports = SINGLE_PORTS if count == 1 else PORT_ROWS[:-count]
+    for _ in ports:
+        first = random.SystemRandom().choice(ports)
+        if all(map(claim, range(first, first + count))):
+            return first
+    raise AssertionError(f"the tests on this machine have used up the ports from {ports[0]} to {ports[-1]}")
 
 
 def die_with_parent():
@@ -171,9 +185,8 @@ def zookeeper_serves(address):
 
 def http_get(url, seconds=2):
     """The status and body, or (None, reason) when there is no answer."""
-    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     try:
-        with opener.open(url, timeout=seconds) as reply:
+        with OPENER.open(url, timeout=seconds) as reply:
             return reply.status, reply.read()
     except urllib.error.HTTPError as error:
         return error.code, error.read()

@@ -3,7 +3,7 @@
 import json
 
 import pytest
-from servers import http_get
+from servers import Roost, free_port, http_get
 from test_agent import Agent, put
 from test_agent_cluster import keep  # noqa: F401
 from waiting import eventually
@@ -34,8 +34,10 @@ def test_the_other_servers_are_learned_and_outlast_a_restart(cluster, keep, tmp_
     assert known_servers(agent) == 1
 
 
-def test_a_gossip_port_leads_to_the_port_below(launch, keep, tmp_path):  # noqa: F811
-    server = launch()
+def test_a_gossip_port_leads_to_the_port_below(keep, tmp_path):  # noqa: F811
+    server = keep(Roost(tmp_path / "server"))
+    server.ports["peer"] = free_port(count=2)
+    server.start()
     agent = keep(Agent(tmp_path / "agent", [server]))
     file = agent.directory / "client.json"
     file.write_text(json.dumps({"node_name": agent.name, "data_dir": str(agent.directory / "data"),

@@ -47,7 +47,7 @@ def run(suite, tmp_path, nodes, chosen, files, variables=None):
     environment |= (variables or {}) | {
         "PATH": f"{tmp_path}:{BUILD / 'venv/bin'}:{environment['PATH']}", "PYTHONPATH": str(suite), "ROOST_BIN": binary,
         "ZOOKEEPER_CLASSPATH": "none", "ZOOKEEPER_VERSION": "3.9.3", "ZOOKEEPER_CLUSTER_SIZE": str(nodes),
-        "ZOOKEEPER_PORT_OFFSET": str(free_port() // 100 * 100)}
+        "ZOOKEEPER_PORT_OFFSET": str(free_port(count=10 * nodes))}
     words = ["-q", "-rs", "--tb=short", "--timeout=120", "-W", "ignore", "-o", "log_cli=false", "-p", "no:cacheprovider", "-k", chosen]
     done = subprocess.run([BUILD / "venv/bin/python", "-m", "pytest", *words, *files], cwd=suite, env=environment,
                           capture_output=True, text=True, check=False)

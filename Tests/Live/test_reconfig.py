@@ -8,7 +8,7 @@ import pytest
 from cluster import Cluster, make_leader, members, roost, voters
 from jute import CHANGED, ERR, Closed, Event, Reader, Session
 from reconfigurable import CONFIG, Reconfigurable, parsed, reconfig
-from servers import Roost
+from servers import JAVA, Roost
 from waiting import eventually
 
 NO_QUORUM, IN_PROGRESS = -13, -14
@@ -155,7 +155,7 @@ def test_curator_follows_the_ensemble(request, tmp_path):
     request.addfinalizer(servers.group.discard)
     addresses = [node.zookeeper for node in servers.group.start().nodes]
     (tmp_path / "Follower.java").write_text(FOLLOWER)
-    curator = subprocess.Popen(["java", "-cp", ":".join(JARS), tmp_path / "Follower.java", addresses[0]],
+    curator = subprocess.Popen([*JAVA, "-cp", ":".join(JARS), tmp_path / "Follower.java", addresses[0]],
                                stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
     request.addfinalizer(curator.kill)
 

@@ -16,7 +16,7 @@ import pytest
 from kazoo.client import KazooClient
 
 from certificates import Authority, Paper, arguments
-from servers import REPOSITORY, Roost, free_port, http_get, open_files
+from servers import JAVA, REPOSITORY, Roost, free_port, http_get, open_files
 from waiting import eventually, throughout
 
 pytestmark = pytest.mark.roost_only
@@ -150,7 +150,7 @@ def test_the_java_client_works_over_tls(shared_server, authority, papers, tmp_pa
         "zookeeper.ssl.keyStore.type": "PEM", "zookeeper.ssl.trustStore.type": "PEM",
         "zookeeper.ssl.trustStore.location": authority.certificate}
     done = subprocess.run(
-        ["java", *(f"-D{k}={v}" for k, v in settings.items()), "-cp",
+        [*JAVA, *(f"-D{k}={v}" for k, v in settings.items()), "-cp",
          "/usr/share/java/zookeeper.jar:/usr/share/java/netty-all.jar:/usr/share/java/*",
          "org.apache.zookeeper.ZooKeeperMain", "-server",
          f"localhost:{shared_server.secure['zookeeper']}"],

@@ -5,6 +5,8 @@ import subprocess
 
 import pytest
 
+from servers import JAVA
+
 from test_zookeeper_raw import digest
 
 JARS = "/usr/share/java/zookeeper.jar"
@@ -15,7 +17,7 @@ def cli(zookeeper):
     """Runs lines in one zkCli, and answers what it printed."""
     def run(*lines):
         done = subprocess.run(
-            ["java", "-XX:TieredStopAtLevel=1", "-Xshare:auto", "-cp", JARS,
+            [*JAVA, "-cp", JARS,
              "org.apache.zookeeper.ZooKeeperMain", "-server", zookeeper.zookeeper],
             input="\n".join([*lines, "quit", ""]), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
             timeout=90)

@@ -15,7 +15,7 @@ import pytest
 import zkcli_steps as steps
 from random_programs.zookeeper import ZooKeeperComparison
 from reconfigurable import Reconfigurable
-from servers import Roost, ZooKeeper
+from servers import JAVA, Roost, ZooKeeper
 from waiting import eventually
 
 # Jute comes first: the manifest of zookeeper.jar names the older one of this system.
@@ -49,7 +49,7 @@ def normalized(output: str) -> list[str]:
 
 
 def typed(address: str, lines: list[str], directory: Path) -> str:
-    command = ["java", "-XX:TieredStopAtLevel=1", "-Dfile.encoding=UTF-8", "-Duser.timezone=UTC",
+    command = [*JAVA, "-Dfile.encoding=UTF-8", "-Duser.timezone=UTC",
                "-cp", ":".join(map(str, JARS)), Path(__file__).parent / "ZkCliSteps.java",
                "-waitforconnection", "-server", address]
     done = subprocess.run(command, input="\n".join([*lines, "quit", ""]), cwd=directory, stdout=subprocess.PIPE,

@@ -11,7 +11,7 @@ import pytest
 
 from jute import Closed, Session, buffer, path_watch
 from kerberos_realm import Realm
-from servers import Roost, ZooKeeper, free_port
+from servers import JAVA, Roost, ZooKeeper, free_port
 from waiting import eventually
 
 CLASSPATH = "/usr/share/java/zookeeper.jar:/usr/share/java/netty-all.jar:/usr/share/java/*"
@@ -96,7 +96,7 @@ def cli(server, *lines, login=None, **properties):
         properties |= {"java.security.auth.login.config": file,
                        "java.security.krb5.conf": server.directory.parent / "krb5.conf"}
     done = subprocess.run(
-        ["java", "-XX:TieredStopAtLevel=1", *(f"-D{name}={value}" for name, value in properties.items()),
+        [*JAVA, *(f"-D{name}={value}" for name, value in properties.items()),
          "-cp", CLASSPATH, "org.apache.zookeeper.ZooKeeperMain", "-server", server.zookeeper],
         input="\n".join([*lines, "quit", ""]), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
         timeout=90, check=False)
