@@ -14,6 +14,8 @@ import servers
 from cluster import Cluster
 from jute import Session
 
+HERE = Path(__file__).parent
+
 
 def pytest_addoption(parser):
     parser.addoption("--server", choices=["roost", "peers"], default="roost")
@@ -23,9 +25,28 @@ def pytest_addoption(parser):
     parser.addoption("--seed", type=int, default=0, help="repeat a random test")
 
 
+def file_table():
+    """The seconds and the groups of each test file."""
+    rows = [line.split() for line in (HERE / "files.txt").read_text().splitlines() if line and line[0] != "#"]
+    return {name: (int(seconds), groups) for name, seconds, *groups in rows}
+
+
+def check_file_table():
+    table, files = file_table(), {path.name for path in HERE.glob("test_*.py")}
+    known = {"Tools", *os.listdir(servers.REPOSITORY / "Sources")}
+    problems = [f"add a line for {name}" for name in sorted(files - table.keys())]
+    problems += [f"there is no file {name}" for name in sorted(table.keys() - files)]
+    problems += [f"{name} needs groups from {', '.join(sorted(known))}"
+                 for name, (_, groups) in table.items() if not groups or set(groups) - known]
+    if problems:
+        raise pytest.UsageError(*(f"Tests/Live/files.txt: {problem}" for problem in problems))
+
+
 def pytest_configure(config):
     config.addinivalue_line("markers", "long: runs only with --long")
     config.addinivalue_line("markers", "roost_only: says something of Roost that no peer promises")
+    config.addinivalue_line("markers", "timed: measures time, so Tools/test runs it apart from heavy work")
+    check_file_table()
     hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
     # Under nohup, or in a shell's background, servers would be born deaf to what is sent to them here.
@@ -35,6 +56,10 @@ def pytest_configure(config):
 
 
 def pytest_collection_modifyitems(config, items):
+    if hasattr(config, "workerinput"):
+        # The longest files first, so that the workers end together.
+        table = file_table()
+        items.sort(key=lambda item: -table[item.path.name][0])
     for item in items:
         if item.get_closest_marker("long") and not config.getoption("--long"):
             item.add_marker(pytest.mark.skip(reason="needs --long"))
@@ -143,7 +168,7 @@ def memory_disk(tmp_path):
 
 def preloaded(name, tmp_path_factory):
     built = tmp_path_factory.mktemp(name) / f"{name}.so"
-    source = Path(__file__).parent / f"faults/{name}.c"
+    source = HERE / f"faults/{name}.c"
     subprocess.run(["gcc", "-O1", "-Wall", "-Werror", "-shared", "-fPIC", "-o", built, source, "-ldl"], check=True)
     return built
 

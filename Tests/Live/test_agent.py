@@ -134,6 +134,7 @@ def test_a_killed_server_is_hardly_noticed(agent):
     assert worst < 5, f"no read was served for {worst:.1f} s"
 
 
+@pytest.mark.timed
 def test_reads_that_wait_move_to_another_server(agent):
     one = agent()
     client = one.client()
@@ -170,6 +171,7 @@ def test_a_killed_agent_comes_back_with_its_services(agent):
     assert set(one.client().agent.services()) == {"web", "api"}
 
 
+@pytest.mark.timed
 def test_a_short_restart_is_noticed_by_nobody(agent):
     one = agent()
     client = one.client()

@@ -242,6 +242,7 @@ def test_the_first_registrations_of_a_cluster_are_whole(tmp_path):
 
 
 @pytest.mark.roost_only
+@pytest.mark.timed
 def test_machines_with_one_id_are_two(cluster):
     three = cluster(3)
     machines = ["127.0.0.21", "127.0.0.22"]

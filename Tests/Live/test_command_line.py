@@ -335,6 +335,7 @@ def test_a_signal_that_is_ignored_stays_so(consul, name, tmp_path):
 
 
 @pytest.mark.parametrize("how", ["lost", "signalled"])
+@pytest.mark.timed
 def test_what_the_command_started_does_not_outlive_the_lock(consul, name, tmp_path, how):
     """The command ends at once, and the child that it leaves takes no notice of TERM."""
     alive, ready = tmp_path / "alive", tmp_path / "ready"
@@ -433,6 +434,7 @@ def test_a_lost_lock_ends_the_command(consul, name, tmp_path, how):
 
 
 @pytest.mark.roost_only
+@pytest.mark.timed
 def test_a_lock_survives_a_server_that_is_away_for_less_than_its_ttl(launch, name, tmp_path):
     server = launch()
     ready, back = tmp_path / "ready", tmp_path / "back"

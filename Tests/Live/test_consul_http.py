@@ -128,6 +128,7 @@ def test_an_old_index_is_answered_at_once(api, name, given):
     assert blocked.wakes().status_code == 200 and blocked.took < 5
 
 
+@pytest.mark.timed
 def test_the_wait_ends_with_the_same_index_and_data(api, name):
     api.put(f"kv/{name}", "x")
     first = api.get(f"kv/{name}")

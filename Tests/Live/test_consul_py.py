@@ -158,6 +158,7 @@ def test_a_ttl_check_goes_through_its_states(client, name):
     eventually(lambda: client.health.service(name)[1] == [])
 
 
+@pytest.mark.timed
 def test_a_ttl_check_that_hears_nothing_turns_critical(client, name):
     client.agent.service.register(name, port=80, check=Check.ttl("1s"))
     client.agent.check.ttl_pass(f"service:{name}")

@@ -5,7 +5,7 @@ The suite comes from PyPI and is not changed: its harness starts `java`, which i
 
 import os
 import subprocess
-import sys
+from importlib.metadata import version
 from pathlib import Path
 
 import pytest
@@ -13,12 +13,8 @@ import pytest
 from kerberos_realm import Realm
 from servers import REPOSITORY, free_port
 
-VERSION = "2.11.0"
 BUILD = REPOSITORY / ".build-live/kazoo"
 HERE = Path(__file__).parent
-#: What the suite's own requirements are; newer OpenSSL bindings lack what its harness calls.
-NEEDED = ["pytest", "pytest-timeout", "objgraph", "pyjks", "pyopenssl==24.2.1", "gevent", "eventlet",
-          "pure-sasl", "kerberos"]
 #: These stop some of several servers and go on with the others, or reconfigure them.
 OF_SEVERAL = " and not test_update_host_list and not TestReconfig and not TestReadOnlyMode"
 QUICK = ["barrier", "client", "connection", "counter", "election", "party", "queue", "security"]
@@ -28,16 +24,8 @@ pytestmark = pytest.mark.roost_only
 
 @pytest.fixture(scope="module")
 def suite():
-    """The unpacked source distribution, with an environment that has what it needs."""
-    source = BUILD / f"kazoo-{VERSION}"
-    if not (BUILD / "ready").exists():
-        subprocess.run([sys.executable, "-m", "venv", BUILD / "venv"], check=True)
-        pip = [BUILD / "venv/bin/pip", "-q"]
-        subprocess.run([*pip, "download", "--no-binary", ":all:", "--no-deps", "-d", BUILD, f"kazoo=={VERSION}"], check=True)
-        subprocess.run(["tar", "-xzf", f"{source}.tar.gz", "-C", BUILD], check=True)
-        subprocess.run([*pip, "install", *NEEDED], check=True)
-        (BUILD / "ready").touch()
-    return source
+    """The source distribution, which Tests/Live/run has unpacked."""
+    return BUILD / f"kazoo-{version('kazoo')}"
 
 
 def run(suite, tmp_path, nodes, chosen, files, variables=None):

@@ -102,6 +102,7 @@ def is_closed(session):
     return False
 
 
+@pytest.mark.timed
 def test_a_member_that_is_removed_while_it_serves_sends_its_clients_away(cluster):
     three = cluster()
     leader, (gone, _) = three.leader(), three.followers()

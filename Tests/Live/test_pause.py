@@ -25,6 +25,7 @@ def ping(session, until):
         pass  # The server closed it: the test finds out by asking.
 
 
+@pytest.mark.timed
 def test_sessions_that_ping_outlive_the_servers_own_pause(launch):
     server = launch()
     sessions = [Session(server.zookeeper, timeout=TIMEOUT_SECONDS * 1000) for _ in range(SESSIONS)]

@@ -400,6 +400,7 @@ class Spring:
         return [s["Service"]["ID"] for s in self.get(f"/v1/health/service/{name}?passing=true&token=")[0]]
 
 
+@pytest.mark.timed
 def test_spring_registers_and_watches(consul, name, pages):
     spring, page = Spring(consul), pages()
     services, index = spring.get("/v1/catalog/services?wait=2s&token=")
@@ -428,6 +429,7 @@ def test_spring_registers_and_watches(consul, name, pages):
     assert name not in spring.get("/v1/catalog/services")[0]
 
 
+@pytest.mark.timed
 def test_spring_sends_heartbeats(consul, name):
     spring = Spring(consul)
     spring.put("/v1/agent/service/register", {"ID": f"{name}-1", "Name": name, "Port": 80, "Check": {"TTL": "2s"}})

@@ -313,6 +313,7 @@ def test_a_plain_client_on_a_tls_port_is_told(shared_server):
     eventually(lambda: shared_server.log().count("client does not use TLS") >= 2)
 
 
+@pytest.mark.timed
 def test_a_tls_client_on_a_plain_port_is_refused_at_once(shared_server, authority):
     for port in (shared_server.ports["http"], shared_server.ports["zookeeper"]):
         began = time.monotonic()
@@ -326,6 +327,7 @@ def test_a_tls_client_on_a_plain_port_is_refused_at_once(shared_server, authorit
 
 # MARK: Nothing leaks
 
+@pytest.mark.timed
 def test_slow_handshakes_end_and_leave_nothing(start, authority, papers):
     """The stages of a handshake at which a client stops: nothing, a byte, half a hello, and
     after the server's answer."""

@@ -85,6 +85,7 @@ def test_a_request_beyond_the_bound_closes_and_is_told(tmp_path):
         server.discard()
 
 
+@pytest.mark.timed
 def test_a_client_that_reads_slowly_gets_a_large_answer(tmp_path):
     """With a watch that fires meanwhile it was cut off after 3 s, each time anew."""
     server = Roost(tmp_path / "n1").start()
