@@ -51,7 +51,8 @@ def test_every_route_gets_values():
 
 
 def test_every_parameter_and_header_gets_values():
-    code = source("Consul[SP]*/**/*.swift", "RoostAPI/**/*.swift", "LocalAgent/**/*.swift", "AgentAPI/**/*.swift")
+    code = source("Consul[SP]*/**/*.swift", "RoostAPI/**/*.swift", "LocalAgent/**/*.swift", "AgentAPI/**/*.swift",
+                  "HTTP/**/*.swift")
     sent = set(" ".join([boundary_http.ANY, *(route[3] for route in boundary_http.ROUTES)]).split())
     read = set(re.findall(r'\.(?:first|has|all)\("([a-z-]+)"\)', code))
     assert len(read) > 30 and read - sent == set()
