@@ -23,6 +23,11 @@ from waiting import eventually
 NEWEST_LEVEL = 4
 
 
+def without_own_variables(environment):
+    """0.5.0 refuses to start with a variable of this prefix that it does not know."""
+    return {name: value for name, value in environment.items() if not name.startswith("ROOST_")}
+
+
 class Release:
     def __init__(self, binary):
         self.binary = binary
@@ -81,11 +86,6 @@ def cases(*values, usual=NEWEST, name=None):
 
 def each_release(usual=NEWEST):
     return pytest.mark.parametrize("release", cases(usual=usual))
-
-
-def without_own_variables(environment):
-    """0.5.0 refuses to start with a variable of this prefix that it does not know."""
-    return {name: value for name, value in environment.items() if not name.startswith("ROOST_")}
 
 
 class Versioned(Node):
