@@ -44,8 +44,8 @@ def names(*content):
 
 def unpack(name, place):
     """Puts the recording's files there; returns what the older version had answered."""
-    with tarfile.open(FOLDER / f"{name}{SUFFIX}") as archive:
-        archive.extractall(place, filter="data")
+    place.mkdir(parents=True, exist_ok=True)
+    subprocess.run(["tar", "-xf", FOLDER / f"{name}{SUFFIX}", "--no-same-owner", "-C", place], check=True)
     return json.loads((place / "expected.json").read_text())
 
 

@@ -265,7 +265,8 @@ def test_the_file_is_an_archive_as_consul_writes_one(filled, tmp_path):
     with tarfile.open(file) as archive:
         assert archive.getnames() == ["meta.json", "state.bin", "SHA256SUMS"]
         meta = json.load(archive.extractfile("meta.json"))
-        archive.extractall(tmp_path / "out", filter="data")
+    (tmp_path / "out").mkdir()
+    subprocess.run(["tar", "-xzf", file, "-C", tmp_path / "out"], check=True)
     assert meta["Version"] == 1 and str(meta["Index"]) == reply.headers["X-Consul-Index"]
     subprocess.run(["sha256sum", "-c", "--strict", "SHA256SUMS"], cwd=tmp_path / "out", check=True)
     subprocess.run(["gzip", "-t", "-S", ".snap", file], check=True)
