@@ -228,8 +228,9 @@ def test_many_sessions_end_together_on_a_full_disk(memory_disk, tmp_path):
             assert not any(isinstance(result, Exception) for result in batch.commit())
         client.stop()
         sessions = [Session(server.zookeeper, timeout=40000) for _ in range(SESSIONS)]
-        for session in sessions:
-            for _ in range(EPHEMERALS_EACH):
+        # In turns, so that no session is silent for its timeout.
+        for _ in range(EPHEMERALS_EACH):
+            for session in sessions:
                 session.create(name() + "e", b"e" * 50, flags=1)
         take_every_block(place)
         connection = consul_connection(server.http)
