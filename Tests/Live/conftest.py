@@ -13,8 +13,7 @@ import pytest
 import servers
 from cluster import Cluster
 from jute import Session
-
-HERE = Path(__file__).parent
+from scheduling import FileScheduling, check_file_table, longest_first
 
 
 def pytest_addoption(parser):
@@ -23,23 +22,6 @@ def pytest_addoption(parser):
     parser.addoption("--record", action="store_true", help="rewrite the golden answers (with --server peers)")
     parser.addoption("--rounds", type=int, default=0, help="rounds of the kill -9 loop")
     parser.addoption("--seed", type=int, default=0, help="repeat a random test")
-
-
-def file_table():
-    """The seconds and the groups of each test file."""
-    rows = [line.split() for line in (HERE / "files.txt").read_text().splitlines() if line and line[0] != "#"]
-    return {name: (int(seconds), groups) for name, seconds, *groups in rows}
-
-
-def check_file_table():
-    table, files = file_table(), {path.name for path in HERE.glob("test_*.py")}
-    known = {"Tools", *os.listdir(servers.REPOSITORY / "Sources")}
-    problems = [f"add a line for {name}" for name in sorted(files - table.keys())]
-    problems += [f"there is no file {name}" for name in sorted(table.keys() - files)]
-    problems += [f"{name} needs groups from {', '.join(sorted(known))}"
-                 for name, (_, groups) in table.items() if not groups or set(groups) - known]
-    if problems:
-        raise pytest.UsageError(*(f"Tests/Live/files.txt: {problem}" for problem in problems))
 
 
 def pytest_configure(config):
@@ -55,11 +37,13 @@ def pytest_configure(config):
             signal.signal(number, signal.SIG_DFL)
 
 
+def pytest_xdist_make_scheduler(config, log):
+    return FileScheduling(config, log) if config.getoption("dist") == "loadfile" else None
+
+
 def pytest_collection_modifyitems(config, items):
     if hasattr(config, "workerinput"):
-        # The longest files first, so that the workers end together.
-        table = file_table()
-        items.sort(key=lambda item: -table[item.path.name][0])
+        items.sort(key=longest_first)
     for item in items:
         if item.get_closest_marker("long") and not config.getoption("--long"):
             item.add_marker(pytest.mark.skip(reason="needs --long"))
@@ -70,7 +54,7 @@ def pytest_collection_modifyitems(config, items):
 @pytest.fixture(autouse=True)
 def no_test_hangs(is_long):
     """A test that waits for ever fails, and says where it stood."""
-    seconds = 1200 if is_long else int(os.environ.get("LIVE_TEST_SECONDS", 300))
+    seconds = 1200 if is_long else int(os.environ.get("LIVE_TEST_SECONDS", 600))
 
     def fail(signum, frame):
         raise AssertionError(f"the test still ran after {seconds} s")
@@ -168,7 +152,7 @@ def memory_disk(tmp_path):
 
 def preloaded(name, tmp_path_factory):
     built = tmp_path_factory.mktemp(name) / f"{name}.so"
-    source = HERE / f"faults/{name}.c"
+    source = Path(__file__).parent / f"faults/{name}.c"
     subprocess.run(["gcc", "-O1", "-Wall", "-Werror", "-shared", "-fPIC", "-o", built, source, "-ldl"], check=True)
     return built
 

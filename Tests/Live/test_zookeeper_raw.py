@@ -74,6 +74,7 @@ def test_close_session_is_answered_then_closed_and_the_session_is_gone(session, 
     assert refused(session(session=s.id, password=s.password))
 
 
+@pytest.mark.timed
 def test_a_dropped_connection_keeps_its_session_until_it_expires(session, root):
     other = session(timeout=40000)
     s = session(timeout=4000)
@@ -88,6 +89,7 @@ def test_a_dropped_connection_keeps_its_session_until_it_expires(session, root):
     assert refused(session(session=s.id, password=s.password))
 
 
+@pytest.mark.timed
 def test_pings_keep_a_session_alive(session, root):
     s = session(timeout=4000)
     s.create(f"{root}/e", flags=1)
