@@ -124,7 +124,6 @@ def test_invalid_methods_and_rules_are_refused_in_consuls_words(operator, key):
     assert ask(operator.address, operator.root, "POST", "/v1/acl/logout").text == "Permission denied"
 
 
-@pytest.mark.skipif(not CONSUL.exists(), reason="no consul here; Tools/develop/peers unpacks it")
 def test_the_log_says_why_a_login_binds_nothing(operator, key):
     operator.put("auth-method", Name="m", Type="jwt",
                  Config={"JWTValidationPubKeys": [key.pem], "ClaimMappings": {"sub": "sub"}})
@@ -137,6 +136,7 @@ def test_the_log_says_why_a_login_binds_nothing(operator, key):
     assert not any(part in operator.server.log() for part in token.split("."))
 
 
+@pytest.mark.skipif(not CONSUL.exists(), reason="no consul here; Tools/develop/peers unpacks it")
 def test_consuls_commands_log_in_and_out(operator, key, tmp_path):
     def run(words, *more, secret=operator.root, code=0):
         done = subprocess.run(
