@@ -36,7 +36,7 @@ def closed(connection):
     """Whether the server has closed it; without waiting."""
     connection.settimeout(0)
     try:
-        return connection.recv(1) == b""
+        return connection.recv(4096) == b""
     except BlockingIOError:
         return False
     except OSError:
@@ -113,7 +113,7 @@ def test_the_peer_port_holds_no_crowd_of_strangers(launch):
     with connect(address) as connection:
         connection.sendall(frame_head(1 << 20))
         connection.settimeout(2)
-        assert connection.recv(1) == b"", "a stranger's large frame is not waited for"
+        assert connection.recv(4096) == b"", "a stranger's large frame is not waited for"
     eventually(lambda: open_files(server.process.pid) <= before, what="all descriptors are given back")
 
 
