@@ -44,6 +44,7 @@ def run(suite, tmp_path, nodes, chosen, files, variables=None):
     return done.stdout
 
 
+@pytest.mark.timed
 def test_the_suite_passes_on_one_node(suite, tmp_path, is_long):
     files = ["kazoo/tests"] if is_long else [f"kazoo/tests/test_{name}.py" for name in QUICK]
     run(suite, tmp_path, 1, "not SASL" + OF_SEVERAL, files)
@@ -57,6 +58,7 @@ def kerberos(tmp_path):
     realm.discard()
 
 
+@pytest.mark.timed
 def test_its_sasl_tests_pass(suite, tmp_path, kerberos):
     assert "6 passed" in run(suite, tmp_path, 1, "SASL", ["kazoo/tests/test_sasl.py"], kerberos)
 
