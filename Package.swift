@@ -297,6 +297,9 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         RaftStore StateMachine
         """,
         "roost-sim": "ArgumentParser Platform Simulation",
+        "ArgumentTests": """
+        ArgumentParser roost roost-bench roost-churn roost-fill roost-log roost-sim
+        """,
         "FuzzReplayTests": "FuzzEntry",
         "InspectorTests": "SeededRandom",
         "SimulationTests": "",
