@@ -30,7 +30,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "MetricTypesTests": "",
         "PlatformTests": "",
         "RetriesTests": "",
-        "ZlibTests": "Bytes",
+        "ZlibTests": "Bytes SeededRandom",
     ],
     "Consensus": [
         "LMDB": "Bytes CLMDB",
@@ -57,7 +57,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "WatchesTests": "",
     ],
     "Network": [
-        "HTTP": "Bytes GoFormats Zlib",
+        "HTTP": "Bytes GoFormats",
         "Listeners": "Bytes Logging NIOCore NIOPosix Platform",
         "Multiplexing": "NIOCore NIOHTTP2",
         "TransportSecurity": """
@@ -139,7 +139,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         AdminProtocol AgentAPI Audit Bytes ClusterOverview ConsulACL ConsulAudit ConsulProtocol
         Crypto DequeModule Discovery Filters GoFormats HTTP IPAddresses JSON LogCommands Logging
         LoginRules MetricTypes Multiplexing NIOCore NIOHPACK NIOHTTP2 PolicyLanguage Replica
-        Settings StateMachine Watches WebConsole
+        Settings StateMachine Watches WebConsole Zlib
         """,
         "DNSProtocol": "Bytes IPAddresses",
         "DNSServer": """

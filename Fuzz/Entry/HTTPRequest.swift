@@ -4,6 +4,7 @@ import Filters
 import GoFormats
 import HTTP
 import JSON
+import Zlib
 
 /// Input of the HTTP API for every parser: the head of a request, the target of its first line, its
 /// parameters, and bodies of all kinds.

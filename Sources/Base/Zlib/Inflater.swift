@@ -3,7 +3,7 @@ internal import CZlib
 /// Safe wrappers of the system's zlib. The module does no I/O.
 ///
 /// Map: `Checksums` has CRC-32 and Adler-32. `Inflater` unpacks gzip (RFC 1952) in pieces, and
-/// checks each member's checksum and length.
+/// checks each member's checksum and length. `Gzip` packs a whole body.
 @safe
 package final class Inflater {
     package struct Progress {
@@ -18,12 +18,12 @@ package final class Inflater {
 
     /// Nil without memory.
     package init?() {
-        guard let opened = unsafe czlib_open_gzip() else { return nil }
+        guard let opened = unsafe czlib_open_inflate() else { return nil }
         unsafe stream = opened
     }
 
     deinit {
-        unsafe czlib_close(stream)
+        unsafe czlib_close_inflate(stream)
     }
 
     package func beginNextMember() {

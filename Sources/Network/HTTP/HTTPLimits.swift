@@ -3,8 +3,8 @@
 ///
 /// Map: `RequestHead` with `RequestTarget`, `QueryParameters` and `AcceptedFormats`; `Response` and
 /// `ResponseHead` with `ResponseHeaders`, `HTTPDate`, `Consistency` and `ClusterTag`;
-/// `ResponseParser` reads a head for clients; `BodyReader` finds the end of a body; `Gzip`
-/// compresses one. `HTTPLimits` limits the parsers.
+/// `ResponseParser` reads a head for clients; `BodyReader` finds the end of a body.
+/// `HTTPLimits` limits the parsers.
 package enum HTTPLimits {
     /// The request line and headers together; 1 MiB in Go, which no request of the API needs.
     package static let headBytesMax = 81_920

@@ -2,6 +2,7 @@ import Bytes
 import ConsulProtocol
 import HTTP
 import NIOCore
+import Zlib
 
 /// Writes head and body into one buffer, without the parts that NIO's response encoder needs.
 enum ResponseEncoder {

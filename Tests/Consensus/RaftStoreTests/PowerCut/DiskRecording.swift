@@ -17,8 +17,8 @@ enum DiskOperation {
     case mark(Int)
 }
 
-/// The recorder of the test process, see Tests/Consensus/DiskRecorder. One recording at a time: what uses
-/// it is in the serialized suite `PowerCutTests`.
+/// The recorder of the test process, see Tests/Consensus/DiskRecorder. One recording at a time:
+/// what uses it is in the serialized suite `PowerCutTests`.
 enum DiskRecording {
     /// Runs `body` and returns what it did below `directory`.
     static func operations(
