@@ -84,10 +84,27 @@ struct Document {
         #expect(missing == [])
     }
 
+    private func text(of path: String) throws -> String {
+        try String(contentsOf: root.appendingPathComponent(path), encoding: .utf8)
+    }
+
+    @Test func `the architecture names every module`() throws {
+        let page = try text(of: "\(Self.manual)/Architecture.md")
+        #expect(try SourceTree.shared.get().modules.keys.filter { !page.contains("`\($0)`") } == [])
+    }
+
+    @Test func `the Swift files that a page names exist`() throws {
+        let files = try SourceTree.shared.get().files.map { "/\($0.path)" } + ["/Package.swift"]
+        for path in pages.keys {
+            let named = try text(of: path).matches(of: /`([\w\/-]+\.swift)`/).map { "/\($0.1)" }
+            let missing = named.filter { name in !files.contains { $0.hasSuffix(name) } }
+            #expect(missing == [], "\(path)")
+        }
+    }
+
     @Test func `links of DocC's own kind are not used, since only DocC follows them`() throws {
         for path in pages.keys {
-            let text = try String(contentsOf: root.appendingPathComponent(path), encoding: .utf8)
-            #expect(!text.contains("<doc:"), "\(path)")
+            #expect(try !text(of: path).contains("<doc:"), "\(path)")
         }
     }
 
