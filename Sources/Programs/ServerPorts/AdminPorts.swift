@@ -45,7 +45,12 @@ package final class AdminPorts: Service {
         let loops = ClientLoops(count: 1) { preconditionFailure("loops without a state: \($0)") }
         func listen(_ endpoint: ListenerEndpoint, _ port: AdminPort) async throws -> Listener {
             let drainer = ConnectionDrainer(retire: {}, remains: { false })
-            let listener = try await Listener.bind([endpoint], loops, drainer) {
+            let listener = try await Listener.bind(
+                [endpoint],
+                loops,
+                drainer,
+                initializeCertified: nil
+            ) {
                 try port.serve($0)
             }
             try await listener.accept()

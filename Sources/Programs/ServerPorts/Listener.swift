@@ -92,7 +92,7 @@ package struct Listener: Service {
         _ endpoints: [ListenerEndpoint],
         _ loops: ClientLoops,
         _ drainer: ConnectionDrainer,
-        initializeCertified: (@Sendable (any Channel, CertificateFacts) throws -> Void)? = nil,
+        initializeCertified: (@Sendable (any Channel, CertificateFacts) throws -> Void)?,
         initialize: @escaping @Sendable (any Channel) throws -> Void
     ) async throws(StartupError) -> Listener {
         var listener = Listener(drainer: drainer)

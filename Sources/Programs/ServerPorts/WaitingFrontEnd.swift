@@ -48,12 +48,14 @@ package struct WaitingFrontEnd {
         let zooKeeper = try await Listener.bind(
             ports.zooKeeperEndpoints,
             loops,
-            drainer
+            drainer,
+            initializeCertified: nil
         ) { try WaitingZooKeeperConnection.configure($0, words: words) }
         let consul = try await Listener.bind(
             ports.consulEndpoints,
             loops,
-            drainer
+            drainer,
+            initializeCertified: nil
         ) { channel in
             let seconds = wallMilliseconds() / 1_000
             try WaitingConsulConnection.configure(

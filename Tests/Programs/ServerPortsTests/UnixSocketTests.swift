@@ -25,7 +25,8 @@ import Testing
         try await Listener.bind(
             [ListenerEndpoint("http-socket", socket)],
             loops,
-            ConnectionDrainer(retire: {}, remains: { false })
+            ConnectionDrainer(retire: {}, remains: { false }),
+            initializeCertified: nil
         ) { _ in }
     }
 

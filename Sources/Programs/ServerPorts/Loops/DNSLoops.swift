@@ -58,7 +58,8 @@ package final class DNSLoops: Sendable {
         )
         let limiter = ConnectionLimiter(limits.connectionsPerAddressMax, "DNS", logger)
         let drainer = ConnectionDrainer(retire: retire, remains: haveConnections)
-        return try await Listener.bind([endpoint], clients, drainer) { channel in
+        return try await Listener.bind([endpoint], clients, drainer, initializeCertified: nil) {
+            channel in
             try limiter.admit(channel)
             let connection = StreamConnection(loop: self.loop(of: channel))
             try channel.pipeline.syncOperations.addHandler(connection)
