@@ -218,9 +218,9 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         Tracing TransportSecurity
         """,
         "NodeServices": """
-        AdminProtocol AgentState Audit Bytes ClusterOverview ConsulProtocol ConsulServer CoreMetrics
-        Daemon Discovery GoFormats HTTP JSON KeyRotation LogCommands Logging MembershipDriver
-        NIOCore NodeRuntime Platform ProcessConfiguration ProcessOutputs Raft RaftStore Replica
+        AdminProtocol Audit Bytes ClusterOverview ConsulProtocol ConsulServer CoreMetrics Daemon
+        Discovery GoFormats HTTP JSON KeyRotation LogCommands Logging MembershipDriver NIOCore
+        NodeRuntime Platform ProcessConfiguration ProcessOutputs Raft RaftStore Replica
         ServerBackups ServerMetrics Settings StateMachine TransportSecurity
         """,
         "ProcessConfiguration": """
@@ -249,11 +249,12 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         RoostAPI StateMachine ZooKeeperProtocol ZooKeeperServer
         """,
         "ServerPorts": """
-        AdminProtocol Bytes ClusterOverview ConsulServer CoreMetrics DNSServer Daemon HTTP
-        KeyRotation Listeners Logging Membership MembershipDriver NIOConcurrencyHelpers NIOCore
-        NIOPosix NodeRuntime NodeServices PeerProtocol PeerTransport Platform ProcessConfiguration
-        Raft RaftStore Replica RoostAPI ServerBackups ServerMetrics Settings StateMachine
-        TransportSecurity Watches ZooKeeperAdmin ZooKeeperProtocol ZooKeeperServer
+        AdminProtocol AgentState Bytes ClusterOverview ConsulServer CoreMetrics DNSServer Daemon
+        GoFormats HTTP KeyRotation Listeners Logging Membership MembershipDriver
+        NIOConcurrencyHelpers NIOCore NIOPosix NodeRuntime NodeServices PeerProtocol PeerTransport
+        Platform ProcessConfiguration Raft RaftStore Replica RoostAPI ServerBackups ServerMetrics
+        Settings StateMachine TransportSecurity Watches ZooKeeperAdmin ZooKeeperProtocol
+        ZooKeeperServer
         """,
         "roost": """
         AgentState ArgumentParser AsyncHTTPClient Audit Backup ByteStreams Bytes ClientFormats

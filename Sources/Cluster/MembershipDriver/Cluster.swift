@@ -71,13 +71,7 @@ package final class Cluster: Sendable {
         let work = AsyncStream.makeStream(of: Roster.Action.self)
         self.work = work.stream
         let requests = self.requests
-        links = PeerLinks(
-            roster: members.roster,
-            security: security,
-            snapshots: snapshots,
-            logger: logger
-        ) { delivery in
-            if let input = ReplicaInput(delivery) { inbox.post(input) }
+        let deliver = PeerDelivery.receiver(postingTo: inbox) { delivery in
             switch delivery {
             case .join(let request, let respond):
                 let isAccepted = requests.dispatch { respond(await $0.admit(request)) }
@@ -93,6 +87,13 @@ package final class Cluster: Sendable {
             default: break
             }
         }
+        links = PeerLinks(
+            roster: members.roster,
+            security: security,
+            snapshots: snapshots,
+            logger: logger,
+            deliver: deliver
+        )
     }
 
     private static func perform(
@@ -176,30 +177,5 @@ private final class AdminDispatcher: Sendable {
         guard let handlers = handlers.withLock({ $0 }) else { return false }
         Task { await job(handlers) }
         return true
-    }
-}
-
-extension ReplicaInput {
-    /// Nil for deliveries that other components handle.
-    fileprivate init?(_ delivery: PeerDelivery) {
-        switch delivery {
-        case .messages(let messages): self = .messages(messages)
-        case .requests(let requests, let peer): self = .forwarded(requests, from: peer)
-        case .responses(let responses): self = .forwardResponses(responses)
-        case .digestReport(let report, let peer): self = .digestReport(report, from: peer)
-        case .digestReply(let reply, let peer): self = .digestReply(reply, from: peer)
-        case .lost(let peer): self = .lost(peer)
-        case .snapshotReceived(let manifest, let leader, let term):
-            self = .snapshotReceived(manifest, from: leader, term: term)
-        case .snapshotSent(let peer, let succeeded):
-            self = .snapshotSent(to: peer, succeeded: succeeded)
-        case .reached(let peer, let levels): self = .reached(peer, levels)
-        case .died(let peer): self = .died(peer)
-        case .unreached(let peer): self = .unreached(peer)
-        case .membership(.removed(let peer)): self = .removed(by: peer)
-        case .membership(.exclude(let reason)): self = .excluded(reason)
-        case .membership(.membersChanged): self = .addressesChanged
-        case .membership, .join, .operate, .introduction, .greeting, .history: return nil
-        }
     }
 }

@@ -36,3 +36,43 @@ package enum PeerDelivery: Sendable {
     /// Another member's request. Respond once.
     case operate(MemberRequest, respond: @Sendable (AdminResponse) -> Void)
 }
+
+extension PeerDelivery {
+    /// Posts what concerns the replica to the Raft thread's inbox. `other` gets the rest, and all
+    /// actions of the membership.
+    package static func receiver(
+        postingTo inbox: Mailbox<ReplicaInput>,
+        other: @escaping @Sendable (PeerDelivery) -> Void
+    ) -> @Sendable (PeerDelivery) -> Void {
+        { delivery in
+            guard let input = ReplicaInput(delivery) else { return other(delivery) }
+            inbox.post(input)
+            if case .membership = delivery { other(delivery) }
+        }
+    }
+}
+
+extension ReplicaInput {
+    /// Nil for deliveries that other components handle.
+    fileprivate init?(_ delivery: PeerDelivery) {
+        switch delivery {
+        case .messages(let messages): self = .messages(messages)
+        case .requests(let requests, let peer): self = .forwarded(requests, from: peer)
+        case .responses(let responses): self = .forwardResponses(responses)
+        case .digestReport(let report, let peer): self = .digestReport(report, from: peer)
+        case .digestReply(let reply, let peer): self = .digestReply(reply, from: peer)
+        case .lost(let peer): self = .lost(peer)
+        case .snapshotReceived(let manifest, let leader, let term):
+            self = .snapshotReceived(manifest, from: leader, term: term)
+        case .snapshotSent(let peer, let succeeded):
+            self = .snapshotSent(to: peer, succeeded: succeeded)
+        case .reached(let peer, let levels): self = .reached(peer, levels)
+        case .died(let peer): self = .died(peer)
+        case .unreached(let peer): self = .unreached(peer)
+        case .membership(.removed(let peer)): self = .removed(by: peer)
+        case .membership(.exclude(let reason)): self = .excluded(reason)
+        case .membership(.membersChanged): self = .addressesChanged
+        case .membership, .join, .operate, .introduction, .greeting, .history: return nil
+        }
+    }
+}

@@ -4,6 +4,7 @@ import KeyRotation
 import Logging
 import NodeServices
 import ProcessConfiguration
+import ServerPorts
 import Settings
 import TransportSecurity
 import ZnodeAccess

@@ -19,6 +19,7 @@ package import ZooKeeperServer
 /// `Loops/` has the front ends of each event loop, and collects their metrics. `AgentPort` takes
 /// agents from the peer port. `AdminPorts` are ZooKeeper's HTTP ports, and `ProcessProbe` reads
 /// what they report. `WaitingFrontEnd` holds the ports until the node is in a cluster.
+/// `ServerTokens` has the tokens of clients that send none.
 package struct ClientPorts {
     private let configuration: ServerConfiguration
     private let security: Security

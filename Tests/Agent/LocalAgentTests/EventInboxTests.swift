@@ -1,5 +1,6 @@
 import Bytes
 import ConsulACL
+import HTTP
 import JSON
 import LogCommands
 import Testing

@@ -17,7 +17,7 @@ import Synchronization
 /// This module serves the requests that the replicated state cannot answer: those about this node,
 /// and those that ask the other members. It must never make a shutdown wait for a member.
 ///
-/// Map: `Probes/` has health and the cluster's overview. `Access/` has a server's own tokens, rate
+/// Map: `Probes/` has health and the cluster's overview. `Access/` has a server's rate
 /// limits and audit log, the members' ACL modes, and the keyring's commands. `CoordinateExchange`
 /// measures the distances between servers.
 package final class NodeStatusService: Sendable {
