@@ -10,6 +10,7 @@ import NodeServices
 import ProcessConfiguration
 import ProcessOutputs
 import ServerMetrics
+import ServerPorts
 
 extension ServerServices {
     /// Connects the HTTP API to a running node, which from now on also reports to its peers'

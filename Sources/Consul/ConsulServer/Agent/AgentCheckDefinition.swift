@@ -1,6 +1,7 @@
 import Bytes
 import ConsulProtocol
 import GoFormats
+import HTTP
 import LogCommands
 import Replica
 

@@ -1,5 +1,6 @@
 import Bytes
 import ConsulProtocol
+import HTTP
 package import JSON
 import LogCommands
 package import StateMachine

@@ -1,6 +1,7 @@
 import Bytes
 import ConsulACL
 import ConsulProtocol
+import HTTP
 import LogCommands
 import StateMachine
 import Watches

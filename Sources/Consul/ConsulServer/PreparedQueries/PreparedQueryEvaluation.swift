@@ -2,6 +2,7 @@ import Bytes
 import ConsulACL
 import ConsulProtocol
 import Discovery
+import HTTP
 import JSON
 import LogCommands
 import StateMachine

@@ -1,5 +1,6 @@
 import Bytes
 import ConsulProtocol
+import HTTP
 import JSON
 import LogCommands
 import StateMachine

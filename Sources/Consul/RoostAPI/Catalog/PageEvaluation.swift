@@ -1,6 +1,7 @@
 import Bytes
 import ConsulProtocol
 import ConsulServer
+import HTTP
 import JSON
 import LogCommands
 import StateMachine
