@@ -104,6 +104,8 @@ struct LineHandler: LogHandler {
         let stream = TextLine(level: event.level, destination: write)
         var text = StreamLogHandler(label: label, stream: stream)
         text.metadata = metadata
+        var event = event
+        event.source = LogSource.name(module: event.source, file: event.file)
         text.log(event: event)
     }
 
