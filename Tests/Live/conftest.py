@@ -54,7 +54,7 @@ def pytest_collection_modifyitems(config, items):
 @pytest.fixture(autouse=True)
 def no_test_hangs(is_long):
     """A test that waits for ever fails, and says where it stood."""
-    seconds = 1200 if is_long else int(os.environ.get("LIVE_TEST_SECONDS", 600))
+    seconds = 1200 if is_long else int(os.environ.get("LIVE_TEST_SECONDS", 300))
 
     def fail(signum, frame):
         raise AssertionError(f"the test still ran after {seconds} s")
@@ -80,9 +80,9 @@ def seeded(request):
     return random.Random(seed)
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def shared(request, tmp_path_factory):
-    """Starts each kind of server once for the whole run."""
+    """Starts each kind of server once for a file: other files leave things behind, and run in any order."""
     roost = request.config.getoption("--server") == "roost"
     running = {}
 

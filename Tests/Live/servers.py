@@ -25,8 +25,8 @@ OPENER = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 #: For a program that ends within seconds, the optimising compiler costs more than it saves.
 JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"]
 
-# Below the ports that the kernel hands to outgoing connections, and around those of Tools/develop/peers.
-SINGLE_PORTS = [*range(10000, 21000), *range(22000, 31000)]
+# Below the ports that the kernel hands to outgoing connections, and above those of Tools/develop/peers.
+SINGLE_PORTS = range(22000, 31000)
 PORT_ROWS = range(31000, 32700)
 HANDED_OUT = set()
 

@@ -87,10 +87,11 @@ def test_every_instance_is_told_of_in_its_turn(roost):
     """Of sixty, three are told without EDNS: each as often as the others, or clients would all go to one."""
     server = roost()
     seen = {}
-    for _ in range(400):
-        done = subprocess.run(["dig", "@127.0.0.1", "-p", str(server.dns), "+noedns", "+short", "many.service.consul"],
-                              capture_output=True, text=True, timeout=20, check=True)
-        first = done.stdout.split()[0]
+    done = subprocess.run(["dig", "@127.0.0.1", "-p", str(server.dns), "+noedns", "+short", *["many.service.consul"] * 400],
+                          capture_output=True, text=True, timeout=60, check=True)
+    addresses = done.stdout.split()
+    assert len(addresses) == 3 * 400
+    for first in addresses[::3]:
         seen[first] = seen.get(first, 0) + 1
     # Each is the first 6.7 times, on average; that one never is happens once in 800.
     assert len(seen) > 45 and max(seen.values()) < 30, seen

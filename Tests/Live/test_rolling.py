@@ -38,6 +38,7 @@ def replace(cluster, old, new):
     assert code == 0, text
 
 
+@pytest.mark.timed
 def test_all_nodes_are_restarted_under_load(cluster, is_long):
     three = cluster()
     with Population(three.nodes, pinned=three.nodes) as clients:
@@ -50,6 +51,7 @@ def test_all_nodes_are_restarted_under_load(cluster, is_long):
     assert not clients.failures()
 
 
+@pytest.mark.timed
 def test_all_nodes_are_replaced_under_load(cluster, tmp_path, is_long):
     three = cluster()
     rounds = 5 if is_long else 1

@@ -110,6 +110,7 @@ def start_old(plan, release, flags=listing, is_restored=False, **options):
     return three
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize(("release", "flags", "is_restored"), [
     *cases(listing, False, name="cluster"),
     *cases(joining, False, name="join", usual=OLDEST),
@@ -134,6 +135,7 @@ def test_a_cluster_is_upgraded_node_by_node_under_load(plan, release, flags, is_
     assert {get_raw(consul_connection(n.http), "of") for n in three.nodes} == {b"before"}
 
 
+@pytest.mark.timed
 @pytest.mark.parametrize(("release", "role"), [*cases("follower", name="follower", usual=LOWER_LEVEL),
                                                *cases("leader", name="leader")])
 def test_a_node_is_killed_while_the_others_are_upgraded_under_load(plan, release, role):
@@ -214,6 +216,7 @@ def test_the_level_is_held_until_an_operator_raises_it(plan, release):
     compare_states(three)
 
 
+@pytest.mark.timed
 @each_release(usual=())
 def test_a_held_cluster_goes_back_and_forth_under_load(plan, release):
     three = start_old(plan, release)

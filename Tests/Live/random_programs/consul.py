@@ -35,7 +35,7 @@ MOVES_WITH_OTHERS = ("/v1/session/info", "/v1/catalog/node/", "/v1/health/node/"
 UNORDERED = ("/v1/session", "/v1/agent/health", "/v1/agent/services", "/v1/agent/checks", "/v1/catalog/node/",
              "/v1/catalog/services")
 OWN = re.compile(rf'({UUID.pattern})|("(?:Create|Modify)Index":\s*|current modify index )(\d+)(?: != \d+)?'
-                 r'|("ContentHash":\s*")[0-9a-f]+|("(?:Port|ServicePort)":\s*)(?:[12]\d|30)\d{3}\b')
+                 r'|("ContentHash":\s*")[0-9a-f]+|("(?:Port|ServicePort)":\s*)(?:2[2-9]|30)\d{3}\b')
 
 # Where Roost differs on purpose, and why; Documentation/Compatibility.md says it to its readers. What is matched: "METHOD PATH BODY".
 DELIBERATE: list[tuple[str, str]] = [
