@@ -102,6 +102,7 @@ def frame_head(body_bytes, kind=1):
     return struct.pack(">IBBHQ", body_bytes, 1, kind, 0, 0)
 
 
+@pytest.mark.timed
 def test_the_peer_port_holds_no_crowd_of_strangers(launch):
     server = launch()
     before = open_files(server.process.pid)

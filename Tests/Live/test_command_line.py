@@ -418,13 +418,13 @@ def test_a_lost_lock_ends_the_command(consul, name, tmp_path, how):
         eventually(lambda: (tmp_path / "seen").exists(), 20, "it runs")
         session = held(consul, name)
         key = f"{consul.http}/v1/kv/{name}/.lock"
+        began = time.monotonic()
         if how == "destroy":
             requests.put(f"{consul.http}/v1/session/destroy/{session}", timeout=5)
         elif how == "release":
             requests.put(f"{key}?release={session}", timeout=5)
         else:
             requests.delete(key, timeout=5)
-        began = time.monotonic()
         # It takes no notice of TERM, so it is killed.
         assert process.wait(20) == 125
         assert 0.8 < time.monotonic() - began < 10
@@ -450,6 +450,7 @@ def test_a_lock_survives_a_server_that_is_away_for_less_than_its_ttl(launch, nam
 
 
 @pytest.mark.roost_only
+@pytest.mark.timed
 def test_a_lock_is_lost_before_its_session_can_end_where_no_server_answers(launch, name, tmp_path):
     server = launch()
     ready, ended = tmp_path / "ready", tmp_path / "ended"

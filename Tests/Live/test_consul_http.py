@@ -304,11 +304,12 @@ def test_keys_of_any_kind(api, name):
 
 @pytest.mark.parametrize("behaviour", ["release", "delete"])
 def test_a_session_without_renewal_expires_and_lets_go(api, name, behaviour):
+    began = time.monotonic()
     session = api.session(TTL="10s", Behavior=behaviour, LockDelay="0s")
     assert api.put(f"kv/{name}?acquire={session}", "x").text == "true"
     blocked = Blocked(api, f"kv/{name}", api.index(f"kv/{name}"), "60s")
     reply = blocked.wakes(30)
-    assert 9 <= blocked.took <= 25
+    assert time.monotonic() - began >= 9 and blocked.took <= 25
     if behaviour == "delete":
         assert reply.status_code == 404
     else:
@@ -324,6 +325,7 @@ def test_renewal_keeps_a_session(api):
     api.put(f"session/destroy/{session}")  # its end would wake who waits for the list of sessions
 
 
+@pytest.mark.timed
 def test_the_lock_delay_keeps_others_out_after_a_session_was_destroyed(api, name):
     holder, other = api.session(LockDelay="3s"), api.session()
     assert api.put(f"kv/{name}?acquire={holder}", "x").text == "true"

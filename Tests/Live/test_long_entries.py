@@ -44,6 +44,7 @@ def elections(cluster):
     return sum(node.log().count("leadership changed") for node in cluster.nodes)
 
 
+@pytest.mark.timed
 def test_the_log_does_not_wait_while_a_session_with_many_ephemerals_ends(three):
     leader = three.leader()
     session = Session(leader.zookeeper, timeout=40000)

@@ -361,6 +361,7 @@ def test_slow_handshakes_end_and_leave_nothing(start, authority, papers):
         stream.close()
 
 
+@pytest.mark.timed
 def test_a_stop_waits_for_nobody_who_has_not_finished(start, authority):
     """And closes connections that are open, in order."""
     server = start()
@@ -410,6 +411,7 @@ def is_over(stream: socket.socket) -> bool:
         return False
 
 
+@pytest.mark.timed
 def test_one_address_cannot_take_all_handshakes(start, authority):
     server = start()
     port = server.secure["https"]

@@ -249,6 +249,7 @@ def test_a_queue_gives_in_order_of_priority_then_of_arrival(connect, path):
     assert [other.get() for _ in range(5)] == [b"a", b"b", b"c", b"d", None]
 
 
+@pytest.mark.timed
 def test_a_locking_queue_loses_and_doubles_nothing(connect, path):
     clients = [connect() for _ in range(3)]
     clients[0].LockingQueue(path).put_all([b"%d" % i for i in range(30)])

@@ -12,7 +12,7 @@ package struct SeededGenerator: RandomNumberGenerator, Sendable {
     package init(suite: String) {
         let given = ProcessInfo.processInfo.environment["ROOST_SEED"].flatMap { UInt64($0) }
         let seed = given ?? UInt64.random(in: 0...UInt64(UInt32.max))
-        print("seed \(seed): ROOST_SEED=\(seed) swift test --filter \(suite)")
+        print("seed \(seed): ROOST_SEED=\(seed) Tools/develop/swift test --filter \(suite)")
         self.init(seed: seed)
     }
 
