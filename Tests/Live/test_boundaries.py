@@ -503,6 +503,7 @@ def starts(loopback_only, launch, tmp_path):
     return Starts(tmp_path, launch())
 
 
+@pytest.mark.timed
 def test_a_sample_of_settings_is_served_or_refused(starts, places, seeded):
     for group in SETTING_GROUPS:
         for role, trial in seeded.sample(trials(group, places, seeded), 2):

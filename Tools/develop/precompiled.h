@@ -1,4 +1,4 @@
-// The headers of the C++ library that most files of BoringSSL include. Tools/develop/swift
+// The headers of the C++ library that most files of BoringSSL include. Tools/develop/clang
 // precompiles them.
 #include <algorithm>
 #include <array>
