@@ -2,12 +2,15 @@ internal import CZlib
 
 /// Compresses a response body (RFC 1952).
 package enum Gzip {
-    /// Go's clients ask for gzip on every request, and zlib clears its tables for each body. Small
-    /// tables suffice, since the API's JSON repeats its names within a few kilobytes.
-    private static let windowBits: Int32 = 12
+    /// Go's clients ask for gzip on every request, and zlib clears its tables for each body. So a
+    /// body that fits the small window gets no larger one.
+    private static let smallWindowBits: Int32 = 12
+    private static let largeWindowBits: Int32 = 15
     private static let memoryLevel: Int32 = 7
 
     package static func compressed(_ bytes: [UInt8]) -> [UInt8] {
+        let isSmall = bytes.count <= 1 << Int(smallWindowBits)
+        let windowBits = isSmall ? smallWindowBits : largeWindowBits
         guard let stream = unsafe czlib_open_deflate(Z_BEST_SPEED, windowBits, memoryLevel) else {
             preconditionFailure("out of memory")
         }

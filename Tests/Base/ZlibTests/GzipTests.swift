@@ -19,4 +19,11 @@ import Zlib
         let text = Array(String(repeating: entry, count: 100).utf8)
         #expect(Gzip.compressed(text).count < text.count / 10)
     }
+
+    @Test func `a large value that many keys share is sent once`() {
+        var random = SeededGenerator(seed: 1)
+        let value = (0..<8_000).map { _ in UInt8(truncatingIfNeeded: random.next()) }
+        let body = Array(repeatElement(value, count: 20).joined())
+        #expect(Gzip.compressed(body).count < 2 * value.count)
+    }
 }
