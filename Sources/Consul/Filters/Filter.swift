@@ -33,6 +33,9 @@ public struct Filter: Sendable {
         self.literals = literals
     }
 
+    /// Of all regular expressions together. A short text can expand to thousands of steps.
+    public var stepCount: Int { literals.steps }
+
     public func matches(_ record: JSONValue) -> Bool {
         evaluate(expression, record)
     }

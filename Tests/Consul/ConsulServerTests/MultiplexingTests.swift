@@ -65,6 +65,25 @@ struct MultiplexingTests {
         #expect(node.loop.blockedCount == 0)
     }
 
+    @Test("equal filters count once towards the limit of waiting ones, and not after their wait")
+    func waitingFilters() throws {
+        let node = try TestNode { $0.limits.waitingFiltersSizeMax = 1_500 }
+        let client = try MultiplexedClient(node)
+        func wait(forThousand letter: String) throws -> HTTP2StreamID {
+            let filter = "Node%20matches%20%22\(letter)%7B1000%7D%22"
+            let id = client.open("GET", "/v1/catalog/nodes?index=1000&filter=\(filter)")
+            try client.exchange()
+            return id
+        }
+        let equal = [try wait(forThousand: "a"), try wait(forThousand: "a")]
+        let surplus = try wait(forThousand: "b")
+        #expect(node.loop.blockedCount == 2)
+        #expect(client[surplus].isEnded && client[surplus].status == 200)
+        for id in equal { client.send(.rstStream(.cancel), on: id) }
+        let later = try wait(forThousand: "b")
+        #expect(node.loop.blockedCount == 1 && !client[later].isEnded)
+    }
+
     @Test("a closed connection leaves nothing waiting")
     func closing() throws {
         let node = try TestNode()

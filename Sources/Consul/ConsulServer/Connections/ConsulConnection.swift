@@ -247,7 +247,11 @@ final class ConsulConnection: LoopClient {
             let response = (result ?? Evaluator.evaluate(query, on: loop)).response
             return respond(response, to: query, options)
         }
-        if case .stream(let stream) = transport { stream.blockedRead = .atOnce(query, options) }
+        if case .stream(let stream) = transport {
+            var kept = query
+            kept.filter = loop.queries.filter(of: self)
+            stream.blockedRead = .atOnce(kept, options)
+        }
         phase.block()
     }
 

@@ -29,6 +29,8 @@ final class BlockingQueries {
     private var entries: [Entry?] = []
     private var free: [BlockingQueryID] = []
     private var byQuery: [StateQuery: BlockingQueryID] = [:]
+    /// The sum of the sizes of the entries' filters.
+    private var filtersSize = 0
     /// All waiting clients, and the deadline of each at the same index (milliseconds).
     private var parked: [ConsulConnection] = []
     private var deadlines: [Int64] = []
@@ -119,6 +121,11 @@ final class BlockingQueries {
         return true
     }
 
+    /// The filter that a waiting client shares with all others of its query.
+    func filter(of connection: ConsulConnection) -> QueryFilter? {
+        connection.queryPosition.flatMap { entries[Int($0.query.rawValue)]?.query.filter }
+    }
+
     /// Removes an entry to change it without a copy.
     private func removeEntry(_ id: BlockingQueryID) -> Entry? {
         let entry = entries[Int(id.rawValue)]
@@ -132,7 +139,10 @@ final class BlockingQueries {
         on loop: ConsulLoop
     ) -> BlockingQueryID? {
         if let id = byQuery[query] { return id }
-        guard byQuery.count < loop.limits.queriesMax else { return nil }
+        let size = filtersSize + (query.filter?.size ?? 0)
+        guard byQuery.count < loop.limits.queriesMax, size <= loop.limits.waitingFiltersSizeMax
+        else { return nil }
+        filtersSize = size
         let id = free.popLast() ?? BlockingQueryID(rawValue: UInt32(entries.count))
         if Int(id.rawValue) == entries.count { entries.append(nil) }
         entries[Int(id.rawValue)] = Entry(query: query, known: latest?.content)
@@ -170,6 +180,7 @@ final class BlockingQueries {
         guard let entry = removeEntry(id) else { return }
         for topic in entry.query.topics { loop.replica.topics.unsubscribe(id, from: topic) }
         byQuery[entry.query] = nil
+        filtersSize -= entry.query.filter?.size ?? 0
         postponed.remove(id)
         free.append(id)
     }

@@ -14,6 +14,9 @@ final class QueryFilter: Hashable, Sendable {
         self.text = text
     }
 
+    /// The measure of its memory: the bytes of the text, and the steps of its regular expressions.
+    var size: Int { text.utf8.count + parsed.stepCount }
+
     static func == (left: QueryFilter, right: QueryFilter) -> Bool { left.text == right.text }
 
     func hash(into hasher: inout Hasher) { hasher.combine(text) }
