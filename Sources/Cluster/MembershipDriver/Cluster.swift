@@ -84,7 +84,10 @@ package final class Cluster: Sendable {
             case .membership(let action):
                 Self.perform(action, work: work.continuation, logger: logger)
             case .history(let message, let peer): onHistory(message, peer)
-            default: break
+            // The roster responds to the first two, and the Raft thread gets the others.
+            case .introduction, .greeting, .messages, .requests, .responses, .digestReport,
+                .digestReply, .reached, .unreached, .died, .lost, .snapshotReceived, .snapshotSent:
+                break
             }
         }
         links = PeerLinks(

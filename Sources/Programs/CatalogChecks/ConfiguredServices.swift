@@ -37,7 +37,7 @@ package struct ConfiguredServices: Service {
         self.consul = consul
         self.checks = checks
         let api = OwnAPI(loops: engine.loops.group) {
-            try ConsulFrontEnd.configure($0, loop: consul.loop(of: $0))
+            try ConsulFrontEnd.configure($0, loop: consul.loop(of: $0), policy: HTTPPortPolicy())
         }
         let environment = ProcessInfo.processInfo.environment
         watches = WatchRunner(api: api, environment: environment, logger: logger)

@@ -132,7 +132,7 @@ package struct ServerConfiguration: Sendable {
         isLevelHeld = settings.bool(.holdLevel)
         firstIndex = UInt64(settings.number(.firstIndex))
         http = try HTTPConfiguration(reading: settings)
-        zooKeeper = try ZooKeeperSettings(settings)
+        zooKeeper = try ZooKeeperSettings(settings, authentication: authentication)
         try Self.checkACLs(in: settings)
         dns = try DNSSettings(settings)
         logLevel = try Logger.Level(settings)

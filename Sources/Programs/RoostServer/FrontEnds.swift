@@ -136,7 +136,6 @@ struct FrontEnds {
         settings.audit = shared.controls.audit
         settings.serverID = UInt8(truncatingIfNeeded: engine.node.rawValue)
         settings.reconfig = configuration.reconfig(through: engine.admin)
-        settings.authentication = configuration.authentication
         settings.process = ProcessProbe.facts(dataDirectory: configuration.dataDirectory)
         return settings
     }

@@ -42,7 +42,7 @@ struct LifetimeTests {
             random: { 1 }
         )
         let channel = EmbeddedChannel(loop: replica.eventLoop)
-        try ConsulFrontEnd.configure(channel, loop: loop)
+        try ConsulFrontEnd.configure(channel, loop: loop, policy: HTTPPortPolicy())
         channel.connect(to: try SocketAddress(ipAddress: "127.0.0.1", port: 1), promise: nil)
         return channel
     }

@@ -194,11 +194,13 @@ struct RequestTests {
         var channels: [EmbeddedChannel] = []
         for _ in 0..<bound {
             let channel = EmbeddedChannel(loop: node.replica.eventLoop)
-            try ConsulFrontEnd.refuse(channel, loop: node.loop)
+            try ConsulFrontEnd.refuse(channel, loop: node.loop, policy: HTTPPortPolicy())
             channels.append(channel)
         }
         let extra = EmbeddedChannel(loop: node.replica.eventLoop)
-        #expect(throws: (any Error).self) { try ConsulFrontEnd.refuse(extra, loop: node.loop) }
+        #expect(throws: (any Error).self) {
+            try ConsulFrontEnd.refuse(extra, loop: node.loop, policy: HTTPPortPolicy())
+        }
         let first = TestClient(channel: channels[0], node: node)
         let address = try SocketAddress(ipAddress: "127.0.0.1", port: 1)
         channels[0].connect(to: address, promise: nil)
@@ -206,6 +208,6 @@ struct RequestTests {
         #expect(response.status == 429)
         #expect(response.body.hasPrefix("Your IP is issuing too many concurrent connections"))
         try node.replica.settle()
-        try ConsulFrontEnd.refuse(extra, loop: node.loop)
+        try ConsulFrontEnd.refuse(extra, loop: node.loop, policy: HTTPPortPolicy())
     }
 }

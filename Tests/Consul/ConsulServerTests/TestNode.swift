@@ -85,7 +85,7 @@ final class TestNode {
 
     func connect(from address: String = "127.0.0.1") throws -> TestClient {
         let channel = EmbeddedChannel(loop: replica.eventLoop)
-        try ConsulFrontEnd.configure(channel, loop: loop)
+        try ConsulFrontEnd.configure(channel, loop: loop, policy: HTTPPortPolicy())
         let address = try SocketAddress(ipAddress: address, port: 1)
         channel.remoteAddress = address
         channel.connect(to: address, promise: nil)

@@ -125,7 +125,8 @@ final class FrontEnds {
         let channel = EmbeddedChannel(loop: eventLoop)
         do {
             switch listener {
-            case .consul: try ConsulFrontEnd.configure(channel, loop: consul)
+            case .consul:
+                try ConsulFrontEnd.configure(channel, loop: consul, policy: HTTPPortPolicy())
             case .zooKeeper: try zooKeeper.initialize(channel)
             }
             let address = try SocketAddress(ipAddress: "127.0.0.1", port: 1)

@@ -152,7 +152,7 @@ extension ConsulFrontEnd {
     package static func configure(
         _ channel: any Channel,
         loop: ConsulLoop,
-        policy: HTTPPortPolicy = HTTPPortPolicy()
+        policy: HTTPPortPolicy
     ) throws {
         let handlers = channel.pipeline.syncOperations
         let policy = policy.ofPort(of: channel, loop.settings)
@@ -167,7 +167,7 @@ extension ConsulFrontEnd {
     package static func refuse(
         _ channel: any Channel,
         loop: ConsulLoop,
-        policy: HTTPPortPolicy = HTTPPortPolicy()
+        policy: HTTPPortPolicy
     ) throws {
         guard loop.refusedConnections < loop.limits.refusedConnectionsMax else {
             throw TooManyRefusals()

@@ -1,10 +1,14 @@
 package import Settings
-import ZnodeAccess
+package import ZnodeAccess
 package import ZooKeeperProtocol
 
 extension ZooKeeperSettings {
-    package init(_ settings: ResolvedSettings) throws(ConfigurationError) {
+    package init(
+        _ settings: ResolvedSettings,
+        authentication: CurrentAuthenticationRules
+    ) throws(ConfigurationError) {
         self.init()
+        self.authentication = authentication
         tickMilliseconds = settings.number(.tickMilliseconds)
         let least = settings.number(.minSessionTimeoutMilliseconds)
         let most = settings.number(.maxSessionTimeoutMilliseconds)
