@@ -8,6 +8,12 @@ package struct KeyExportWriter: Sendable {
 
     package init() {}
 
+    package mutating func text(of entries: [ExportedKey]) -> [UInt8] {
+        var joined: [UInt8] = []
+        for entry in entries { joined += text(of: entry) }
+        return joined
+    }
+
     /// The entry, with what precedes it.
     package mutating func text(of entry: ExportedKey) -> [UInt8] {
         var key = JSONWriter()

@@ -71,7 +71,7 @@ struct KeyExport: AsyncParsableCommand {
             try await client.read(response) { piece in
                 let entries = try reader.read(piece).filter { $0.key.bytes.starts(with: wanted) }
                 entries.forEach(warnIfRenamed)
-                print(entries.flatMap { writer.text(of: $0) })
+                print(writer.text(of: entries))
                 byteCount += piece.count
                 if !Terminal.isOutput { progress.update(byteCount) }
                 return true
