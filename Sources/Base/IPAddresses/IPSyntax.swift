@@ -7,6 +7,7 @@ public enum IPSyntax: Sendable {
     case go
     /// The `ip` scheme of znodes. A decimal number has at most three digits. IPv6 has no dotted
     /// part, a single colon at either end counts as "::", and a mapped address stays IPv6.
+    /// Consul's tagged addresses rely on its three digits too.
     case znodeACL
     /// For sockets and settings: as `go`, but zones, plus signs, leading zeros and spare colons are
     /// ignored, and a dotted part may stand anywhere.

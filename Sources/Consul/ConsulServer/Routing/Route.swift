@@ -1,7 +1,8 @@
 package import HTTP
 package import StateMachine
 
-/// All that is known of an endpoint: one row of a `RouteTable`.
+/// An endpoint: one row of a `RouteTable`. Its rate class is in `LimitedOperation`, and whether
+/// agents may use it in `AgentAccess`.
 ///
 /// A request is decoded, authorized, and then handled (`TokenGate`). A decoder sees only the
 /// request and the settings, and throws the response to an invalid request. Only the handler may
