@@ -73,8 +73,8 @@ def newest_before(*version):
     return [release for release in RELEASES if release.version < version][-1:]
 
 
-#: The newest release from which an upgrade raises the level.
-LOWER_LEVEL = newest_before(0, 9)
+#: The newest release from which an upgrade raises the level; the newest of all if none does.
+LOWER_LEVEL = newest_before(0, 9) or NEWEST
 
 
 def cases(*values, usual=NEWEST, name=None):

@@ -61,6 +61,7 @@ def test_without_a_leader_a_node_is_alive_and_not_ready(cluster):
     eventually(lambda: ready(first) == (200, "ok"), 30, "ready again")
 
 
+@pytest.mark.timed
 def test_a_leader_that_is_told_to_stop_is_not_ready_while_it_hands_over(cluster):
     three = cluster(3)
     leader = three.leader()

@@ -58,7 +58,7 @@ def raise_level(cluster, to):
 
 # MARK: Joining
 
-@each_release()
+@each_release(usual=LOWER_LEVEL + NEWEST)
 def test_a_new_node_joins_an_older_cluster(cluster, release):
     two = cluster(2, kind=release.node)
     put_anywhere(two.nodes, "of", b"before")
@@ -69,7 +69,7 @@ def test_a_new_node_joins_an_older_cluster(cluster, release):
     finish_the_upgrade(two)
 
 
-@each_release()
+@each_release(usual=LOWER_LEVEL + NEWEST)
 def test_an_older_node_joins_a_new_cluster_whose_level_is_held(cluster, release):
     two = cluster(2, kind=Held)
     assert levels(two) == {1}
@@ -85,7 +85,7 @@ def test_an_older_node_joins_a_new_cluster_whose_level_is_held(cluster, release)
 # MARK: Founding
 
 @pytest.mark.parametrize(("release", "older"), [*cases(["n2"], name="one older", usual=OLDEST),
-                                                *cases(["n1", "n3"], name="two older")])
+                                                *cases(["n1", "n3"], name="two older", usual=LOWER_LEVEL)])
 def test_listed_voters_of_two_versions_found_a_cluster(plan, release, older):
     three = plan(kind=Versioned)
     for node in three.nodes:

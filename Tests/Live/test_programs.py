@@ -128,6 +128,7 @@ scrape_configs:
             t["labels"]["job"], t["health"]) for t in found if t["scrapePool"] == job}
 
 
+@pytest.mark.timed
 def test_prometheus_scrapes_what_is_registered(launch, relay, pages, tmp_path):
     consul, page = launch("http"), pages()
     between = relay(consul)

@@ -14,6 +14,7 @@ from jute import Session, set_body
 from load import consul_connection, get_raw, put
 from releases import (
     LOWER_LEVEL,
+    NEWEST,
     NEWEST_LEVEL,
     OLDEST,
     Held,
@@ -250,7 +251,7 @@ def test_an_upgraded_cluster_refuses_members_of_an_earlier_one_with_the_same_lis
     check_are_refused(left, three, "n1 and {} are in different clusters")
 
 
-@each_release()
+@each_release(usual=LOWER_LEVEL + NEWEST)
 def test_a_state_of_the_older_version_is_backed_up_and_restored_by_this_one(plan, release, tmp_path):
     """A node that is upgraded saves what the older one wrote."""
     three = start_old(plan, release)
