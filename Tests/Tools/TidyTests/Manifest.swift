@@ -14,7 +14,7 @@ struct Manifest {
     /// The lowest first.
     private(set) var groups: [String] = []
     private(set) var targets: [Target] = []
-    private let libraryModules: [String]
+    let libraryModules: [String]
 
     init(text: String) {
         libraryModules = text.matches(of: /"[\w-]+\/[\w-]+", "[\d.]+",\s*"([\w ]+)"/)

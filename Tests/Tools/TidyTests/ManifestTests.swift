@@ -30,7 +30,24 @@ import Testing
     }
 
     @Test func `each library is used by a target`() {
+        #expect(manifest.libraryModules.contains("NIOCore"))
         #expect(manifest.unusedLibraryModules == [])
+    }
+
+    /// A renamed module would be optimised differently without a word.
+    @Test(arguments: ["cold", "hot"])
+    func `the compiler's lists name modules that exist`(list: String) throws {
+        let url = tree.root.appendingPathComponent("Tools/develop/swiftc")
+        let lists = try String(contentsOf: url, encoding: .utf8)
+            .matches(of: /\n(\w+)=\(\n([^)]+)\)/)
+        let text = try #require(lists.first { $0.1 == list }).2
+        let names = text.replacing(/#.*/, with: "").split(whereSeparator: \.isWhitespace)
+        let ofLibrariesOnly = [
+            "ArgumentParserToolInfo", "CryptoExtras", "Algorithms", "RealModule", "Configuration",
+            "SystemPackage", "NIOSOCKS", "NIOHTTPCompression",
+        ]
+        let known = manifest.targets.map(\.name) + manifest.libraryModules + ofLibrariesOnly
+        #expect(names.map { String($0) }.filter { !known.contains($0) } == [])
     }
 
     @Test func `the manifest has fewer than 500 lines`() {
