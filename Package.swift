@@ -71,7 +71,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "AdminProtocol": "Bytes GoFormats JSON Raft",
         "ClusterOverview": "Bytes JSON",
         "KeyRotation": "JSON Logging Platform TransportSecurity",
-        "Membership": "Bytes LogCommands PeerProtocol Raft Settings StateMachine",
+        "Membership": "Bytes IPAddresses LogCommands PeerProtocol Raft Settings StateMachine",
         "MembershipDriver": """
         AdminProtocol Bytes GoFormats HTTP HistoryStore JSON LogCommands Logging Membership NIOCore
         PeerProtocol PeerTransport Platform Raft RaftStore Replica Settings StateMachine Watches
@@ -178,7 +178,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "WebConsoleTests": "",
     ],
     "Agent": [
-        "AgentState": "Bytes ConsulProtocol GoFormats JSON LogCommands Retries",
+        "AgentState": "Bytes ConsulProtocol GoFormats IPAddresses JSON LogCommands Retries",
         "LocalAgent": """
         AgentAPI AgentState Audit Bytes ClusterOverview ConfiguredWatches ConsulACL ConsulAudit
         ConsulConfiguration ConsulProtocol DNSServer Daemon Filters GoFormats HTTP HealthChecks

@@ -120,7 +120,7 @@ package struct AgentConfiguration: Sendable {
         guard address.port == httpPort else { return false }
         let hosts = ListenAddress.hosts(in: bind)
         let meant = address.host == "localhost" ? Self.loopbacks : [address.host]
-        let isOnAll = hosts.contains("0.0.0.0") || hosts.contains("::")
+        let isOnAll = hosts.contains(where: HostText.isWildcard)
         return meant.contains { hosts.contains($0) || isOnAll && Self.loopbacks.contains($0) }
     }
 

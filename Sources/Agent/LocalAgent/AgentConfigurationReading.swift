@@ -3,6 +3,7 @@ package import Bytes
 import ConsulProtocol
 import DNSServer
 import HTTP
+import IPAddresses
 package import Settings
 
 extension AgentConfiguration {
@@ -49,7 +50,7 @@ extension AgentConfiguration {
     private static func advertised(by settings: ResolvedSettings) -> String {
         let (given, bind) = (settings.text(.advertise), settings.text(.bind))
         guard given.isEmpty, case .consul = settings.entry(.bind).source,
-            !["0.0.0.0", "::"].contains(bind)
+            !HostText.isWildcard(bind)
         else { return given }
         return bind
     }

@@ -1,4 +1,5 @@
 import Bytes
+import IPAddresses
 package import LogCommands
 package import Raft
 import StateMachine
@@ -50,9 +51,9 @@ package struct EnsembleSettings: Hashable, Sendable {
                 client: isReconfigEnabled ? listening : nil
             )
         // Containers' files name their own server so, but all nodes show the same text.
-        if EnsembleServer.isWildcard(server.host) { server.host = host }
+        if HostText.isWildcard(server.host) { server.host = host }
         if let advertised { server.client = advertised }
-        if ownLine == nil, let client = server.client, EnsembleServer.isWildcard(client.host) {
+        if ownLine == nil, let client = server.client, HostText.isWildcard(client.host) {
             server.client = EnsembleServer.Client(host: host, port: client.port)
         }
         var description = MemberDescription(node: node.rawValue, server: server)

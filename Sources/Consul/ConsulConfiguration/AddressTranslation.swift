@@ -12,7 +12,7 @@ extension SettingTranslation {
             guard let key = setting.consul?.names.first else { continue }
             try translate(key, to: setting)
         }
-        if let advertised = result.values[.advertise]?.text, Self.isEvery(advertised) {
+        if let advertised = result.values[.advertise]?.text, HostText.isWildcard(advertised) {
             throw invalid("advertise_addr", because: "cannot be 0.0.0.0, :: or [::]")
         }
         let recursors = try addresses(in: keys.texts("recursors"), of: "recursors")
@@ -39,7 +39,7 @@ extension SettingTranslation {
             throw invalid(key, because: "takes one address, not \(addresses.count): \(found)")
         }
         // The address that stands for all of its family includes the others.
-        for every in addresses.filter(Self.isEvery) {
+        for every in addresses.filter(HostText.isWildcard) {
             addresses.removeAll { $0 != every && $0.contains(":") == every.contains(":") }
         }
         if !addresses.isEmpty { set(setting, to: addresses.joined(separator: ","), from: key) }
@@ -59,10 +59,6 @@ extension SettingTranslation {
     }
 
     private static func isSocket(_ address: String) -> Bool { address.hasPrefix("unix://") }
-
-    private static func isEvery(_ address: String) -> Bool {
-        address == "0.0.0.0" || address == "::"
-    }
 
     /// Each once, in their order.
     private func addresses(in texts: [String], of key: String) throws(SourceError) -> [String] {

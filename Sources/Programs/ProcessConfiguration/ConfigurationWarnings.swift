@@ -1,5 +1,6 @@
 import Bytes
 import ConsulConfiguration
+import IPAddresses
 import NodeRuntime
 import PeerTransport
 import Platform
@@ -72,7 +73,7 @@ extension ServerConfiguration {
                     + "roost raft level --raise closes it"
             ]
         }
-        guard security.isPeerPortOpen, hasACLs || !Self.isLoopback(bind) else {
+        guard security.isPeerPortOpen, hasACLs || !HostText.isLoopback(bind) else {
             return security.peerKeys.warnings
         }
         let advice =
@@ -104,9 +105,9 @@ extension ServerConfiguration {
         let authenticates =
             rules.sasl.isOn || !rules.requiredSchemes.isEmpty || rules.certificateSuperUser != nil
         let isReached =
-            httpPort != nil && !Self.isLoopback(clientAddresses.http)
-            || security.httpsPort != nil && !Self.isLoopback(clientAddresses.https)
-            || agentRequirement != nil && security.peers != .require && !Self.isLoopback(bind)
+            httpPort != nil && !HostText.isLoopback(clientAddresses.http)
+            || security.httpsPort != nil && !HostText.isLoopback(clientAddresses.https)
+            || agentRequirement != nil && security.peers != .require && !HostText.isLoopback(bind)
         guard authenticates, !hasACLs, !settings.bool(.snapshotsLocalOnly), isReached else {
             return []
         }
@@ -128,8 +129,8 @@ extension ServerConfiguration {
     /// Those that concern agents too.
     package var commonWarnings: [String] {
         var warnings = sources.variables.warnings + security.warnings
-        let others = cluster.filter { $0.name != name && !Self.isLoopback($0.address.host) }
-        if Self.isLoopback(bind), let other = others.first {
+        let others = cluster.filter { $0.name != name && !HostText.isLoopback($0.address.host) }
+        if HostText.isLoopback(bind), let other = others.first {
             warnings.append(
                 "\(other.name) at \(other.address.host) cannot reach this node: bind is \(bind)"
             )
@@ -168,10 +169,6 @@ extension ServerConfiguration {
 
     package var allowsLocalScripts: Bool {
         settings.bool(.enableScriptChecks) || settings.bool(.enableLocalScriptChecks)
-    }
-
-    static func isLoopback(_ host: String) -> Bool {
-        host == "localhost" || host == "::1" || host.hasPrefix("127.")
     }
 
     /// Refuses a limit under which the process would trap when a thread gets no stack.

@@ -21,7 +21,7 @@ extension ServerConfiguration {
         let own = Set(HostInterface.all().compactMap { IPAddress(ByteString($0.text)) })
         for host in Set(listeners.flatMap(\.hosts)).sorted() {
             guard let address = IPAddress(ByteString(host)), !own.contains(address),
-                !Self.isLoopback(host), !Self.isEveryAddress(host)
+                !HostText.isLoopback(host), !HostText.isWildcard(host)
             else { continue }
             warnings.append("\(host) is not an address of this host: a start here would fail")
         }

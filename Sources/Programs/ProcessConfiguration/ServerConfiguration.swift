@@ -4,6 +4,7 @@ import ConsulProtocol
 import ConsulServer
 package import DNSServer
 import Foundation
+import IPAddresses
 package import Logging
 package import Membership
 import ProcessOutputs
@@ -89,7 +90,7 @@ package struct ServerConfiguration: Sendable {
             throw .file(path: "data_dir", reason: "cannot be empty; set it or --data-dir")
         }
         let isAdvertised = !settings.text(.advertise).isEmpty || !cluster.isEmpty
-        if Self.isEveryAddress(bind), !isAdvertised {
+        if HostText.isWildcard(bind), !isAdvertised {
             advertise = try HostInterface.advertised(
                 listeningOn: bind,
                 among: HostInterface.all()
@@ -101,10 +102,6 @@ package struct ServerConfiguration: Sendable {
         {
             search = ClusterSearch(servers: [], expected: 0)
         }
-    }
-
-    static func isEveryAddress(_ address: String) -> Bool {
-        address == "0.0.0.0" || address == "::"
     }
 
     private init(
@@ -146,7 +143,7 @@ package struct ServerConfiguration: Sendable {
         join = try Self.addresses(of: .join, in: settings, port: peerPort).first
         advertise = settings.text(.advertise)
         if advertise.isEmpty {
-            advertise = Self.isEveryAddress(bind) ? ProcessInfo.processInfo.hostName : bind
+            advertise = HostText.isWildcard(bind) ? ProcessInfo.processInfo.hostName : bind
         }
         guard settings.role == .server else { return }
         authentication.rules = try AuthenticationRules(settings, dataDirectory: dataDirectory)

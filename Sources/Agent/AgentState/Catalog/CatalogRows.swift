@@ -1,4 +1,5 @@
 package import Bytes
+import IPAddresses
 package import JSON
 import LogCommands
 
@@ -157,8 +158,6 @@ package struct ServerRecord: Equatable {
     package init?(_ json: JSONValue) {
         let service = json["ServiceAddress"]?.text?.text ?? ""
         host = service.isEmpty ? json["Address"]?.text?.text ?? "" : service
-        if host.isEmpty || host.hasPrefix("127.") || host == "::1" || host == "localhost" {
-            return nil
-        }
+        if host.isEmpty || HostText.isLoopback(host) { return nil }
     }
 }

@@ -1,5 +1,6 @@
 import Bytes
 import HealthChecks
+import IPAddresses
 import Listeners
 import Multiplexing
 import NIOCore
@@ -93,9 +94,7 @@ struct ServerDialler {
         guard let remote = channel.remoteAddress, remote.port == configuration.httpPort,
             remote.ipAddress == channel.localAddress?.ipAddress
         else { return false }
-        return ListenAddress.hosts(in: configuration.bind).contains {
-            $0 == "0.0.0.0" || $0 == "::"
-        }
+        return ListenAddress.hosts(in: configuration.bind).contains(where: HostText.isWildcard)
     }
 
     private func peerPorts(_ number: Int) -> [ServerPort] {

@@ -1,6 +1,7 @@
 import AgentState
 import Bytes
 import ConsulProtocol
+import IPAddresses
 import JSON
 
 /// The members of a cluster, as a server lists them at /v1/roost/agents/servers.
@@ -15,7 +16,7 @@ struct ServerRoster: Equatable {
 
     /// Whether the host means the machine on which it is used.
     static func isLocal(_ host: String) -> Bool {
-        host.hasPrefix("127.") || ["::1", "localhost", "0.0.0.0", "::"].contains(host)
+        HostText.isLoopback(host) || HostText.isWildcard(host)
     }
 
     /// The members that no configured address stands for. A host with as many addresses as members

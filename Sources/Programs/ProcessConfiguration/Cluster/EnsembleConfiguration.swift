@@ -1,3 +1,4 @@
+import IPAddresses
 package import LogCommands
 import Membership
 package import MembershipDriver
@@ -28,8 +29,8 @@ extension ServerConfiguration {
         let hosts = clientAddresses.zooKeeper.split(separator: ",")
             .map { EnsembleServer.trimmed($0) }.filter(EnsembleServer.isHost)
         let host =
-            hosts.first { $0 == advertise || EnsembleServer.isWildcard($0) }
-            ?? hosts.first { !Self.isLoopback($0) } ?? hosts.first
+            hosts.first { $0 == advertise || HostText.isWildcard($0) }
+            ?? hosts.first { !HostText.isLoopback($0) } ?? hosts.first
         return host.map { EnsembleServer.Client(host: $0, port: UInt16(clamping: port)) }
     }
 }

@@ -2,6 +2,7 @@ import AdminProtocol
 import Bytes
 import ConsulProtocol
 import Crypto
+import IPAddresses
 import LogCommands
 import Membership
 package import MembershipDriver
@@ -26,7 +27,7 @@ extension ServerConfiguration {
     func membership(name: String) -> MembershipSettings {
         let address = cluster.first { $0.name == name }?.address ?? ownAddress
         var settings = MembershipSettings(name: name, address: address.text)
-        if !Self.isLoopback(bind) { settings.reach = .otherMachines }
+        if !HostText.isLoopback(bind) { settings.reach = .otherMachines }
         if ownPeerPort == 0 { settings.reach = .nobody }
         settings.datacenter = datacenter
         settings.listed = cluster.map { .init(name: $0.name, address: $0.address.text) }

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import IPAddresses
 public import LogCommands
 
 /// A client's reconfig, as the leader gets it, and the list of servers that it asks for. Checks run
@@ -107,15 +108,12 @@ public struct Reconfiguration: Equatable, Sendable {
 }
 
 extension EnsembleServer {
-    public static func isWildcard(_ host: String) -> Bool { host == "0.0.0.0" || host == "::" }
-
     /// Those that no other server may have: all but wildcards and loopback.
     fileprivate var addresses: [Client] {
         var all = [quorumPort, electionPort].map { Client(host: host, port: $0) }
         if let client { all.append(client) }
         return all.filter {
-            $0.port != 0 && !Self.isWildcard($0.host) && !$0.host.hasPrefix("127.")
-                && $0.host != "::1" && $0.host != "localhost"
+            $0.port != 0 && !HostText.isWildcard($0.host) && !HostText.isLoopback($0.host)
         }
     }
 }
