@@ -8,7 +8,8 @@ extension ConsulSettings {
         nodeID: String,
         address: String,
         peerPort: Int,
-        httpPort: Int
+        httpPort: Int,
+        httpsPort: Int
     ) throws(ConfigurationError) {
         self.init(
             nodeName: nodeName,
@@ -17,6 +18,7 @@ extension ConsulSettings {
             peerPort: peerPort,
             httpPort: httpPort
         )
+        self.httpsPort = httpsPort
         let node = try NodeDescription(settings)
         configuredNodeID = node.id
         nodeMetadata = node.metadata

@@ -161,16 +161,15 @@ struct FrontEnds {
         listener: Listener
     ) throws -> ConsulSettings {
         let own = HostPort(engine.sharedStatus.current.ownAddress)
-        var settings = try ConsulSettings(
+        return try ConsulSettings(
             configuration.settings,
             nodeName: engine.nodeName,
             nodeID: engine.nodeUUID,
             address: own?.host ?? configuration.advertise,
             peerPort: own?.port ?? configuration.peerPort,
-            httpPort: listener.port("http") ?? -1
+            httpPort: listener.port("http") ?? -1,
+            httpsPort: listener.port("https") ?? -1
         )
-        settings.httpsPort = listener.port("https") ?? -1
-        return settings
     }
 }
 

@@ -92,16 +92,15 @@ package struct WaitingFrontEnd {
     }
 
     private static func settings(_ configuration: ServerConfiguration) throws -> ConsulSettings {
-        var settings = try ConsulSettings(
+        try ConsulSettings(
             configuration.settings,
             nodeName: configuration.name,
             nodeID: "",
             address: configuration.advertise,
             peerPort: configuration.ownPeerPort,
-            httpPort: configuration.httpPort ?? -1
+            httpPort: configuration.httpPort ?? -1,
+            httpsPort: configuration.security.httpsPort ?? -1
         )
-        settings.httpsPort = configuration.security.httpsPort ?? -1
-        return settings
     }
 
     private static func services(
