@@ -35,7 +35,7 @@ extension AgentConfiguration {
         persistsTokens = settings.bool(.aclEnableTokenPersistence)
         tokens.recovery = ByteString(settings.text(.aclAgentRecoveryToken))
         checksTokens = settings.bool(.aclEnabled)
-        defaultPolicy = checksTokens && settings.text(.aclDefaultPolicy) != "allow" ? .deny : .allow
+        defaultPolicy = checksTokens && !settings.aclAllowsByDefault ? .deny : .allow
         downPolicy = DownPolicy(rawValue: settings.text(.aclDownPolicy)) ?? .deny
         enableScriptChecks = settings.bool(.enableScriptChecks)
         enableLocalScriptChecks = settings.bool(.enableLocalScriptChecks)

@@ -35,7 +35,7 @@ extension DNSSettings {
         let cachedSeconds = settings.number(.dnsCacheMaxAgeSeconds)
         cachedMillisecondsMax = cachedSeconds == 0 ? nil : Int64(cachedSeconds) * 1_000
         access.isEnabled = settings.bool(.aclEnabled)
-        access.allowsByDefault = settings.text(.aclDefaultPolicy) == "allow"
+        access.allowsByDefault = settings.aclAllowsByDefault
         try readTimes(settings)
         recursors = try Self.recursors(settings)
     }

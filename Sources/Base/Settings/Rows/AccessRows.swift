@@ -112,3 +112,8 @@ extension Setting {
         help: "true: run checks that are commands if a configuration file has them."
     )
 }
+
+extension ResolvedSettings {
+    /// Whether a request that no rule covers is allowed, where tokens are checked.
+    package var aclAllowsByDefault: Bool { text(.aclDefaultPolicy) == "allow" }
+}

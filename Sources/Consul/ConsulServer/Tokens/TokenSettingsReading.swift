@@ -4,7 +4,7 @@ extension TokenSettings {
     package init(_ settings: ResolvedSettings) {
         self.init()
         isEnabled = settings.bool(.aclEnabled)
-        allowsByDefault = settings.text(.aclDefaultPolicy) == "allow"
+        allowsByDefault = settings.aclAllowsByDefault
         downPolicy = settings.text(.aclDownPolicy)
         keepsSnapshotsLocal = settings.bool(.snapshotsLocalOnly)
         enablesKeyListPolicy = settings.bool(.aclEnableKeyListPolicy)
