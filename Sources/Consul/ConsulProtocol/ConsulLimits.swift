@@ -69,8 +69,8 @@ public struct ConsulLimits: Sendable {
     public var operationMillisecondsMax: Int64 = 40_000
     /// Different blocking queries per event loop. More are answered at once, as after a timeout.
     public var queriesMax = 50_000
-    /// The filters of those queries together: bytes of text, and steps of regular expressions.
-    public var waitingFiltersSizeMax = 16 << 20
+    /// The memory of the parsed filters of those queries together.
+    public var waitingFiltersBytesMax = 128 << 20
 
     /// Size and depth of a page of /v1/roost/znodes: each znode takes its event loop some
     /// microseconds.

@@ -67,7 +67,7 @@ struct MultiplexingTests {
 
     @Test("equal filters count once towards the limit of waiting ones, and not after their wait")
     func waitingFilters() throws {
-        let node = try TestNode { $0.limits.waitingFiltersSizeMax = 1_500 }
+        let node = try TestNode { $0.limits.waitingFiltersBytesMax = 36_000 }
         let client = try MultiplexedClient(node)
         func wait(forThousand letter: String) throws -> HTTP2StreamID {
             let filter = "Node%20matches%20%22\(letter)%7B1000%7D%22"
@@ -82,6 +82,19 @@ struct MultiplexingTests {
         for id in equal { client.send(.rstStream(.cancel), on: id) }
         let later = try wait(forThousand: "b")
         #expect(node.loop.blockedCount == 1 && !client[later].isEnded)
+    }
+
+    @Test("a stream's filter counts towards the connection's memory until it is shared")
+    func heldFilters() throws {
+        let node = try TestNode { $0.limits.streamsBytesMax = 36_000 }
+        let client = try MultiplexedClient(node)
+        let path = "/v1/catalog/nodes?index=1000&filter=Node%20matches%20%22a%7B1000%7D"
+        for _ in 0..<3 {
+            client.open("GET", path + "%22")
+            try client.exchange()
+        }
+        #expect(node.loop.blockedCount == 3)
+        #expect(try client.ask("GET", path + "b%7B1000%7D%22").reset == .refusedStream)
     }
 
     @Test("a closed connection leaves nothing waiting")

@@ -178,6 +178,7 @@ final class ConsulConnection: LoopClient {
             let tag = phase.awaitCommands(payloads.count, kind)
             for payload in payloads { loop.replica.propose(payload, from: slot, tag: tag) }
         case .ask(let query, let options):
+            if case .stream(let stream) = transport, !stream.hold(query.filter) { return }
             loop.counts.queries += 1
             timing.kind = .read
             let wait = loop.wait(for: options.consistency)
@@ -248,9 +249,7 @@ final class ConsulConnection: LoopClient {
             return respond(response, to: query, options)
         }
         if case .stream(let stream) = transport {
-            var kept = query
-            kept.filter = loop.queries.filter(of: self)
-            stream.blockedRead = .atOnce(kept, options)
+            stream.block(query, options, sharing: loop.queries.filter(of: self))
         }
         phase.block()
     }

@@ -1,3 +1,4 @@
+import ConsulProtocol
 import Multiplexing
 import NIOCore
 import NIOHTTP2
@@ -46,6 +47,25 @@ final class HTTP2Stream {
         else { return }
         handler.send(.windowUpdate(windowSizeIncrement: unacknowledgedBytes), on: id)
         unacknowledgedBytes = 0
+    }
+
+    // MARK: Filters
+
+    /// Counts the parsed filter, which a read keeps while it waits for a barrier or for room.
+    /// - Returns: false if the stream was refused.
+    func hold(_ filter: QueryFilter?) -> Bool {
+        guard let filter else { return true }
+        if handler.budget.add(request: filter.byteCount, to: &held) { return true }
+        reset(.refusedStream)
+        return false
+    }
+
+    /// Keeps a blocking query with the filter that its clients share, in place of its own.
+    func block(_ query: StateQuery, _ options: ReadOptions, sharing filter: QueryFilter?) {
+        handler.budget.remove(request: query.filter?.byteCount ?? 0, from: &held)
+        var kept = query
+        kept.filter = filter
+        blockedRead = .atOnce(kept, options)
     }
 
     // MARK: Responses

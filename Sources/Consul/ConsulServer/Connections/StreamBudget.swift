@@ -29,6 +29,12 @@ struct StreamBudget {
         return true
     }
 
+    mutating func remove(request bytes: Int, from share: inout Share) {
+        assert(bytes <= share.request, "a stream gives back only what it has added")
+        share.request -= bytes
+        total.request -= bytes
+    }
+
     var hasRoom: Bool { total.response < bytesMax }
 
     func hasRoom(forResponse bytes: Int) -> Bool { bytes <= smallBytesMax || hasRoom }

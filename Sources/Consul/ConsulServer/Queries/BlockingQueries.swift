@@ -29,8 +29,8 @@ final class BlockingQueries {
     private var entries: [Entry?] = []
     private var free: [BlockingQueryID] = []
     private var byQuery: [StateQuery: BlockingQueryID] = [:]
-    /// The sum of the sizes of the entries' filters.
-    private var filtersSize = 0
+    /// The memory of the entries' filters.
+    private var filtersBytes = 0
     /// All waiting clients, and the deadline of each at the same index (milliseconds).
     private var parked: [ConsulConnection] = []
     private var deadlines: [Int64] = []
@@ -139,10 +139,10 @@ final class BlockingQueries {
         on loop: ConsulLoop
     ) -> BlockingQueryID? {
         if let id = byQuery[query] { return id }
-        let size = filtersSize + (query.filter?.size ?? 0)
-        guard byQuery.count < loop.limits.queriesMax, size <= loop.limits.waitingFiltersSizeMax
+        let bytes = filtersBytes + (query.filter?.byteCount ?? 0)
+        guard byQuery.count < loop.limits.queriesMax, bytes <= loop.limits.waitingFiltersBytesMax
         else { return nil }
-        filtersSize = size
+        filtersBytes = bytes
         let id = free.popLast() ?? BlockingQueryID(rawValue: UInt32(entries.count))
         if Int(id.rawValue) == entries.count { entries.append(nil) }
         entries[Int(id.rawValue)] = Entry(query: query, known: latest?.content)
@@ -180,7 +180,7 @@ final class BlockingQueries {
         guard let entry = removeEntry(id) else { return }
         for topic in entry.query.topics { loop.replica.topics.unsubscribe(id, from: topic) }
         byQuery[entry.query] = nil
-        filtersSize -= entry.query.filter?.size ?? 0
+        filtersBytes -= entry.query.filter?.byteCount ?? 0
         postponed.remove(id)
         free.append(id)
     }

@@ -14,8 +14,8 @@ final class QueryFilter: Hashable, Sendable {
         self.text = text
     }
 
-    /// The measure of its memory: the bytes of the text, and the steps of its regular expressions.
-    var size: Int { text.utf8.count + parsed.stepCount }
+    /// An estimate of its memory, in which a step of a regular expression has 24 bytes.
+    var byteCount: Int { text.utf8.count + 24 * parsed.stepCount }
 
     static func == (left: QueryFilter, right: QueryFilter) -> Bool { left.text == right.text }
 
