@@ -227,7 +227,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         AdminProtocol ByteStreams Bytes ConsulConfiguration ConsulProtocol ConsulServer Crypto
         DNSServer GoFormats HCL HTTP IPAddresses Import KeyRotation Listeners LogCommands Logging
         Membership MembershipDriver NIOCore NodeRuntime PeerTransport Platform ProcessOutputs
-        RaftStore Settings StateMachine TransportSecurity WebConsole ZnodeAccess ZooKeeperAuth
+        RaftStore Settings TransportSecurity WebConsole ZnodeAccess ZooKeeperAuth
         ZooKeeperConfiguration ZooKeeperServer
         """,
         "RoostServer": """

@@ -2,7 +2,6 @@ import Bytes
 import IPAddresses
 package import LogCommands
 package import Raft
-import StateMachine
 
 /// What a node's settings say of /zookeeper/config.
 package struct EnsembleSettings: Hashable, Sendable {

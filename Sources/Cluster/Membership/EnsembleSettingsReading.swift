@@ -1,7 +1,6 @@
 import Bytes
 import LogCommands
 package import Settings
-import StateMachine
 
 extension EnsembleSettings {
     package init(_ settings: ResolvedSettings) throws(ConfigurationError) {

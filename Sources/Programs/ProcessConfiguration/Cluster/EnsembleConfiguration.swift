@@ -3,7 +3,6 @@ package import LogCommands
 import Membership
 package import MembershipDriver
 import Settings
-import StateMachine
 package import ZooKeeperServer
 
 extension ServerConfiguration {
