@@ -305,6 +305,7 @@ final class ConsulConnection: LoopClient {
         if case .stream(let stream) = transport, let read = stream.blockedRead.take(),
             stream.awaitsRoom(forBytes: shared.response.body.count)
         {
+            if case .query(let query, _) = read, !stream.hold(query.filter) { return }
             return phase.postpone(read)
         }
         // The shared bytes lack the headers of the port.
