@@ -59,6 +59,41 @@ import Testing
         }
     }
 
+    /// Writes would take the room that the new file needs, and so would half-empty pages.
+    @Test func `an urgent rewrite takes one step, and no more room than the rows had`() throws {
+        var settings = StateSettings()
+        settings.mapBytes = 16 << 20
+        settings.shrinkingBytesMin = 1 << 20
+        let state = try StateDirectory.open(
+            "\(directory.path)/state",
+            snapshots: SnapshotStore(directory: "\(directory.path)/snapshots"),
+            settings: settings
+        )
+        let rows = try state.environment.openTables(["rows"])[0]
+        var writing = try WriteTransaction(state.environment)
+        for number in 1_000..<8_000 {
+            let key = Array(String(number).utf8)
+            let value = [UInt8](repeating: 1, count: number % 3 == 0 ? 96 : 2_000)
+            try writing.put(key.rawSpan, value.rawSpan, in: rows, append: true)
+        }
+        try writing.commit()
+        try state.beginShrinkingIfDue(onlyIfUrgent: true)
+        #expect(!state.isShrinking)
+        let bytesBefore = try state.environment.usedBytes()
+
+        var deleting = try WriteTransaction(state.environment)
+        for number in 1_000..<6_250 {
+            let key = Array(String(number).utf8)
+            try deleting.delete(key.rawSpan, in: rows)
+        }
+        try deleting.commit()
+        try state.beginShrinkingIfDue(onlyIfUrgent: true)
+        let shrunk = try #require(try state.continueShrinking()).environment
+        let kept = try SmallNode.rows(of: shrunk, shrunk.openTables(["rows"], create: false)[0])
+        #expect(try kept == SmallNode.rows(of: state.environment, rows))
+        #expect(try shrunk.usedBytes() < bytesBefore / 4 * 11 / 10)
+    }
+
     @Test func `the oldest snapshot that is held is known`() throws {
         #expect(try environment.oldestReader() == nil)
         try set(1, to: [1])

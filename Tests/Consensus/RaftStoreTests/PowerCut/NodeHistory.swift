@@ -18,14 +18,20 @@ struct SmallNode {
         settings.isWriteMapped = false
         settings.tablesMax = 1
         settings.mapBytes = 256 << 20
+        settings.shrinkingBytesMin = 0
+        settings.shrinkingStepBytes = stepBytes
         return settings
     }()
+
+    /// So that a copy of the state takes several steps.
+    private static let stepBytes = 12 << 10
 
     let directory: DataDirectory
     let log: WriteAheadLog
     let snapshots: SnapshotStore
-    let state: StateDirectory
-    let rows: Table
+    private(set) var state: StateDirectory
+    private(set) var rows: Table
+    private var copier: SnapshotCopier?
 
     /// Opens the directory as the server does; begins a log if there is none.
     init(_ path: String, bootID: String) throws {
@@ -101,15 +107,33 @@ struct SmallNode {
         return rows
     }
 
-    /// Takes a snapshot and drops what it covers, as the server's threads do.
-    func takeSnapshot() throws {
-        let manifest = try snapshots.create(of: state.environment, bytesPerSecondMax: nil) {
-            (copy) throws(SnapshotError) in try Self.coverage(copy)
-        }
+    /// Does nothing while a snapshot is under way.
+    mutating func beginSnapshot() throws {
+        guard copier == nil else { return }
+        copier = try SnapshotCopier(state.environment, to: snapshots.copyPath)
+    }
+
+    /// Takes a step of the snapshot, and after the last one drops what it covers, as the server's
+    /// threads do.
+    /// - Returns: whether that was the last step.
+    mutating func continueSnapshot() throws -> Bool {
+        guard let copier, try copier.advance(bytesMax: Self.stepBytes) else { return false }
+        self.copier = nil
+        let manifest = try copier.finish(describe: Self.coverage, pace: { _ in })
+        try snapshots.adopt(snapshots.copyPath, as: manifest)
         try log.record(manifest)
         try log.compact(upTo: manifest.index)
         try log.collectGarbage()
         try snapshots.prune(onRecord: log.manifests)
+        return true
+    }
+
+    /// - Returns: whether the state is in a new file now.
+    mutating func continueShrinking() throws -> Bool {
+        guard let shrunk = try state.continueShrinking() else { return false }
+        state = shrunk
+        rows = try shrunk.environment.openTables(["rows"])[0]
+        return true
     }
 
     private static func coverage(
@@ -133,10 +157,13 @@ struct SmallNode {
     }
 }
 
-/// What a node went through: all its entries, and where each was acknowledged.
+/// What a node went through: all its entries, and where each was acknowledged. Between its writes
+/// it takes snapshots and rewrites its state's file, a step at a time.
 struct NodeHistory {
     private(set) var operations: [DiskOperation] = []
     private(set) var entries: [Entry] = []
+    private(set) var snapshotCount = 0
+    private(set) var rewriteCount = 0
 
     /// - Parameters:
     ///   - path: where the node's directory is to be, below `directory`.
@@ -144,9 +171,10 @@ struct NodeHistory {
     init(seed: UInt64, in directory: String, path: String, trusts: Bool = false) throws {
         var generator = SeededGenerator(seed: seed)
         var made: [Entry] = []
+        var (snapshots, rewrites) = (0, 0)
         operations = try DiskRecording.operations(below: directory) {
             for round in 0..<3 {
-                let node = try SmallNode(path, bootID: LogHistory.bootID)
+                var node = try SmallNode(path, bootID: LogHistory.bootID)
                 if trusts { try IntegrityMarker(directory: node.directory.statePath).markClean() }
                 if round == 0 { DiskRecording.mark(0) }
                 for step in 1...18 {
@@ -162,12 +190,19 @@ struct NodeHistory {
                     made += next
                     DiskRecording.mark(made.count)
                     try node.catchUp()
-                    if step % 7 == 0 { try node.takeSnapshot() }
+                    if try node.continueSnapshot() { snapshots += 1 }
+                    if try node.continueShrinking() { rewrites += 1 }
+                    if step % 7 == 5 { try node.beginSnapshot() }
+                    // The later one is cut short by the end of the round.
+                    if step == 11 || step == 17 {
+                        try node.state.beginShrinkingIfDue(onlyIfUrgent: false)
+                    }
                 }
                 if round != 1 { try node.close() }
             }
         }
         entries = made
+        (snapshotCount, rewriteCount) = (snapshots, rewrites)
     }
 
     private static func next(after count: Int, _ generator: inout SeededGenerator) -> [Entry] {

@@ -44,11 +44,17 @@ struct NodeReplay {
             throw Mismatch(what: "applied up to \(applied), the log is \(first)...\(last)")
         }
         try note(node.state.origin, applied)
+        // Before the rest of the log too, which would hide rows that a snapshot took too late.
+        try compareState(of: node, withEntriesUpTo: applied)
         try node.catchUp()
-        guard try SmallNode.rows(of: node.state.environment, node.rows) == history.rows(upTo: last)
-        else { throw Mismatch(what: "the state is not that of \(last) entries") }
+        try compareState(of: node, withEntriesUpTo: last)
         if let newest = node.log.newestManifest { try node.snapshots.verify(newest) }
         try node.close()
+    }
+
+    private func compareState(of node: SmallNode, withEntriesUpTo last: Int) throws {
+        guard try SmallNode.rows(of: node.state.environment, node.rows) == history.rows(upTo: last)
+        else { throw Mismatch(what: "the state is not that of \(last) entries") }
     }
 
     private mutating func note(_ origin: StateOrigin, _ applied: Int) throws {

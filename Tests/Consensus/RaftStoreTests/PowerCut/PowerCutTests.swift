@@ -152,10 +152,14 @@ import Testing
         seed: UInt64
     ) throws {
         let replay = try Self.replayNode(seed: seed, casesMax: Self.casesMax(short: 200))
+        let history = replay.history
         print(
-            "\(replay.caseCount) power cuts in \(replay.history.operations.count) operations, "
+            "\(replay.caseCount) power cuts in \(history.operations.count) operations, "
+                + "\(history.snapshotCount) snapshots, \(history.rewriteCount) rewrites, "
                 + "\(replay.origins.sorted { $0.key < $1.key }); \(Self.repeating(seed))"
         )
+        #expect(history.snapshotCount > 2)
+        #expect(history.rewriteCount > 0)
         #expect(replay.origins["rebuilt", default: 0] > 10)
         #expect(replay.origins["anew", default: 0] > 10)
         for violation in replay.violations.prefix(5) {
