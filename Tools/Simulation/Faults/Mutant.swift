@@ -173,7 +173,9 @@ package enum Mutant: String, CaseIterable, Sendable {
             settings.faults = [.fullPartition, .split, .loss, .reordering, .pause, .processCrash]
         case .trustsOldWord:
             // While the paused leader's thread waits for its disk, its event loop runs. A client
-            // that writes would wait too, and reads must come after the election.
+            // that writes would wait too, and reads must come after the election. With relief the
+            // leader would hear of its successor and step down.
+            settings.reliefPermille = 0
             settings.nodeCount = 3
             settings.faultyMicroseconds = 90_000_000
             settings.thinkMicroseconds = 1_000_000

@@ -253,7 +253,7 @@ final class NodeProcess {
 
     private func store(_ write: LogWrite) {
         underWay = write
-        isRelieved = run.dice.chance(800)
+        isRelieved = run.dice.chance(run.settings.reliefPermille)
         if host.writeMicroseconds > 500 { host.meets(.slowDisk, in: run) }
         let latency = run.dice.skewed(20...host.writeMicroseconds)
         planStored(write, after: latency)

@@ -20,6 +20,8 @@ struct TrialSettings {
     var thinkMicroseconds: Int64
     /// The usual pause between faults.
     var faultMicroseconds: Int64
+    /// The share of the log's writes during which the relief thread takes Raft's turns.
+    var reliefPermille = 800
     /// The faults of this run.
     var faults: [FaultKind]
     /// Nodes that begin with an older version.
