@@ -74,8 +74,17 @@ struct LogHistory {
                 try Self.change(log, &model, &random)
                 try acknowledge(log)
             }
-            if random.chance(1, in: 2) { try log.close() }
+            if random.chance(1, in: 2) { try close(log) }
         }
+    }
+
+    /// The closing frame is a commit too, so a compaction that was asked for comes with it.
+    private mutating func close(_ log: WriteAheadLog) throws {
+        let compacts = log.hasGarbage
+        try log.close()
+        guard compacts else { return }
+        model.drop(before: try log.firstIndex(), log.hardState)
+        try acknowledge(log)
     }
 
     private mutating func acknowledge(_ log: WriteAheadLog) throws {
