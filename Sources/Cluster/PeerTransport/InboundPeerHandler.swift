@@ -145,6 +145,9 @@ final class InboundPeerHandler: ChannelInboundHandler {
             shared.unidentified.leave(context.channel)
             // An earlier connection may have lost messages; only their sender can tell which.
             if hello.purpose == .messages { shared.deliver(.lost(hello.from)) }
+            if hello.purpose != .bootstrap {
+                GreetingSources.record(context.channel.remoteAddress, of: hello.address)
+            }
         case .failure(let refusal): refuse(refusal, hello.name, context)
         case nil:
             isClosed = true

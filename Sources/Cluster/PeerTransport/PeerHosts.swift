@@ -1,7 +1,9 @@
+import Bytes
 import Listeners
 import NIOCore
 import NIOPosix
 import Platform
+import Synchronization
 
 extension HostResolver {
     /// A name's last addresses are used while they are looked up again: the handshake shows whether
@@ -12,7 +14,12 @@ extension HostResolver {
             namesMax: PeerLimits.hostNamesMax,
             servesExpired: true
         )
-    )
+    ) { name throws(HostLookup.Failure) in
+        do throws(HostLookup.Failure) { return try HostLookup.addresses(of: name) } catch {
+            guard let source = GreetingSources.address(of: name) else { throw error }
+            return [source]
+        }
+    }
 
     /// Numeric ones; at least one.
     func addresses(
@@ -38,6 +45,24 @@ extension HostResolver {
         found.futureResult.whenComplete { _ in timeout.cancel() }
         return found.futureResult
     }
+}
+
+/// Where members' greetings came from, by the host names that they gave. That address stands in for
+/// a name that does not resolve: Kubernetes may publish a pod's name only once the pod is ready,
+/// which it is not before the leader has reached it.
+enum GreetingSources {
+    private static let addresses = Mutex<[String: String]>([:])
+
+    /// - Parameter advertised: HOST:PORT in a greeting that was accepted.
+    static func record(_ source: SocketAddress?, of advertised: String) {
+        guard let name = HostPort(advertised)?.host, let address = source?.ipAddress else { return }
+        addresses.withLock { addresses in
+            if addresses.count >= PeerLimits.hostNamesMax { addresses = [:] }
+            addresses[name] = address
+        }
+    }
+
+    fileprivate static func address(of name: String) -> String? { addresses.withLock { $0[name] } }
 }
 
 /// Gives NIO addresses that are known already, so that its timeout is that of connecting alone.
