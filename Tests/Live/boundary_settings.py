@@ -37,7 +37,7 @@ TEXT_SETTINGS = {
     "auditFile": PATHS,
     **dict.fromkeys(words("auditFileMode requestLimitsMode"), TEXTS),
     **dict.fromkeys(words("aclDefaultPolicy aclInitialManagementToken"), TEXTS),
-    **dict.fromkeys(words("aclDefaultToken aclDnsToken aclAgentToken aclAgentRecoveryToken"), TEXTS),
+    **dict.fromkeys(words("aclDefaultToken aclDnsToken aclAgentToken aclAgentRecoveryToken aclRegistrationToken"), TEXTS),
     **dict.fromkeys(words("aclDownPolicy peerAgents"), TEXTS),
     **dict.fromkeys(words("dnsDomain dnsAltDomain dnsRecursorStrategy"), TEXTS),
     **dict.fromkeys(words("httpSocketUser httpSocketGroup httpSocketMode"), TEXTS + digits()),

@@ -122,6 +122,7 @@ def test_the_images_script_starts_a_server_and_tells_its_mode(make, tmp_path):  
         return done.returncode, done.stdout.splitlines()[-1]
 
     assert status() == (1, "Error contacting service. It is probably not running.")
-    server.command = lambda: [REPOSITORY / "Tools/container/entrypoint", "zkServer.sh", "start-foreground", server.file]
+    server.command = lambda: [REPOSITORY / "Tools/container/entrypoint", "zkServer.sh", "--config", server.file.parent,
+                              "start-foreground"]
     server.start()
     eventually(lambda: status() == (0, "Mode: standalone"), 60)

@@ -388,6 +388,8 @@ class Strimzi(Operator):
         for pod in self.pods[len(self.ready):count]:
             self.start([pod])
             self.configure(pod.myid)
+            # In place of the time until the next reconciliation, which corrects the host of its line.
+            self.await_mode(pod)
         self.configure(count)
         self.check(self.lines(count))
 

@@ -20,7 +20,7 @@ from certificates import Authority
 from configured import binary_of
 from kazoo.security import make_digest_acl
 from servers import REPOSITORY, free_port, http_get, word
-from waiting import eventually
+from waiting import eventually, throughout
 from zoo_cfg import ZooCfgServer, shapes
 
 pytestmark = pytest.mark.roost_only
@@ -63,6 +63,36 @@ def ensemble(make, voters, observers=0):
                          + (":observer" if number > voters else "") for number, (quorum, election) in ports.items())
 
     return [make(lines(number), myid=number, flags=("--bind=127.0.0.1",)) for number in ports]
+
+
+def test_the_dynamic_file_follows_and_an_old_role_in_it_undoes_no_reconfig(make):
+    servers = [make("reconfigEnabled=true\nstandaloneEnabled=false\nskipACL=yes", myid=number) for number in (1, 2, 3)]
+    peers = [f"127.0.0.1:{free_port()}:{free_port()}" for _ in servers]
+
+    def lines(third):
+        return [f"server.{place + 1}={peers[place]}:{role};{servers[place].zookeeper}"
+                for place, role in enumerate(["participant", "participant", third])]
+
+    def all_files_have(role):
+        return all((server.directory / "dynamic").read_text().splitlines() == lines(role) for server in servers)
+
+    def give_role(role):
+        with servers[0].client() as client:
+            client.reconfig(joining=lines(role)[2], leaving=None, new_members=None)
+
+    for server in servers:
+        (server.directory / "dynamic").write_text("\n".join(lines("observer")))
+        server.file.write_text(f"{server.file.read_text()}dynamicConfigFile={server.directory}/dynamic\n")
+        server.spawn()
+    eventually(lambda: all(server.serves() for server in servers), 60)
+    give_role("participant")
+    eventually(lambda: all_files_have("participant"), 60)
+
+    servers[2].kill()
+    give_role("observer")
+    servers[2].start()
+    eventually(lambda: all_files_have("observer"), 60)
+    throughout(lambda: all_files_have("observer"), 2, "the third server describes itself in this time")
 
 
 def assert_answers_as_recorded(server, role):

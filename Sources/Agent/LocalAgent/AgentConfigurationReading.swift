@@ -31,6 +31,7 @@ extension AgentConfiguration {
         }
         tokens.fallback = ByteString(settings.text(.aclDefaultToken))
         tokens.agent = ByteString(settings.text(.aclAgentToken))
+        tokens[.registration] = ByteString(settings.text(.aclRegistrationToken))
         tokens.dns = ByteString(settings.text(.aclDnsToken))
         limits.state.outputMilliseconds = Int64(settings.number(.checkUpdateMilliseconds))
         persistsTokens = settings.bool(.aclEnableTokenPersistence)

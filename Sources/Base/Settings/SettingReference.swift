@@ -48,6 +48,17 @@ package enum SettingReference {
         error; an unknown `ROOST_` variable is a warning. `null` leaves a setting at its default.
         Port 0 takes any free port, which the log names. A flag for true or false means true if it
         stands alone. A setting that only the other role uses is named in a warning.
+
+        The file may also have the lists `services`, `checks`, `watches` and `configEntries`. Each
+        element is written as in Consul's files, and a reload takes changes up:
+
+        ```
+        {
+            "services": [{"name": "web", "port": 80}],
+            "checks": [{"name": "ssh", "tcp": "localhost:22", "interval": "10s"}]
+        }
+        ```
+
         [Consul's files](ConsulConfiguration.md) are read too.
 
         | command | what it does |

@@ -11,6 +11,8 @@ package struct EnsembleSettings: Hashable, Sendable {
     package var servers: [EnsembleServer] = []
     package var isObserver = false
     package var isReconfigEnabled = false
+    /// Whether the lines come from a dynamic file that the server rewrites.
+    package var followsEnsemble = false
     /// Where clients reach this node, if an operator has said so.
     package var advertised: EnsembleServer.Client?
 
@@ -26,16 +28,32 @@ package struct EnsembleSettings: Hashable, Sendable {
     /// Without this, a single node's /zookeeper/config is empty, as a standalone ZooKeeper's is.
     package var listsSingleNode: Bool { ownLine != nil || advertised != nil }
 
+    /// The lines that the dynamic file is to have; nil: it stays as it is.
+    ///
+    /// This node's own line keeps its addresses, since they say where it listens. A node that is
+    /// not listed keeps its file, since it could not start without its line.
+    package func lines(following listed: [EnsembleServer]) -> [EnsembleServer]? {
+        guard followsEnsemble, var own = ownLine,
+            let place = listed.firstIndex(where: { $0.id == own.id })
+        else { return nil }
+        own.isObserver = listed[place].isObserver
+        var lines = listed
+        lines[place] = own
+        return lines == servers ? nil : lines
+    }
+
     /// Curator replaces its connect string by the client addresses of /zookeeper/config, which may
     /// not be reachable through a proxy or a published port. So a line has one only if an operator
     /// wrote it, or enabled reconfigs.
     /// - Parameters:
     ///   - address: HOST:PORT of the node's peer port.
     ///   - listening: its ZooKeeper port; nil if that is off.
+    ///   - wasSetAsObserver: what its last description said; nil: there was none.
     package func description(
         of node: NodeID,
         at address: String,
-        listening: EnsembleServer.Client?
+        listening: EnsembleServer.Client?,
+        wasSetAsObserver: Bool? = nil
     ) -> MemberDescription {
         let peer = HostPort(address)
         let host = peer.flatMap { EnsembleServer.isHost($0.host) ? $0.host : nil } ?? "0.0.0.0"
@@ -49,6 +67,8 @@ package struct EnsembleSettings: Hashable, Sendable {
                 isObserver: isObserver,
                 client: isReconfigEnabled ? listening : nil
             )
+        // The role in a file that follows is no operator's word, and may be older than a reconfig.
+        if followsEnsemble, let wasSetAsObserver { server.isObserver = wasSetAsObserver }
         // Containers' files name their own server so, but all nodes show the same text.
         if HostText.isWildcard(server.host) { server.host = host }
         if let advertised { server.client = advertised }

@@ -56,22 +56,22 @@ package struct MemberDescriber: Sendable {
         guard status.level >= .four, status.knowsLeader, status.notServingReason == nil,
             status.servers.contains(where: { $0.node == status.node })
         else { return nil }
-        var description = settings.description(
-            of: status.node,
-            at: status.ownAddress,
-            listening: listening
-        )
-        func isCurrent(in ensemble: Ensemble?) -> Bool {
-            guard let ensemble else {
-                return status.servers.count == 1 && !settings.listsSingleNode
-            }
-            let member = ensemble.entry(of: status.node.rawValue)?.member
-            return member?.settingsHash == description.settingsHash
+        func dueDescription() async throws -> MemberDescription? {
+            let ensemble = try await replica.ensemble()
+            if ensemble == nil, status.servers.count == 1, !settings.listsSingleNode { return nil }
+            let member = ensemble?.entry(of: status.node.rawValue)?.member
+            let description = settings.description(
+                of: status.node,
+                at: status.ownAddress,
+                listening: listening,
+                wasSetAsObserver: member?.isSetAsObserver
+            )
+            return member?.settingsHash == description.settingsHash ? nil : description
         }
-        if isCurrent(in: try await replica.ensemble()) { return Outcome.none }
+        guard try await dueDescription() != nil else { return Outcome.none }
         // An old state must not make this node undo a reconfig.
         try await replica.barrier()
-        if isCurrent(in: try await replica.ensemble()) { return Outcome.none }
+        guard var description = try await dueDescription() else { return Outcome.none }
         description.asksForVote = sharedStatus.current.standing.awaitsFirstVote
         description.isVoter = try await replica.status().membership.isVoter(status.node)
         return try await replica.apply(.describe(description))

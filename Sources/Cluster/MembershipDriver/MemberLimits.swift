@@ -32,4 +32,6 @@ enum MemberLimits {
     static let autopilotMilliseconds: Int64 = 100
     /// How often a member compares its entry in the ensemble with its settings.
     static let descriptionMilliseconds: Int64 = 1_000
+    /// The pause after the dynamic file could not be written.
+    static let dynamicFileRetryMilliseconds: Int64 = 5_000
 }

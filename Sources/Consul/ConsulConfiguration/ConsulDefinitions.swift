@@ -11,7 +11,7 @@ package struct ConsulDefinitions: Equatable, Sendable {
         package var body: ServiceBody
         /// The fields that `body` was read from, for a request.
         package var fields: [JSONMember]
-        /// The token to register it with; "": `registrationToken`.
+        /// The token to register it with; "": that of `--acl-registration-token`.
         package var token: String
         /// PATH:LINE.
         package var place: String
@@ -29,8 +29,8 @@ package struct ConsulDefinitions: Equatable, Sendable {
     /// `config_entries.bootstrap`.
     package var configEntries: [StoredObject] = []
     package var watches: [WatchDefinition] = []
-    /// `acl.tokens.config_file_service_registration`; "": the default token.
-    package var registrationToken = ""
+    /// All of them as they were written, by their key in Roost's own file.
+    package fileprivate(set) var written: [DefinitionKey: [JSONValue]] = [:]
 
     /// Parts that are left out: sidecars.
     package var warnings: [String] = []
@@ -71,31 +71,42 @@ package struct ConsulDefinitions: Equatable, Sendable {
     }
 }
 
+/// The keys of Roost's own file that hold lists of definitions, each in the form of Consul's files.
+package enum DefinitionKey: String, CaseIterable, Sendable {
+    case services
+    case checks
+    case watches
+    case configEntries
+}
+
 /// A definition as a file has it.
 struct DefinitionSource: Sendable {
-    enum Kind: String, CaseIterable, Sendable {
-        case service
-        case services
-        case check
-        case checks
-        case configEntries = "config_entries"
-        case watches
-    }
+    /// By their paths in Consul's files.
+    static let keys: [String: DefinitionKey] = [
+        "service": .services, "services": .services, "check": .checks, "checks": .checks,
+        "watches": .watches, "config_entries.bootstrap": .configEntries,
+    ]
 
-    let kind: Kind
+    let key: DefinitionKey
     let value: SourceValue
     let file: String
 
     private var place: String { "\(file):\(value.position.line)" }
 
+    /// - Parameter value: a list of definitions, or a single one.
+    static func all(in value: SourceValue, of key: DefinitionKey, file: String) -> [Self] {
+        value.elements.filter { $0.content != .null }.map { Self(key: key, value: $0, file: file) }
+    }
+
     func add(to definitions: inout ConsulDefinitions) throws(SourceError) {
-        if kind == .watches { return addWatch(to: &definitions) }
+        definitions.written[key, default: []].append(value.json)
+        if key == .watches { return addWatch(to: &definitions) }
+        if key == .configEntries { return definitions.addConfigEntry(value, place: place) }
         guard case .block(let members) = value.content else {
-            throw .invalid(place: place, reason: "\(kind.rawValue) must be a block")
+            throw .invalid(place: place, reason: "\(key.rawValue) must be a block")
         }
         var checks = [value]
-        if kind == .configEntries { return try definitions.addConfigEntries(members, file: file) }
-        if kind == .service || kind == .services {
+        if key == .services {
             let rest = withoutMesh(members, telling: &definitions)
             definitions.services.append(try service(rest))
             checks = members.filter { ["check", "checks"].contains($0.name.lowercased()) }

@@ -1,4 +1,4 @@
-import HCL
+package import HCL
 import Platform
 package import Settings
 
@@ -6,7 +6,7 @@ package import Settings
 package struct ConsulFiles {
     package let flags: ConsulFlags
     private var keys = MergedKeys()
-    private var found = ConsulDefinitions()
+    package private(set) var definitions = ConsulDefinitions()
     private var skipped: [String] = []
 
     /// By the key `server`, or `-dev`; nil if neither is given.
@@ -52,13 +52,6 @@ package struct ConsulFiles {
         return settings
     }
 
-    package var definitions: ConsulDefinitions {
-        var definitions = found
-        definitions.registrationToken =
-            keys.text("acl.tokens.config_file_service_registration") ?? ""
-        return definitions
-    }
-
     /// Reads all files.
     package init(_ flags: ConsulFlags) throws(SourceError) {
         self.flags = flags
@@ -67,6 +60,17 @@ package struct ConsulFiles {
         for path in flags.paths { try add(path: path, format: flags.format) }
         for assignment in flags.assignments where !assignment.isList { keys.add(assignment) }
         for piece in flags.pieces { try add(text: piece, format: .hcl, file: "-hcl") }
+    }
+
+    /// Adds definitions of Roost's own file.
+    package mutating func add(
+        _ value: SourceValue,
+        of key: DefinitionKey,
+        file: String
+    ) throws(SourceError) {
+        for definition in DefinitionSource.all(in: value, of: key, file: file) {
+            try definition.add(to: &definitions)
+        }
     }
 
     /// Adds a file, or those of a directory in the order of their names.
@@ -129,7 +133,7 @@ package struct ConsulFiles {
         }
         let reader = try KeyReader(value, file: file)
         for assignment in reader.assignments { keys.add(assignment) }
-        for definition in reader.definitions { try definition.add(to: &found) }
+        for definition in reader.definitions { try definition.add(to: &definitions) }
     }
 
     private static func isDirectory(_ path: String) throws(SourceError) -> Bool {

@@ -172,7 +172,6 @@ struct SettingTranslation {
     private mutating func translateAccess() {
         let isOldForm = keys.text("acl_datacenter")?.isEmpty == false
         var settings: [Setting] = role == .agent ? [.aclDefaultToken] : []
-        if role == .agent { use("acl.tokens.config_file_service_registration") }
         if isOldForm || keys.flag("acl.enabled") == true {
             set(.aclEnabled, to: "true", from: isOldForm ? "acl_datacenter" : "acl.enabled")
             use("acl.enabled")

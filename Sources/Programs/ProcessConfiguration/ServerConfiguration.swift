@@ -29,7 +29,7 @@ package struct ServerConfiguration: Sendable {
     /// A reload replaces the rules.
     package let authentication = CurrentAuthenticationRules()
     package let protection: ServerProtection
-    package let ensemble: EnsembleSettings
+    package private(set) var ensemble: EnsembleSettings
     package var name: String
     /// False if the name is the default, the host's.
     package var isNameGiven: Bool
@@ -62,7 +62,7 @@ package struct ServerConfiguration: Sendable {
     package var dns: DNSSettings
     let telemetry: TelemetrySettings
     package var logLevel: Logger.Level
-    /// Nil if nothing of Consul's own configuration was given.
+    /// Nil without Consul's configuration, and without a file of Roost.
     package var consul: ConsulSource?
     /// Nil without a zoo.cfg or an image.
     package var zooCfg: ZooCfgSettings?
@@ -83,6 +83,7 @@ package struct ServerConfiguration: Sendable {
             var configuration = try ServerConfiguration(reading: settings, from: sources)
             if let consul { try configuration.adopt(consul) }
             configuration.zooCfg = zooCfg
+            configuration.ensemble.followsEnsemble = zooCfg?.dynamicFile != nil
             return configuration
         } catch { throw error.withSource(in: settings) }
     }

@@ -9,9 +9,19 @@ package struct SettingChanges: Sendable {
     private let started: ResolvedSettings
     private let logLevel: SharedLogLevel
     private let logger: Logger
+    /// Those that the server rewrites by itself.
+    private let followed: [Setting]
 
-    package init(since started: ResolvedSettings, logLevel: SharedLogLevel, logger: Logger) {
+    /// - Parameter followsEnsemble: whether the server rewrites its dynamic file.
+    package init(
+        since started: ResolvedSettings,
+        followsEnsemble: Bool = false,
+        logLevel: SharedLogLevel,
+        logger: Logger
+    ) {
         self.started = started
+        followed =
+            followsEnsemble ? [.ensemble, .cluster, .clusterByName, .retryJoin, .observer] : []
         self.logLevel = logLevel
         self.logger = logger
     }
@@ -25,8 +35,8 @@ package struct SettingChanges: Sendable {
                 + Setting.authenticationRows.filter { $0 != .zookeeperPortUnification }
         case .agent:
             // An agent takes other files unless it serves them, and does not turn TLS on or off.
-            [.logLevel, .nodeMeta, .aclAgentToken, .aclAgentRecoveryToken] + Self.keys + Self.tokens
-                + Setting.reloadedDNSRows
+            [.logLevel, .nodeMeta, .aclAgentToken, .aclAgentRecoveryToken, .aclRegistrationToken]
+                + Self.keys + Self.tokens + Setting.reloadedDNSRows
                 + (Self.usesTLS(started) == Self.usesTLS(new) && started.port(.httpsPort) == nil
                     ? Self.tlsFiles : [])
         }
@@ -48,7 +58,7 @@ package struct SettingChanges: Sendable {
     package func apply(_ new: ResolvedSettings) throws(ConfigurationError) -> String? {
         logLevel.configure(try Logger.Level(new))
         try ProcessTelemetry.configure(new, logger: logger)
-        let reloaded = reloaded(in: new) + Setting.telemetryRows
+        let reloaded = reloaded(in: new) + Setting.telemetryRows + followed
         let changed = Setting.all.filter {
             !reloaded.contains($0) && new.entry($0).value != started.entry($0).value
         }
@@ -74,6 +84,6 @@ package struct SettingChanges: Sendable {
     /// Of other topics.
     private static let guards: [Setting] = [
         .allowWriteHttpFrom, .zookeeperPort, .fourLetterWords, .derivedSessionPasswords,
-        .zookeeperAdminSnapshot, .zookeeperAdminRestore, .reconfigEnabled,
+        .zookeeperAdminSnapshot, .zookeeperAdminRestore, .reconfigEnabled, .reconfigSkipsAcl,
     ]
 }

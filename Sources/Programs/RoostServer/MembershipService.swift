@@ -1,14 +1,19 @@
 import Daemon
 import Glibc
 import Logging
+import Membership
 import MembershipDriver
+import NIOPosix
 import NodeRuntime
 import ProcessConfiguration
 
-/// Runs autopilot and this member's description, and stops the process when it has left.
+/// Runs autopilot, keeps this member's description and dynamic file up to date, and stops the
+/// process when it has left.
 struct MembershipService: Service {
     private let admin: ClusterAdmin
     private let describer: MemberDescriber
+    /// Nil without a dynamic file.
+    private var follower: EnsembleFollower?
 
     /// - Parameter zooKeeperPort: as it was bound; nil if it is off.
     init(
@@ -25,11 +30,22 @@ struct MembershipService: Service {
             sharedStatus: engine.sharedStatus,
             logger: logger
         )
+        guard configuration.ensemble.followsEnsemble else { return }
+        follower = EnsembleFollower(
+            replica: engine.replicaClient,
+            sharedStatus: engine.sharedStatus,
+            logger: logger
+        ) { [sources = configuration.sources] listed in
+            try await NIOThreadPool.singleton.runIfActive {
+                try sources.rewriteDynamicFile(following: listed)
+            }
+        }
     }
 
     func run(until shutdown: Shutdown) async throws {
         let tasks = [
             Task { await admin.runAutopilot() }, Task { await describer.run() },
+            Task { if let follower { await follower.run() } },
             Task { for await _ in admin.departures { kill(getpid(), SIGTERM) } },
         ]
         try await shutdown.wait()

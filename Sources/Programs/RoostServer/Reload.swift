@@ -12,7 +12,7 @@ import ZooKeeperAuth
 import ZooKeeperServer
 
 /// Reads again what can change without a restart: TLS files, peer keys, SASL's users, the log
-/// level, rate limits, the default and DNS tokens, and the services and checks of Consul's files.
+/// level, rate limits, the default and DNS tokens, and the services and checks of the files.
 struct Reload: Sendable {
     /// Nil: TLS is off.
     let credentialStore: CredentialStore?

@@ -72,7 +72,12 @@ package struct Server: Sendable {
             definitions: definitions.continuation,
             logger: logger,
             peerKeys: security.peerKeys,
-            changes: SettingChanges(since: settings, logLevel: logLevel, logger: logger),
+            changes: SettingChanges(
+                since: settings,
+                followsEnsemble: configuration.ensemble.followsEnsemble,
+                logLevel: logLevel,
+                logger: logger
+            ),
             authentication: configuration.authentication,
             dataDirectory: configuration.dataDirectory,
             controls: controls,

@@ -128,6 +128,8 @@ package struct ZooCfgSettings: Sendable {
     package internal(set) var values: [Setting: GivenValue] = [:]
     /// Whether no other server is meant to connect to the peer port.
     package internal(set) var isStandalone = false
+    /// The path of the file that is to follow the ensemble; nil: there is none, or no reconfig.
+    package internal(set) var dynamicFile: String?
     var notes: [String] = []
     var ignored = IgnoredKeys()
 

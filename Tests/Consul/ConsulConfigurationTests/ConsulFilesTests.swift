@@ -118,7 +118,6 @@ import Testing
             let flags = try ConsulFlags(["-config-dir", folder])
             let first = try ConsulFiles(flags).definitions
             #expect(first.services.map(\.body.name) == ["web"] && first.checks.count == 1)
-            #expect(first.registrationToken == "t")
             #expect(first.services[0].place == "\(folder)/a.hcl:2")
             #expect(try ConsulFiles(flags).definitions == first)
             try Data(#"{"service": {"name": "db"}}"#.utf8)

@@ -128,6 +128,16 @@ import Testing
         )
     }
 
+    @Test(arguments: [
+        ("reconfigEnabled=true\nskipACL=yes", "true"), ("skipACL=yes", "false"),
+        ("reconfigEnabled=true\nskipACL=true", "false"),
+    ])
+    func `skipACL opens only reconfig, and only for yes`(lines: String, skips: String) throws {
+        let machine = member(1, of: Machine.ensemble + lines)
+        #expect(try machine.texts(.reconfigSkipsAcl) == [skips])
+        #expect(try machine.read().warnings.contains("access lists") == lines.hasSuffix("yes"))
+    }
+
     @Test func `keys that ZooKeeper would miss are named`() throws {
         let lines = "tikTime=5\nzookeeper.skipACL=yes\njute.maxbuffer=5000\nclientPort=1\n"
         let (settings, warnings) = try Machine(Machine.standalone + lines).read()

@@ -1,6 +1,6 @@
 extension Setting {
     static let agentRows: [Setting] = [
-        servers, dnsServers, aclAgentToken, leaveOnTerminate,
+        servers, dnsServers, aclAgentToken, aclRegistrationToken, leaveOnTerminate,
         skipLeaveOnInterrupt, aclAgentRecoveryToken, aclDownPolicy,
     ]
 
@@ -28,6 +28,16 @@ extension Setting {
         trait: .secret,
         consul: .key("acl.tokens.agent"),
         help: "Token secret for the agent's own requests; empty: --acl-default-token."
+    )
+
+    package static let aclRegistrationToken = Setting(
+        "aclRegistrationToken",
+        topic: .agent,
+        kind: .text(""),
+        for: .agents,
+        trait: .secret,
+        consul: .key("acl.tokens.config_file_service_registration"),
+        help: "Token secret for the services and checks of the files; empty: --acl-default-token."
     )
 
     package static let leaveOnTerminate = Setting(

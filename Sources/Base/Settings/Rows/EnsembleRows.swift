@@ -1,6 +1,7 @@
 extension Setting {
     static let ensembleRows: [Setting] = [
-        observer, reconfigEnabled, standaloneEnabled, serverId, ensemble, zookeeperAdvertise,
+        observer, reconfigEnabled, reconfigSkipsAcl, standaloneEnabled, serverId, ensemble,
+        zookeeperAdvertise,
     ]
 
     /// If one of them is given, autopilot is configured.
@@ -23,6 +24,14 @@ extension Setting {
         kind: .bool(false),
         for: .servers,
         help: "true: serve ZooKeeper's reconfig, and list this node's client address for Curator."
+    )
+
+    package static let reconfigSkipsAcl = Setting(
+        "reconfigSkipsAcl",
+        topic: .node,
+        kind: .bool(false),
+        for: .servers,
+        help: "true: every ZooKeeper client may reconfigure, as with skipACL."
     )
 
     package static let standaloneEnabled = Setting(

@@ -37,10 +37,6 @@ extension KeyGroup {
             flag: "acl.enabled"
         ),
         KeyGroup(
-            .combined(otherwise: "a server registers its files' services without a token"),
-            text: "acl.tokens.config_file_service_registration"
-        ),
-        KeyGroup(
             .combined(otherwise: "it gives no address of this host"),
             text: """
                 addresses.dns addresses.http addresses.https advertise_addr bind_addr client_addr

@@ -46,10 +46,10 @@ struct KeyReader {
         for member in members {
             let path = prefix + member.name.lowercased()
             let place = "\(file):\(member.position.line)"
-            if let kind = DefinitionSource.Kind(rawValue: path) {
-                for value in member.value.elements where value.content != .null {
-                    definitions.append(DefinitionSource(kind: kind, value: value, file: file))
-                }
+            if let key = DefinitionSource.keys[path] {
+                definitions += DefinitionSource.all(in: member.value, of: key, file: file)
+            } else if path == "config_entries" {
+                for block in member.value.elements { try readBlock(block, named: path, at: place) }
             } else if let key = KnownKeys.renamed[path] {
                 try check(member.value, of: key, at: place)
                 renamed.append(Assignment(key: key, value: member.value, place: place))
@@ -90,7 +90,7 @@ struct KeyReader {
 
     private static func error(for path: String) -> String {
         let keys = KnownKeys.all.keys.sorted() + KnownKeys.blocks.sorted()
-        let definitions = DefinitionSource.Kind.allCases.map(\.rawValue)
+        let definitions = DefinitionSource.keys.keys.sorted() + ["config_entries"]
         let nearest = NearestName.find(path, in: keys + definitions)
         return "invalid config key \(path)" + (nearest.map { "; did you mean \($0)?" } ?? "")
     }

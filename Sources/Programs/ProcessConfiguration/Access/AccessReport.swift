@@ -107,6 +107,9 @@ package struct AccessReport {
         case .zookeeper, .secureZooKeeper:
             if admitsToZnodes(isCertified: isCertified) {
                 (row.readable, row.changeable) = ([.of(.znodes), .znodeNames], [.of(.znodes)])
+                if settings.bool(.reconfigEnabled), settings.bool(.reconfigSkipsAcl) {
+                    row.changeable.insert(.of(.members))
+                }
             }
             if configuration.zooKeeper.fourLetterWords.contains(where: { $0.row.exposure == .names }
             ) {

@@ -19,6 +19,8 @@ package struct OpenPort: Sendable {
                 let family = data == .of(.znodes) ? Self.ofZooKeeper : Self.ofHTTP
                 let own = unproven.filter { family.contains($0.port) }
                 guard family.contains(row.port) else {
+                    // Only a setting that says just this opens reconfig.
+                    if item == .of(.members), Self.ofZooKeeper.contains(row.port) { return false }
                     return !own.isEmpty
                         && !own.contains {
                             $0.reach >= row.reach && $0[keyPath: access].contains(data)

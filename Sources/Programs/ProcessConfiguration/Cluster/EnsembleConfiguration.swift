@@ -13,9 +13,10 @@ extension ServerConfiguration {
     /// Nil unless reconfigs are enabled.
     package func reconfig(through admin: ClusterAdmin) -> ReconfigSettings? {
         guard ensemble.isReconfigEnabled else { return nil }
-        return ReconfigSettings(allowsSingleVoter: !settings.bool(.standaloneEnabled)) {
-            request,
-            respond in
+        return ReconfigSettings(
+            allowsSingleVoter: !settings.bool(.standaloneEnabled),
+            skipsACL: settings.bool(.reconfigSkipsAcl)
+        ) { request, respond in
             Task { respond(await admin.reconfigure(request)) }
         }
     }

@@ -2,7 +2,8 @@ package import ConsulConfiguration
 import Foundation
 package import Settings
 
-/// Consul's own configuration, as far as it is more than settings.
+/// Consul's own configuration, as far as it is more than settings, and the definitions of Roost's
+/// file.
 package struct ConsulSource: Sendable {
     private let flags: ConsulFlags
     private let settings: TranslatedSettings
@@ -22,15 +23,22 @@ package struct ConsulSource: Sendable {
 
     var errors: [String] { settings.errors }
 
-    static func files(_ flags: ConsulFlags) throws(ConfigurationError) -> ConsulFiles {
-        do throws(SourceError) { return try ConsulFiles(flags) } catch {
-            throw ConfigurationError(error)
-        }
+    /// - Parameter own: Roost's own file, whose definitions come last.
+    static func files(
+        _ flags: ConsulFlags,
+        beside own: SettingsFile?
+    ) throws(ConfigurationError) -> ConsulFiles {
+        do throws(SourceError) {
+            var files = try ConsulFiles(flags)
+            guard let own else { return files }
+            for (key, value) in own.definitions { try files.add(value, of: key, file: own.path) }
+            return files
+        } catch { throw ConfigurationError(error) }
     }
 
     /// - Parameter own: the settings that were given in Roost's way.
     init(_ files: ConsulFiles, role: Role, own: [Setting: GivenValue]) throws(ConfigurationError) {
-        let isAddition = own[.dataDir] != nil && !files.describesNode
+        let isAddition = files.flags.isEmpty || own[.dataDir] != nil && !files.describesNode
         self.isAddition = isAddition
         flags = files.flags
         statedRole = files.statedRole

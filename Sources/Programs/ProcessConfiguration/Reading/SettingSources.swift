@@ -11,6 +11,8 @@ package struct SettingSources: Sendable {
     private let consul: ConsulFlags
     private let environment: [String: String]
     let variables: SettingVariables
+    /// Contents that count in place of those of ZooKeeper's files, by path.
+    var drafts: [String: [UInt8]] = [:]
 
     /// - Parameters:
     ///   - flags: values from the command line, which win over the environment.
@@ -33,38 +35,39 @@ package struct SettingSources: Sendable {
 
     package var hasFile: Bool { file != nil }
 
-    /// Reads the files. A source is nil if nothing of that program's configuration was given.
+    /// Reads the files. A source is nil if no file or flag was given that it could come from.
     package func read() throws(ConfigurationError) -> (
         settings: ResolvedSettings, source: ConsulSource?, zooCfg: ZooCfgSettings?
     ) {
         var own = variables.values.mapValues { GivenValue($0, from: .environment) }
         for (setting, text) in flags { own[setting] = GivenValue(text, from: .flag) }
+        let file = try self.file.map { path throws(ConfigurationError) in try SettingsFile(at: path)
+        }
         if let file {
-            for (setting, text) in try SettingsFile.read(file) where own[setting] == nil {
-                own[setting] = GivenValue(text, from: .file(file))
+            for (setting, text) in file.values where own[setting] == nil {
+                own[setting] = GivenValue(text, from: .file(file.path))
             }
         }
         for (setting, given) in own where setting.isAddress && given.text.contains("{{") {
             own[setting]?.text = try Self.expand(given, of: setting)
         }
-        let files = consul.isEmpty ? nil : try ConsulSource.files(consul)
-        let role = try RoleChoice(command: command, own: own, files: files).role()
+        let files = try ConsulSource.files(consul, beside: file)
+        let role = try RoleChoice(command: command, own: own, files: consul.isEmpty ? nil : files)
+            .role()
         let zooCfg =
-            role == .server ? try ZooCfgSettings.read(own: own, environment: environment) : nil
-        guard let files else {
-            let layers = [own, zooCfg?.layer ?? [:]]
-            return (try ResolvedSettings(layers: layers, role: role), nil, zooCfg)
-        }
-        guard zooCfg == nil else {
+            role == .server
+            ? try ZooCfgSettings.read(own: own, environment: environment, drafts: drafts) : nil
+        guard zooCfg == nil || consul.isEmpty else {
             let reason =
                 "cannot be combined with Consul's flags and files; set those in Roost's way"
             throw .file(path: Setting.zooCfg.flag, reason: reason)
         }
         var source = try ConsulSource(files, role: role, own: own)
-        let settings = try ResolvedSettings(layers: [own, source.layer], role: role)
+        let layers = [own, zooCfg?.layer ?? source.layer]
+        let settings = try ResolvedSettings(layers: layers, role: role)
         source.allowsScripts =
             settings.bool(.enableScriptChecks) || settings.bool(.enableLocalScriptChecks)
-        return (settings, source, nil)
+        return (settings, consul.isEmpty && file == nil ? nil : source, zooCfg)
     }
 
     /// Consul takes `--bind` for `-bind`, so its users write templates here too.

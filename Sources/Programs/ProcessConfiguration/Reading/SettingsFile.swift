@@ -5,9 +5,15 @@ import Settings
 
 /// The configuration file: one JSON object of settings by name, in UTF-8 or UTF-16, with or without
 /// a byte-order mark. Errors name line and column.
-enum SettingsFile {
-    /// The values as text, by setting. The last one of a repeated name wins.
-    static func read(_ path: String) throws(ConfigurationError) -> [Setting: String] {
+struct SettingsFile {
+    let path: String
+    /// As text. The last one of a repeated name wins.
+    private(set) var values: [Setting: String] = [:]
+    /// Services, checks, watches and config entries.
+    private(set) var definitions: [(key: DefinitionKey, value: SourceValue)] = []
+
+    init(at path: String) throws(ConfigurationError) {
+        self.path = path
         let bytesMax = ConfigurationLimits.settingsFileBytesMax
         let found: [UInt8]?
         do throws(DiskError) {
@@ -17,13 +23,6 @@ enum SettingsFile {
         guard bytes.count <= bytesMax else {
             throw .file(path: path, reason: "larger than \(bytesMax) bytes")
         }
-        return try parse(bytes, path: path)
-    }
-
-    static func parse(
-        _ bytes: [UInt8],
-        path: String
-    ) throws(ConfigurationError) -> [Setting: String] {
         guard let text = FileText.decode(bytes) else {
             throw .file(path: path, reason: "not UTF-8 text; save it as UTF-8")
         }
@@ -31,16 +30,18 @@ enum SettingsFile {
         do throws(TextError) { file = try JSONFileParser.parse(text) } catch {
             throw .file(path: path, reason: "\(error)")
         }
-        guard case .block(let members) = file.content else { return [:] }
-        var values: [Setting: String] = [:]
+        guard case .block(let members) = file.content else { return }
         for member in members {
+            if let key = DefinitionKey(rawValue: member.name) {
+                definitions.append((key, member.value))
+                continue
+            }
             guard let setting = Setting.named(member.name) else {
                 let location = "\(path), line \(member.position.line)"
                 throw .unknown(member.name, location: location)
             }
-            values[setting] = try value(of: member, path: path)
+            values[setting] = try Self.value(of: member, path: path)
         }
-        return values
     }
 
     /// Nil for null, which leaves the default.

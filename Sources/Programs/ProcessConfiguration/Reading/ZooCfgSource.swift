@@ -15,10 +15,11 @@ extension ZooCfgSettings {
     /// Nil unless the settings name a zoo.cfg or an image.
     static func read(
         own: [Setting: GivenValue],
-        environment: [String: String]
+        environment: [String: String],
+        drafts: [String: [UInt8]]
     ) throws(ConfigurationError) -> ZooCfgSettings? {
         guard own[.zooCfg] != nil || own[.zooImage] != nil else { return nil }
-        var host = ZooKeeperHost { try FileSystem.contents($0, bytesMax: $1 + 1) }
+        var host = ZooKeeperHost { try drafts[$0] ?? FileSystem.contents($0, bytesMax: $1 + 1) }
         host.environment = environment
         host.name = ProcessInfo.processInfo.hostName
         host.hasIPv6 = HostInterface.all().contains { $0.text.contains(":") }

@@ -80,7 +80,6 @@ extension AgentConfiguration {
     }
 
     private mutating func add(_ definitions: ConsulDefinitions) {
-        tokens[.registration] = ByteString(definitions.registrationToken)
         services = definitions.services.map { .init($0.body, token: ByteString($0.token)) }
         watches = definitions.watches
         checks = definitions.checks.map { .init($0.body, token: ByteString($0.token)) }

@@ -1,6 +1,8 @@
 import ArgumentParser
+import Bytes
 import ConsulConfiguration
 import Foundation
+import JSON
 import LocalAgent
 import Membership
 import ProcessConfiguration
@@ -125,9 +127,10 @@ struct ConfigShow: AsyncParsableCommand {
         commandName: "show",
         abstract: "Print the effective settings as a configuration file.",
         discussion: """
-            Omits defaults (add them with --all) and secrets (add them with --secrets). The peer \
-            key is never printed. For a server, standard error has the policy that follows from \
-            the settings: who is released, replaced and promoted.
+            Omits defaults (add them with --all) and secrets, such as the tokens and headers of \
+            services, checks and watches (add them with --secrets). The peer key is never printed. \
+            For a server, standard error has the policy that follows from the settings: who is \
+            released, replaced and promoted.
 
             EXAMPLES
               roost config show --name n1 --bind 10.0.0.1 >roost.json
@@ -167,7 +170,10 @@ struct ConfigShow: AsyncParsableCommand {
             guard setting.isUsed(by: resolved.role), all || entry.source != .byDefault else {
                 continue
             }
-            members[setting.key] = FileValue(value: entry.value)
+            members[setting.key] = .setting(entry.value)
+        }
+        for (key, definitions) in loaded.consul?.definitions.written ?? [:] {
+            members[key.rawValue] = .definition(.array(definitions), hasSecrets: secrets)
         }
         if json { return try Terminal.json(members) }
         let encoder = JSONEncoder()
@@ -183,14 +189,31 @@ struct ConfigShow: AsyncParsableCommand {
         }
     }
 
-    private struct FileValue: Encodable {
-        var value: SettingValue
+    private enum FileValue: Encodable {
+        case setting(SettingValue)
+        case definition(JSONValue, hasSecrets: Bool)
+
+        /// A header of a check or a watch may have credentials.
+        private static let secretNames = ["token", "header"]
 
         func encode(to encoder: any Encoder) throws {
             var container = encoder.singleValueContainer()
-            switch value {
-            case .text, .bool: try container.encode(value.description)
-            case .number(let number): try container.encode(number)
+            switch self {
+            case .setting(.number(let number)): try container.encode(number)
+            case .setting(let value): try container.encode(value.description)
+            case .definition(.null, _): try container.encodeNil()
+            case .definition(.bool(let bool), _): try container.encode(bool)
+            case .definition(.number(let text), _): try container.encode(Decimal(string: text))
+            case .definition(.string(let text), _): try container.encode(text.text)
+            case .definition(.array(let elements), let hasSecrets):
+                try container.encode(elements.map { Self.definition($0, hasSecrets: hasSecrets) })
+            case .definition(.object(let members), let hasSecrets):
+                var shown: [String: FileValue] = [:]
+                for member in members
+                where hasSecrets || !Self.secretNames.contains(member.name.lowercased()) {
+                    shown[member.name] = .definition(member.value, hasSecrets: hasSecrets)
+                }
+                try container.encode(shown)
             }
         }
     }

@@ -215,13 +215,7 @@ enum KnownProperties {
     ]
 
     private static let others: [(String, Use)] = [
-        (
-            "skipACL",
-            .differs(
-                "access lists always count here; open them, or name a superuser",
-                unless: "no"
-            )
-        ),
+        ("skipACL", .combined("access lists always count here")),
         (
             "letAnySaslUserDoX",
             .differs("an entry sasl:NAME admits only NAME; give each user an entry", unless: "")

@@ -28,6 +28,7 @@ struct ZooCfgTranslation {
         try translateTimes()
         try translatePorts()
         try translateAccess()
+        translateReconfig()
         if let level = file.logLevel { set(.logLevel, from: level) }
         for property in keys.all where !used.contains(property.key) { warn(of: property) }
         for name in file.image?.unreadNames ?? [] {
@@ -101,9 +102,7 @@ struct ZooCfgTranslation {
         case .setting(let setting, .limit):
             if let number = try number(property) { limit(setting, to: number, from: property) }
         case .differs(let reason, let usual):
-            // ZooKeeper skips access lists only for "yes".
-            let isUsual = usual == "no" ? property.value != "yes" : value == usual
-            if !isUsual { note(property, "ignored: \(reason)") }
+            if value != usual { note(property, "ignored: \(reason)") }
         case .refused(let reason, let usual):
             if value != usual { throw property.invalid(reason) }
         case .absent, .combined, nil: return
@@ -171,6 +170,21 @@ struct ZooCfgTranslation {
             let advice = path.advice.isEmpty ? "; the file is ISO 8859-1" : path.advice
             note(path, "the directory is \"\(path.value.shown)\", as for ZooKeeper" + advice)
         }
+    }
+
+    private mutating func translateReconfig() {
+        let isEnabled = text(of: .reconfigEnabled) == "true"
+        if isEnabled, file.ensemble.isReplicated, !own.isGiven(.ensemble) {
+            result.dynamicFile = file.keys["dynamicConfigFile"]?.value
+        }
+        // ZooKeeper skips access lists only for "yes".
+        guard let skip = take("skipACL"), skip.value == "yes" else { return }
+        let advice = "open them, or name a superuser"
+        guard isEnabled else {
+            return note(skip, "ignored: access lists always count here; \(advice)")
+        }
+        set(.reconfigSkipsAcl, to: "true", from: skip)
+        note(skip, "every client may reconfigure, but other access lists count here; \(advice)")
     }
 
     /// ZooKeeper always allows srvr, which zkServer.sh asks, and isro for read-only clients.

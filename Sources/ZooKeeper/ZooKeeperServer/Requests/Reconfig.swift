@@ -15,11 +15,19 @@ package struct ReconfigSettings: Sendable {
         @Sendable (Reconfiguration, @escaping @Sendable (ReconfigurationResult?) -> Void) -> Void
 
     let votersMin: Int
+    private let skipsACL: Bool
     let reconfigure: Reconfigure
 
-    package init(allowsSingleVoter: Bool, reconfigure: @escaping Reconfigure) {
+    package init(allowsSingleVoter: Bool, skipsACL: Bool, reconfigure: @escaping Reconfigure) {
         votersMin = allowsSingleVoter ? 1 : 2
+        self.skipsACL = skipsACL
         self.reconfigure = reconfigure
+    }
+
+    /// The entry carries the right, so that all members decide alike whatever their settings are.
+    func identities(of client: IdentityList) -> IdentityList {
+        guard skipsACL else { return client }
+        return IdentityList(client.identities + [Identity(scheme: "super", id: "skipACL")])
     }
 }
 
@@ -67,7 +75,8 @@ extension ZooKeeperConnection {
             members: record.members
         )
         (request.version, request.votersMin) = (record.configurationID, settings.votersMin)
-        (request.header, request.identities) = (session.header, authentication.identities)
+        request.header = session.header
+        request.identities = settings.identities(of: authentication.identities)
         let pending = PendingReconfig(record)
         let tag = append(
             RequestPipeline.Request(

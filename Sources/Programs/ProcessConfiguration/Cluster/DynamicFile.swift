@@ -1,0 +1,37 @@
+import Foundation
+package import LogCommands
+import Membership
+import Platform
+package import Settings
+import ZooKeeperConfiguration
+
+/// ZooKeeper's dynamic file, in which operators' scripts read the servers and their roles.
+///
+/// ZooKeeper writes a new file for each version, and rewrites zoo.cfg to name it. Here the file
+/// that zoo.cfg names is replaced: that is one atomic step, and zoo.cfg may be read-only.
+extension SettingSources {
+    /// Reads the settings anew, so that an operator's change of this server's addresses stays.
+    package func rewriteDynamicFile(following listed: [EnsembleServer]) throws(ConfigurationError) {
+        let present = try ServerConfiguration.load(from: self)
+        guard let named = present.zooCfg?.dynamicFile,
+            let lines = present.ensemble.lines(following: listed)
+        else { return }
+        let contents = Array(lines.map { $0.line + "\n" }.joined().utf8)
+        var trial = self
+        trial.drafts[named] = contents
+        guard (try? ServerConfiguration.load(from: trial))?.ensemble.servers == lines else {
+            let reason =
+                "this server could not start with the lines of /zookeeper/config; for a single "
+                + "participant, set standaloneEnabled=false"
+            throw .file(path: named, reason: reason)
+        }
+        let file = URL(fileURLWithPath: named).resolvingSymlinksInPath()
+        do throws(DiskError) {
+            let directory = file.deletingLastPathComponent().path
+            try FileSystem.replaceKeepingAccess(file.path, with: contents, in: directory)
+        } catch {
+            let advice = "the file and its directory must belong to the server's user"
+            throw .file(path: named, reason: "\(error.reason); \(advice)")
+        }
+    }
+}
