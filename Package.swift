@@ -172,7 +172,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         """,
         "LoginRules": "Bytes ConsulACL ConsulProtocol Filters GoFormats JSON LogCommands",
         "PolicyLanguage": "Bytes ConsulACL HCL",
-        "ProcessOutputs": "AgentAPI Audit Bytes Daemon Logging Platform Settings",
+        "ProcessOutputs": "AgentAPI Audit Bytes Daemon Logging MetricTypes Platform Settings",
         "RoostAPI": """
         Bytes ChangeRecords ConsulACL ConsulAudit ConsulProtocol ConsulServer DequeModule GoFormats
         HTTP HistoryStore JSON LogCommands Logging NIOCore Replica Settings StateMachine WebConsole
@@ -252,7 +252,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "RoostServer": """
         AdminProtocol Bytes CatalogChecks ConsulConfiguration ConsulProtocol ConsulServer DNSServer
         Daemon KeyRotation Logging LoginProviders Membership MembershipDriver MetricTypes NIOCore
-        NodeRuntime NodeServices PeerProtocol PeerTransport Platform ProcessConfiguration
+        NIOPosix NodeRuntime NodeServices PeerProtocol PeerTransport Platform ProcessConfiguration
         ProcessOutputs Raft RaftStore Replica RequestTracing RoostAPI ServerBackups ServerMetrics
         ServerPorts Settings StateMachine Tracing TransportSecurity WebConsole Workers ZnodeAccess
         ZooKeeperAuth ZooKeeperProtocol ZooKeeperServer
@@ -263,9 +263,9 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         Replica ServerMetrics Settings StateMachine ZooKeeperAdmin
         """,
         "ServerMetrics": """
-        AdminProtocol AgentAPI ClusterOverview ConsulServer CoreMetrics DNSServer Daemon
-        HistoryStore LogCommands Logging MetricTypes Platform Raft RaftStore Replica RequestTracing
-        RoostAPI StateMachine ZooKeeperProtocol ZooKeeperServer
+        AdminProtocol AgentAPI Bytes ClusterOverview ConsulServer CoreMetrics DNSServer Daemon
+        HistoryStore LogCommands Logging MetricTypes Platform ProcessOutputs Raft RaftStore Replica
+        RequestTracing RoostAPI StateMachine ZooKeeperProtocol ZooKeeperServer
         """,
         "ServerPorts": """
         AdminProtocol AgentState Bytes ClusterOverview ConsulServer CoreMetrics DNSServer Daemon

@@ -1,7 +1,7 @@
 """An agent uses only servers of its own cluster and datacenter."""
 
 import pytest
-from servers import Roost, http_get
+from servers import Roost, free_port, http_get
 from test_agent import Agent, listed, names, put
 from waiting import eventually
 
@@ -20,16 +20,43 @@ def keep():
         process.discard()
 
 
-def test_another_cluster_at_the_address_gets_nothing_until_the_agent_restarts(launch, keep, tmp_path):
+def replace(own, directory, keep):
+    """By the first server of another cluster, at the same addresses."""
+    own.kill()
+    other = keep(Roost(directory))
+    other.ports, other.http, other.zookeeper = own.ports, own.http, own.zookeeper
+    return other.start()
+
+
+def test_a_running_agent_finds_a_rebuilt_cluster_and_forgets_the_indexes_of_the_old_one(launch, keep, tmp_path):
+    own = launch(arguments=["--first-index=100000"])
+    agent = keep(Agent(tmp_path / "agent", [own])).start()
+    put(f"{agent.http}/v1/agent/service/register", b'{"Name": "web"}')
+    put(f"{own.http}/v1/catalog/register", b'{"Node": "x", "Address": "10.0.0.1", "Service": {"Service": "old"}}')
+    put(f"{own.http}/v1/event/fire/old")
+    eventually(lambda: b'"old"' in http_get(f"{agent.http}/v1/event/list")[1])
+    eventually(lambda: names(agent.dns, "old.service.consul") == ["10.0.0.1"])
+    assert b'"old"' in http_get(f"{agent.http}/v1/catalog/services?cached")[1]
+
+    rebuilt = replace(own, tmp_path / "rebuilt", keep)
+    eventually(lambda: listed(rebuilt, "web") == ["m1"], 90)
+    assert agent.log().count("moved to another cluster") == 1
+    assert put(f"{agent.http}/v1/kv/b", b"2") == b"true"
+    assert b'"old"' not in http_get(f"{agent.http}/v1/catalog/services?cached")[1]
+    assert names(agent.dns, "old.service.consul") == []
+    put(f"{rebuilt.http}/v1/event/fire/new")
+    eventually(lambda: b'"new"' in http_get(f"{agent.http}/v1/event/list")[1])
+
+
+def test_another_cluster_at_one_address_of_two_gets_nothing_until_the_agent_restarts(launch, keep, tmp_path):
     """The agent sent its clients' writes there, and they were acknowledged."""
     own = launch()
-    agent = keep(Agent(tmp_path / "agent", [own])).start()
+    agent = keep(Agent(tmp_path / "agent", [own]))
+    agent.servers += f",127.0.0.1:{free_port()}"
+    agent.start()
     assert put(f"{agent.http}/v1/kv/a", b"1") == b"true"
     assert names(agent.dns, "consul.service.consul") == ["127.0.0.1"]
-    own.kill()
-    other = keep(Roost(tmp_path / "other"))
-    other.ports, other.http, other.zookeeper = own.ports, own.http, own.zookeeper
-    other.start()
+    other = replace(own, tmp_path / "other", keep)
 
     with pytest.raises(OSError, match="500"):
         put(f"{agent.http}/v1/kv/b", b"2")

@@ -277,10 +277,14 @@ def test_consuls_names_are_the_real_ones(node: Roost) -> None:
     kinds = {n: k for n, k in parse(scrape(node))[0].items() if n.startswith("consul_")}
     # Documented, and not told by one real server alone that has taken no snapshot.
     others = {"consul_raft_leader_lastContact", "consul_raft_rpc_appendEntries_storeLogs",
-              "consul_raft_snapshot_takeSnapshot", "consul_raft_fsm_restore"}
+              "consul_raft_snapshot_takeSnapshot", "consul_raft_fsm_restore", "consul_raft_rpc_installSnapshot",
+              "consul_acl_ResolveToken", "consul_client_rpc_failed"}
     # Of versions after the recorded 1.8.7.
     others |= {"consul_api_http", "consul_raft_peers", "consul_server_isLeader",
-               "consul_state_kv_entries", "consul_state_nodes", "consul_state_service_instances"}
+               "consul_state_kv_entries", "consul_state_nodes", "consul_state_service_instances",
+               "consul_raft_boltdb_storeLogs", "consul_raft_boltdb_logsPerBatch", "consul_raft_boltdb_writeCapacity",
+               "consul_raft_thread_main_saturation", "consul_raft_thread_fsm_saturation",
+               "consul_raft_fsm_lastRestoreDuration", "consul_raft_leader_oldestLogAge"}
     strange = {n: k for n, k in kinds.items()
                if n not in others and not n.startswith("consul_http_")
                and GOLDEN["consul"].get(n) != k}
@@ -301,25 +305,22 @@ def test_consuls_names_are_the_real_ones(node: Roost) -> None:
 # What mntr of the real server says and this one cannot truthfully; see Monitoring.md.
 LEFT_OUT = re.compile(
     r"zk_((avg|min|max|cnt|sum|p50|p95|p99|p999)_)?("
-    r"node_\w+_watch_count|\w*commit_?proc\w*|\w*session_queue\w*|\w*final_proc\w*|prep_proc\w*"
-    r"|sync_process\w*(queue|time)\w*|proposal_(process_time|latency|ack_creation_latency)"
-    r"|propagation_latency|commit_(process_time|propagation_latency)|\w*committed_time_ms|om_\w+"
-    r"|dead_watchers\w*|add_dead_watcher_stall_time|startup_\w+|dbinittime|restore_\w+"
-    r"|(follower|observer)_sync_time|(leader_)?unavailable_time|socket_closing_time"
-    r"|connection_(token_deficit|revalidate_count)|revalidate_count|netty_\w+|jvm_pause_time_ms"
-    r"|close_session_prep_time|inflight_\w+|response_packet_\w+|request_(throttle\w*|commit_queued)"
-    r"|stale_\w+|throttled_ops|insecure_admin_count|ensemble_auth_\w+|(diff|snap)_count"
+    r"\w*commit_?proc(?!ess_time$)\w*|\w*session_queue\w*|prep_process(_time|or_queue\w*)"
+    r"|sync_processor_queue_(size|time_ms|and_flush_time_ms)|proposal_process_time|server_write_committed_time_ms"
+    r"|om_\w+|dead_watchers\w*|add_dead_watcher_stall_time|startup_txns_load_time|restore_\w+"
+    r"|observer_sync_time|leader_unavailable_time|socket_closing_time"
+    r"|connection_token_deficit|netty_\w+|jvm_pause_time_ms"
+    r"|close_session_prep_time|inflight_\w+|response_packet_\w+|request_throttle\w*"
+    r"|stale_(requests|replies)\w*|throttled_ops|insecure_admin_count|ensemble_auth_\w+"
     r"|requests_not_forwarded\w*|skip_learner\w*|outstanding_changes_\w+|quit_leading\w*"
-    r"|unsuccessful_handshake|tls_handshake_exceeded|cnxn_closed_without\w*"
-    r"|snapshot_(error_count|rate_limited_count)|learner_request_processor_queue_size"
-    r"|digest_mismatches_count|pending_session_queue_size)")
+    r"|cnxn_closed_without\w*|snapshot_rate_limited_count|learner_request_processor_queue_size)")
 
 
 def check_names(found: dict[str, str], mode: str) -> None:
     real = GOLDEN["mntr"]["standalone"]
     if mode != "standalone":
         real = real + GOLDEN["mntr"][mode]
-    assert [k for k in found if k not in real] == []
+    assert [k for k in found if k not in real and not k.endswith("_per_namespace")] == []
     missing = [k for k in real if k not in found]
     assert [k for k in missing if not LEFT_OUT.fullmatch(k)] == []
     assert [k for k in found if LEFT_OUT.fullmatch(k)] == []
@@ -360,6 +361,11 @@ def test_mntr_and_srvr_count_what_was_done(node: Roost) -> None:
         assert moved["zk_proposal_count"] == 9 == moved["zk_commit_count"]
         assert moved["zk_sum_sync_processor_batch_size"] == 9
         assert moved["zk_znode_count"] == 9
+        assert (moved["zk_cnt_all_write_per_namespace"], moved["zk_cnt_all_read_per_namespace"]) == (9, 4)
+        assert moved["zk_cnt_propagation_latency"] >= 9 <= moved["zk_cnt_proposal_ack_creation_latency"]
+        client.get("/m0", watch=lambda event: None)
+        client.set("/m0", b"w")
+        assert [mntr(node)[f"zk_sum_node_{kind}_watch_count"] for kind in ("changed", "deleted")] == ["1", "0"]
         assert float(after["zk_avg_updatelatency"]) <= int(after["zk_max_updatelatency"]) + 1
         line = word(node, b"srvr").split("avg/max: ")[1].splitlines()[0]
         low, mean, high = line.split("/")
@@ -367,6 +373,23 @@ def test_mntr_and_srvr_count_what_was_done(node: Roost) -> None:
     finally:
         client.stop()
         client.close()
+
+
+def test_a_member_that_returns_counts_as_a_sync(cluster: Cluster) -> None:
+    leader = cluster.leader()
+    follower = next(node for node in cluster.nodes if node is not leader)
+    follower.kill()
+    assert requests.put(f"{leader.http}/v1/kv/a", data="1", timeout=60).text == "true"
+    follower.start()
+
+    def count(node: Roost, name: str) -> int:
+        return int(mntr(node).get(f"zk_{name}", 0))
+
+    eventually(lambda: count(follower, "cnt_follower_sync_time") >= 1 == count(follower, "cnt_dbinittime"), 60)
+    eventually(lambda: sum(count(node, "diff_count") for node in cluster.nodes) >= 2, 60)
+    assert [count(node, "snap_count") for node in cluster.nodes] == [0, 0, 0]
+    eventually(lambda: requests.put(f"{leader.http}/v1/kv/a", timeout=60)
+               and count(follower, "cnt_commit_propagation_latency") >= 1, 60)
 
 
 def test_a_cluster_tells_lags_and_roles(cluster: Cluster) -> None:

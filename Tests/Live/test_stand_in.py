@@ -5,6 +5,7 @@ import re
 import socket
 import ssl
 import subprocess
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -135,6 +136,38 @@ def test_a_leaving_agent_does_not_show_its_clients_that_its_node_is_gone(process
     assert node_of(server, "m1") is None
 
 
+def test_an_agent_that_has_left_shows_its_node_from_the_first_read_after_a_start(process):
+    """consul-template ends at a template that reads a missing node."""
+    server = process("n1").start()
+    agent = process("m1", {"leave_on_terminate": True}, server).start()
+    assert agent.stop() == 0 and node_of(server, "m1") is None
+    agent.spawn()
+    first = eventually(lambda: (found := http_get(f"{agent.http}/v1/catalog/node/m1?stale", 60))[0] and found, 60,
+                       pause=0.001)
+    # A slow machine may have used up the time for which reads wait.
+    assert json.loads(first[1]) or metric(agent, "process_start_time_seconds") < time.time() - 3
+
+
+def test_a_server_keeps_new_output_of_a_check_back_for_check_update_interval(process, tmp_path):
+    def start(name, interval):
+        check = {"id": "c", "name": "c", "args": ["sh", "-c", f"date +%s%N | tee -a {tmp_path}/{name}.runs"],
+                 "interval": "1s"}
+        return process(name, {"check_update_interval": interval, "enable_local_script_checks": True, "check": check})
+
+    def output(server):
+        checks = requests.get(f"{server.http}/v1/health/node/{server.node}", timeout=60).json()
+        return "".join(check["Output"] for check in checks if check["CheckID"] == "c")
+
+    def runs(server):
+        return (tmp_path / f"{server.node}.runs").read_text().count("\n")
+
+    eager, patient = start("n1", "0s").start(), start("n2", "1h").start()
+    first = {server: eventually(lambda: output(server), 60) for server in (eager, patient)}  # noqa: B023
+    count = runs(patient)
+    eventually(lambda: output(eager) != first[eager] and runs(patient) >= count + 2, 60)
+    assert output(patient) == first[patient]
+
+
 def test_the_holder_of_a_lock_learns_that_its_agent_has_left(process):
     """The node's sessions end at once, so another would begin while this one only saw a closed port."""
     agent = process("m1", {"leave_on_terminate": True}, process("n1").start()).start()
@@ -225,6 +258,49 @@ def test_a_file_of_consul_beside_roosts_settings_changes_only_what_it_names(tmp_
     server = Roost(tmp_path / "r", arguments=["-config-file", str(tmp_path / "acl.hcl")])
     request.addfinalizer(server.discard)
     assert zookeeper_serves(server.start().zookeeper)
+
+
+def test_what_consuls_files_define_moves_to_roosts_file(tmp_path, request):
+    (tmp_path / "old.hcl").write_text(f"""
+        service {{ name = "web", port = 80, token = "secret", check {{ ttl = "1h" }} }}
+        check {{ id = "disk", name = "disk", ttl = "1h" }}
+        watches = [{{ type = "key", key = "a", args = ["tee", "{tmp_path}/seen"] }}]
+        config_entries {{ bootstrap {{ kind = "service-defaults", name = "web", protocol = "http" }} }}""")
+    shown = subprocess.check_output([binary_of("roost"), "config", "show", "--role=server", f"--data-dir={tmp_path}",
+                                     "-config-file", tmp_path / "old.hcl"], text=True, timeout=60)
+    assert "secret" not in shown
+    settings, file = json.loads(shown), tmp_path / "roost.json"
+    file.write_text(shown)
+    server = Roost(tmp_path / "server", arguments=[f"--config={file}"])
+    request.addfinalizer(server.discard)
+    server.start()
+
+    def listed(kind):
+        return set(json.loads(http_get(f"{server.http}/v1/agent/{kind}")[1]))
+
+    eventually(lambda: (listed("services"), listed("checks")) == ({"web"}, {"disk", "service:web"}), 60)
+    eventually(lambda: b'"http"' in http_get(f"{server.http}/v1/config/service-defaults/web")[1], 60)
+    requests.put(f"{server.http}/v1/kv/a", data=b"1", timeout=60)
+    eventually(lambda: (tmp_path / "seen").exists() and '"MQ=="' in (tmp_path / "seen").read_text(), 60)
+    file.write_text(json.dumps(settings | {"services": [{"name": "db"}]}))
+    assert requests.put(f"{server.http}/v1/agent/reload", timeout=60).ok
+    eventually(lambda: listed("services") == {"db"}, 60)
+
+
+def test_info_has_the_tables_that_scripts_read(process, consul_command):
+    server = process("n1").start()
+    agent = process("m1", server=server).start()
+
+    def info(at):
+        return dict(re.findall(r"\t(\w+) = (.*)", consul_command("info", at=at).stdout))
+
+    for one in (server, agent):
+        wanted = {"members": "2", "failed": "0", "left": "0", "encrypted": "false", "os": "linux"}
+        eventually(lambda: info(one).items() >= wanted.items(), 60)  # noqa: B023
+    raft, address = info(server), f"127.0.0.1:{server.ports['server']}"
+    assert raft["latest_configuration"] == f"[{{Suffrage:Voter ID:{node_of(server, 'n1')['ID']} Address:{address}}}]"
+    assert raft["last_log_term"] == raft["term"] and raft["last_contact"] == "0"
+    assert metric(agent, "consul_runtime_sys_bytes") > 0 < metric(agent, "process_open_fds")
 
 
 def test_the_alarms_of_consuls_dashboards_move_when_the_quorum_is_lost(process):

@@ -1,3 +1,4 @@
+import AgentAPI
 import AgentState
 import Audit
 import DNSServer
@@ -9,12 +10,38 @@ struct AgentCounts {
     var passed: UInt64 = 0
     /// Those of them that got an error of the server, as without a leader.
     var serverErrors: UInt64 = 0
+    /// Those of them that a server refused for their rate.
+    var limited: UInt64 = 0
     /// Requests that no server answered.
     var failed: UInt64 = 0
     /// Requests that the agent answered itself.
     var local: UInt64 = 0
 
     func metrics(_ agent: AgentLoop) -> [Metric] {
+        ownMetrics(agent) + consulMetrics(agent) + agent.process.resources()
+    }
+
+    private func consulMetrics(_ agent: AgentLoop) -> [Metric] {
+        let dns = agent.dns?.counts ?? DNSCounts()
+        return [
+            .counter("consul.client.rpc", passed + failed, "Requests for servers."),
+            .counter(
+                "consul.client.rpc.failed",
+                failed + serverErrors,
+                "Requests that no server answered, or one with an error of its own."
+            ),
+            .counter("consul.client.rpc.exceeded", limited, "Requests refused for their rate."),
+            .gauge(
+                "consul.cache.entries_count",
+                UInt64(agent.pool.cache.count),
+                "Results kept for reads with ?cached."
+            ),
+            .summary("consul.dns.domain_query", dns.names, "Responses for names."),
+            .summary("consul.dns.ptr_query", dns.addresses, "Responses to reverse lookups."),
+        ]
+    }
+
+    private func ownMetrics(_ agent: AgentLoop) -> [Metric] {
         let sync = agent.driver.machine.counts
         let dns = agent.dns?.counts ?? DNSCounts()
         return [
@@ -43,15 +70,7 @@ struct AgentCounts {
             .flag("roost.agent.in_catalog", agent.state.isNodeInSync, "The catalog has this node."),
             .counter("roost.agent.requests.passed", passed, "Requests that a server answered."),
             .counter("roost.agent.requests.failed", failed, "Requests that no server answered."),
-            .counter("consul.client.rpc", passed + failed, "Requests for servers."),
-            .counter(
-                "consul.client.rpc.failed",
-                failed + serverErrors,
-                "Requests that no server answered, or one with an error of its own."
-            ),
             .counter("roost.agent.requests.local", local, "Requests answered by the agent."),
-            .summary("consul.dns.domain_query", dns.names, "Responses for names."),
-            .summary("consul.dns.ptr_query", dns.addresses, "Responses to reverse lookups."),
             .counter("roost.agent.names", dns.queryCount, "DNS queries."),
             .counter(
                 "roost.agent.names.failed",

@@ -110,6 +110,8 @@ package struct AgentLimits: Sendable {
     package var requestBytesPerAddressMax = 32 << 20
     /// How long clients may wait for their responses when the agent stops.
     package var drainMilliseconds: Int64 = 1_000
+    /// How long after the start reads of the catalog wait for the node's registration.
+    package var registrationMilliseconds: Int64 = 3_000
     /// How long clients are served after the node has left.
     package var afterLeaveMilliseconds: Int64 = 500
     package var sweepMilliseconds: Int64 = 5_000

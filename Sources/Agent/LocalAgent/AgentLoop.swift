@@ -31,14 +31,16 @@ final class AgentLoop {
     private(set) lazy var rightsQueries = RightsQueries(self)
     private(set) lazy var probe = CoordinateProbe(self)
     private(set) lazy var events = EventReceiver(self)
-    private lazy var metrics = MetricsTicker(self)
+    private(set) lazy var metrics = MetricsTicker(self)
     private lazy var keyFollower = KeyFollower(self, keys: keys)
-    private let keys: LocalKeys
+    let keys: LocalKeys
     private let files: FileThread
     private var sweep: Scheduled<Void>?
     private var clients: [ObjectIdentifier: ClientConnection] = [:]
     private var waiting: [Int: WaitingRead] = [:]
     private var waitingCount = 0
+    /// Reads of the catalog that wait for the node's registration; nil once they need not.
+    private var heldReads: [() -> Void]? = []
     /// Milliseconds since 1970.
     let began: Int64
     private var isStopped = false
@@ -116,8 +118,12 @@ final class AgentLoop {
 
     /// Takes over the stored state, and begins to keep the catalog up to date.
     func start(_ stored: StoredState, _ runner: CheckRunner) {
+        pool.onNewCluster = { [weak self] in self?.forgetCluster() }
         keyFollower.resume()
         driver.start(from: stored, with: AgentSettings(configuration), runner: runner)
+        pool.after(configuration.limits.registrationMilliseconds) { [weak self] in
+            self?.releaseReads()
+        }
         probe.start()
         sweepLater()
         events.start()
@@ -138,6 +144,14 @@ final class AgentLoop {
                 eventLoop.execute { done.value(failures.isEmpty) }
             }
         }
+    }
+
+    /// Indexes begin anew, so clients lose their connections as at a restart. The catalog is
+    /// compared at the next heartbeat, since the last one is older than the node's TTL.
+    private func forgetCluster() {
+        retire()
+        events.restart()
+        if let settings = configuration.dns { dns?.use(settings) }
     }
 
     /// Drains the clients: each is closed after its pending response.
@@ -222,7 +236,18 @@ final class AgentLoop {
 
     func stopWaiting(_ number: Int) { waiting[number] = nil }
 
+    /// Holds a read of the catalog right after the start, for the reason for which `leave` ends
+    /// them: a node that has left is not there before it has registered again.
+    /// - Returns: false if the read need not wait.
+    func holdUntilRegistered(_ resume: @escaping () -> Void) -> Bool {
+        heldReads?.append(resume)
+        return heldReads != nil
+    }
+
+    private func releaseReads() { for resume in heldReads.take() ?? [] { resume() } }
+
     func resumeReads() {
+        if state.isNodeInSync || tenure.refusal != nil || !pool.isReachable { releaseReads() }
         let due = waiting.filter { state.services[$0.value.service]?.contentHash != $0.value.hash }
         for (number, read) in due {
             waiting[number] = nil

@@ -48,6 +48,13 @@ package struct Distribution: Equatable, Sendable {
         self.buckets = buckets
     }
 
+    /// Of values that were only counted and added up: each counts as their mean.
+    package init(count: UInt64, sum: UInt64) {
+        guard count > 0 else { return }
+        add(sum / count, times: count)
+        self.sum = sum
+    }
+
     package mutating func add(_ value: UInt64, times: UInt64 = 1) {
         if buckets.isEmpty { buckets = [UInt64](repeating: 0, count: Buckets.count) }
         buckets[Buckets.index(of: value)] &+= times
@@ -88,6 +95,13 @@ package struct Distribution: Equatable, Sendable {
         difference.sum &-= earlier.sum
         difference.squares = max(0, squares - earlier.squares)
         difference.extremes = recent
+        return difference
+    }
+
+    /// The same for a copy that is older than the interval; the extremes are those since the start.
+    package func sinceLongAgo(_ earlier: Distribution) -> Distribution {
+        var difference = since(earlier)
+        if difference.count > 0 { difference.extremes = extremes }
         return difference
     }
 

@@ -17,6 +17,8 @@ package struct ConsulCounts: Sendable {
     package private(set) var times = RequestTimes()
     /// Time from a consistent read's arrival until its barrier was passed.
     package var consistentTimes = Distribution()
+    /// Time to find the rights of a request's token.
+    package var tokenTimes = Distribution()
     /// Duration of requests by `RequestTiming.place`, including the wait of blocking queries.
     private var byRoute: [Distribution]
     /// Time until commands were applied here, by endpoint.
@@ -53,6 +55,7 @@ package struct ConsulCounts: Sendable {
         evaluations &+= other.evaluations
         times.merge(other.times)
         consistentTimes.merge(other.consistentTimes)
+        tokenTimes.merge(other.tokenTimes)
         if other.labels.isEmpty { return }
         if labels.isEmpty {
             (labels, byRoute, byEndpoint) = (other.labels, other.byRoute, other.byEndpoint)
@@ -65,6 +68,7 @@ package struct ConsulCounts: Sendable {
     package mutating func beginInterval() {
         times.beginInterval()
         consistentTimes.beginInterval()
+        tokenTimes.beginInterval()
         for place in byRoute.indices { byRoute[place].beginInterval() }
         for place in byEndpoint.indices { byEndpoint[place].beginInterval() }
     }

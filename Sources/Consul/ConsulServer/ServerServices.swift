@@ -39,6 +39,7 @@ package struct ServerServices: Sendable {
     package var isOnMachine: @Sendable (ClientAddress) -> Bool
     /// Responds to queries about this node, without delay.
     package var inquire: @Sendable (NodeQuery) -> Response
+    package var facts: @Sendable () -> NodeFacts
     /// Collects the metrics of the whole node.
     package var collect: @Sendable (MetricsFormat, @escaping Reply<AdminResponse>) -> Void
     /// Makes the cluster's overview.
@@ -70,6 +71,7 @@ package struct ServerServices: Sendable {
         runChecks: @escaping @Sendable () -> Void,
         isOnMachine: @escaping @Sendable (ClientAddress) -> Bool,
         inquire: @escaping @Sendable (NodeQuery) -> Response,
+        facts: @escaping @Sendable () -> NodeFacts,
         collect: @escaping @Sendable (MetricsFormat, @escaping Reply<AdminResponse>) -> Void,
         overview: @escaping @Sendable (@escaping Reply<AdminResponse>) -> Void,
         reload: @escaping @Sendable (@escaping Reply<AdminResponse>) -> Void,
@@ -91,6 +93,7 @@ package struct ServerServices: Sendable {
         self.runChecks = runChecks
         self.isOnMachine = isOnMachine
         self.inquire = inquire
+        self.facts = facts
         self.collect = collect
         self.overview = overview
         self.reload = reload
@@ -102,7 +105,20 @@ package struct ServerServices: Sendable {
     }
 }
 
-/// The same for a node that is not in a cluster yet.
+/// What `consul info` says of a server beyond its `ReplicaStatus`.
+package struct NodeFacts: Sendable {
+    package var lastLogTerm: UInt64 = 0
+    /// Of the newest snapshot; 0: there is none.
+    package var snapshotIndex: UInt64 = 0
+    package var snapshotTerm: UInt64 = 0
+    /// The entry that made the present membership.
+    package var membershipIndex: UInt64 = 0
+    package var hasPeerKey = false
+
+    package init() {}
+}
+
+/// What the HTTP API needs from a node that is not in a cluster yet.
 package struct WaitingServices: Sendable {
     /// `acl.tokens.default`.
     let defaultToken: ByteString

@@ -6,6 +6,17 @@ extension HostFacts {
     /// The kernel's, which needs no lookup.
     static var hostName: String { lines(of: "/proc/sys/kernel/hostname").first ?? "" }
 
+    /// In Go's words, for `consul info`.
+    static var runtime: [String: String] {
+        #if arch(arm64)
+            let architecture = "arm64"
+        #else
+            let architecture = "amd64"
+        #endif
+        let count = "\(ProcessInfo.processInfo.activeProcessorCount)"
+        return ["arch": architecture, "os": "linux", "cpu_count": count, "max_procs": count]
+    }
+
     /// What cannot be read is left out.
     static func current() -> HostFacts {
         var facts = HostFacts()

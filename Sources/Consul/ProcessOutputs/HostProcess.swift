@@ -13,7 +13,7 @@ import Synchronization
 ///
 /// Map: `ServerLog` formats the log, and `LogCopies` passes it to a file and to syslog. `AuditFile`
 /// has the audit log. `ProcessTelemetry` sends metrics by `TelemetrySettings`. `HostFactsReading`
-/// describes the machine.
+/// describes the machine, and `ProcessResources` what the process uses of it.
 package enum HostProcess {
     private struct PIDFileError: Error, CustomStringConvertible {
         let description: String
@@ -22,11 +22,19 @@ package enum HostProcess {
     private static let pidFile = Mutex<PIDFile?>(nil)
 
     /// For the API.
-    package static let parts = ProcessParts(
-        startedAt: wallMilliseconds(),
-        host: { HostFacts.current() },
-        telemetry: { ProcessTelemetry.send($0) }
-    )
+    package static let parts = {
+        var parts = ProcessParts(
+            startedAt: wallMilliseconds(),
+            host: { HostFacts.current() },
+            telemetry: { ProcessTelemetry.send($0) }
+        )
+        parts.runtime = HostFacts.runtime
+        parts.resources = {
+            let resources = ProcessResources.current()
+            return resources.metrics + resources.consulMetrics
+        }
+        return parts
+    }()
 
     /// Call it once, before the first logger is created.
     /// - Parameter body: runs the server or agent.

@@ -58,7 +58,7 @@ package struct EngineParts {
         replicaInbox = Mailbox { [replicaWakeup] in replicaWakeup.signal() }
         applyTasks = Mailbox { [applyWakeup] in applyWakeup.signal() }
         logMetadata = RaftLogMetadata(storage.log)
-        counters = NodeCounters(log: storage.log, registry: registry)
+        counters = NodeCounters(log: storage.log, recovery: storage.recovery, registry: registry)
         currentState = CurrentState(storage)
         let retention = settings.history
         if retention.isOn { DescriptorReserve.enlarge(by: retention.segmentsMax) }

@@ -1,6 +1,7 @@
 import AdminProtocol
 import CatalogChecks
 import ConsulServer
+import KeyRotation
 import Logging
 import LoginProviders
 import MembershipDriver
@@ -10,6 +11,7 @@ import ProcessConfiguration
 import ProcessOutputs
 import ServerMetrics
 import ServerPorts
+import TransportSecurity
 import Workers
 
 extension ServerServices {
@@ -45,6 +47,11 @@ extension ServerServices {
             runChecks: { [checks = shared.checks] in checks.run() },
             isOnMachine: { networks.contains($0) },
             inquire: { [nodeStatus = shared.nodeStatus] in nodeStatus.respond($0) },
+            facts: { [counters = engine.counters, keys = shared.reload.peerKeys.local] in
+                var facts = NodeFacts(counters)
+                facts.hasPeerKey = !keys.policy.keys.isEmpty
+                return facts
+            },
             collect: { format, respond in Task { respond(await collector.text(format)) } },
             overview: { respond in Task { respond(await overview.response()) } },
             reload: { [reload = shared.reload] respond in

@@ -3,6 +3,7 @@ package import DNSServer
 package import HistoryStore
 import MetricTypes
 package import Platform
+import ProcessOutputs
 package import Raft
 package import RaftStore
 package import Replica
@@ -85,6 +86,17 @@ struct ThreadMetrics: Sendable {
     var roleTerms: [(role: String, count: UInt64)]
     var applies: Distribution
     var appliedEntries: Distribution
+    var writeCapacities: Distribution
+    var logLoads: Distribution
+    var applyLoads: Distribution
+    var lastRestoreMicroseconds: Int64
+
+    /// Of the log, in any role.
+    var commits: Distribution {
+        var all = dispatches
+        all.merge(stores)
+        return all
+    }
 
     init(_ counters: NodeCounters, beginsInterval: Bool) {
         func collect(_ shared: SharedDistribution) -> Distribution {
@@ -113,6 +125,10 @@ struct ThreadMetrics: Sendable {
         ]
         applies = collect(counters.applies)
         appliedEntries = collect(counters.appliedEntries)
+        writeCapacities = collect(counters.writeCapacities)
+        logLoads = collect(counters.logLoads)
+        applyLoads = collect(counters.applyLoads)
+        lastRestoreMicroseconds = counters.lastRestoreMicroseconds.load(ordering: .relaxed)
     }
 }
 

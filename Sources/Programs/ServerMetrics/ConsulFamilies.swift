@@ -1,6 +1,8 @@
 import ConsulServer
 import DNSServer
 import MetricTypes
+import Platform
+import ProcessOutputs
 import Raft
 import Replica
 import StateMachine
@@ -11,7 +13,8 @@ import StateMachine
 enum ConsulFamilies {
     static func metrics(_ collected: CollectedMetrics) -> [Metric] {
         gauges(collected) + state(collected) + counters(collected) + raft(collected)
-            + endpoints(collected)
+            + storage(collected) + endpoints(collected) + collected.process.consulMetrics
+            + certificate(collected.registered)
             + routes(collected.loops.consul)
     }
 
@@ -27,12 +30,6 @@ enum ConsulFamilies {
                 UInt64(collected.loops.blockedQueries),
                 "Blocking queries waiting for a change."
             ),
-            .gauge(
-                "consul.runtime.alloc_bytes",
-                collected.process.anonymousBytes,
-                "Resident memory without mapped files."
-            ),
-            .gauge("consul.runtime.sys_bytes", collected.process.residentBytes, "Resident memory."),
             .flag("consul.server.isLeader", collected.status.isLeader, "1 if this node leads."),
             .gauge(
                 "consul.raft.peers",
@@ -53,7 +50,59 @@ enum ConsulFamilies {
             UInt64(collected.threads.lastDispatchEntries),
             "Entries in the last commit."
         )
-        return metrics + [dispatched] + autopilot(VoterHealth(raft.status))
+        let age = raft.firstTime.map { UInt64(max(0, wallMilliseconds() - $0)) } ?? 0
+        let oldest = Metric.gauge(
+            "consul.raft.leader.oldestLogAge",
+            age,
+            "Age of the oldest entry of the log."
+        )
+        return metrics + [dispatched, oldest] + autopilot(VoterHealth(raft.status))
+    }
+
+    /// Dashboards know the log's figures by the name of Consul's first store.
+    private static func storage(_ collected: CollectedMetrics) -> [Metric] {
+        func summary(_ name: String, _ values: Distribution, _ scale: Metric.Scale, _ help: String)
+            -> Metric
+        {
+            Metric("consul.raft.\(name)", .summary, help, [.init(.distribution(values, scale))])
+        }
+        let node = collected.threads
+        return [
+            .summary("consul.raft.boltdb.storeLogs", node.commits, "Time to store a log commit."),
+            summary("boltdb.logsPerBatch", node.commitEntries, .whole, "Entries in a log commit."),
+            summary(
+                "boltdb.writeCapacity",
+                node.writeCapacities,
+                .whole,
+                "Entries that the log could store in a second."
+            ),
+            summary(
+                "thread.main.saturation",
+                node.logLoads,
+                .microsecondsAsSeconds,
+                "Part of the time in which the log is written."
+            ),
+            summary(
+                "thread.fsm.saturation",
+                node.applyLoads,
+                .microsecondsAsSeconds,
+                "Part of the time in which entries are applied."
+            ),
+            .real(
+                "consul.raft.fsm.lastRestoreDuration",
+                Double(node.lastRestoreMicroseconds) / 1_000,
+                "Time to open the state, or to install the last snapshot."
+            ),
+        ]
+    }
+
+    private static func certificate(_ registered: [Metric]) -> [Metric] {
+        let found = registered.first { $0.name == EventMetrics.certificateEndName }
+        guard case .real(let end)? = found?.samples.first?.value else { return [] }
+        let seconds = (end - Double(wallMilliseconds()) / 1_000).rounded()
+        return [
+            .real("consul.agent.tls.cert.expiry", seconds, "Seconds until the certificate expires.")
+        ]
     }
 
     /// - Parameter health: nil: there is no leader.
@@ -95,6 +144,12 @@ enum ConsulFamilies {
                 "Commands appended by this node as leader."
             ),
             .counter("consul.rpc.query", collected.loops.consul.queries, "State reads."),
+            .counter("consul.client.rpc", collected.loops.consul.requests, "HTTP requests."),
+            .counter(
+                "consul.client.rpc.failed",
+                collected.loops.consul.errors,
+                "HTTP requests that failed."
+            ),
         ]
         let roles = collected.threads.roleTerms
         // Without a quorum no election gets beyond its pre-vote, where Consul counts a candidate.
@@ -135,6 +190,7 @@ enum ConsulFamilies {
         for (own, name) in [
             (EventMetrics.takeTimeName, "consul.raft.snapshot.takeSnapshot"),
             (EventMetrics.installTimeName, "consul.raft.fsm.restore"),
+            (EventMetrics.installTimeName, "consul.raft.rpc.installSnapshot"),
         ] {
             guard let found = collected.registered.first(where: { $0.name == own }),
                 case .distribution(let values, _)? = found.samples.first?.value
@@ -147,6 +203,11 @@ enum ConsulFamilies {
     private static func endpoints(_ collected: CollectedMetrics) -> [Metric] {
         let consul = collected.loops.consul
         return [
+            .summary(
+                "consul.acl.ResolveToken",
+                consul.tokenTimes,
+                "Time to find a token's rights."
+            ),
             .summary("consul.kvs.apply", consul.keyWrites, "Key writes."),
             .summary("consul.txn.apply", consul.transactions, "Transactions."),
             .summary(

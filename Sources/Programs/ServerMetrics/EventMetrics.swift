@@ -17,6 +17,9 @@ package struct EventMetrics: Sendable {
     private let backupBytes: Gauge
     private let backupClock: Gauge
 
+    package static let tlsConnectionsName = "roost.tls.connections_total"
+    package static let certificateEndName = "roost.tls.certificate_not_after_seconds"
+    static let failedSnapshotsName = "roost.snapshot.failed_total"
     static let takeTimeName = "roost.snapshot.take_seconds"
     static let installTimeName = "roost.snapshot.install_seconds"
 
@@ -37,7 +40,7 @@ package struct EventMetrics: Sendable {
             )
         }
         taken = counter("roost.snapshot.taken_total", "Snapshots created.")
-        failed = counter("roost.snapshot.failed_total", "Failed snapshots.")
+        failed = counter(Self.failedSnapshotsName, "Failed snapshots.")
         takeTime = timer(Self.takeTimeName, "Time to create a snapshot.")
         registry.describe("roost.snapshot.bytes", "Size of the last snapshot.")
         takenBytes = Gauge(label: "roost.snapshot.bytes", dimensions: [], factory: registry)

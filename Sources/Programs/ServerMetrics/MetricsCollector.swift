@@ -5,6 +5,7 @@ package import Daemon
 package import Logging
 package import MetricTypes
 import Platform
+import ProcessOutputs
 
 /// Collects all parts' metrics and formats them as Prometheus text or Consul's JSON.
 ///
@@ -19,7 +20,7 @@ import Platform
 ///
 /// Map: `NodeCounters` is what the threads write, the Raft thread through `ReplicaGauge`.
 /// `EventMetrics` counts rare events in `MetricsRegistry`, the backend of swift-metrics.
-/// `CollectedMetrics` has all values at one time, with `ProcessResources`. `RaftFamilies`,
+/// `CollectedMetrics` has all values at one time. `RaftFamilies`,
 /// `ServingFamilies`, `HistoryFamilies` and `ConsulFamilies` turn them into metrics, and
 /// `MonitorReport` into ZooKeeper's `mntr`.
 package actor MetricsCollector: Service {
@@ -78,7 +79,7 @@ package actor MetricsCollector: Service {
     // MARK: Responses
 
     /// Those of the process alone, under the names that all Prometheus clients use.
-    package static func processMetrics() -> [Metric] { ServingFamilies.process(.current()) }
+    package static func processMetrics() -> [Metric] { ProcessResources.current().metrics }
 
     package func collected() async throws -> CollectedMetrics { try await source(false) }
 
@@ -87,24 +88,14 @@ package actor MetricsCollector: Service {
             let metrics = try await metrics(beginsInterval: false)
             let body =
                 switch format {
-                case .prometheus: Array(prometheus(metrics).utf8)
+                case .prometheus:
+                    Array(PrometheusText.text(metrics, recent: finished?.summaries ?? [:]).utf8)
                 case .json: json(metrics)
                 }
             return .content(body)
         } catch {
             return .failure(.failed("failed to collect metrics: \(error)"))
         }
-    }
-
-    private func prometheus(_ metrics: [Metric]) -> String {
-        var recent: [String: Distribution] = [:]
-        for metric in finished?.changes ?? [] where metric.kind == .summary {
-            for sample in metric.samples {
-                guard case .distribution(let values, _) = sample.value else { continue }
-                recent[PrometheusText.key(metric.name, sample.labels)] = values
-            }
-        }
-        return PrometheusText.text(metrics, recent: recent)
     }
 
     /// Covers the current interval until the first one is complete.

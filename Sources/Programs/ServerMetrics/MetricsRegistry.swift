@@ -105,6 +105,13 @@ package final class MetricsRegistry: MetricsFactory {
         }
     }
 
+    /// The value of a counter; 0 if there is none.
+    func count(_ label: String, dimensions: [(String, String)] = []) -> UInt64 {
+        let series = state.withLock { $0.series[Key(label: label, dimensions: dimensions)] }
+        guard case .whole(let count)? = series?.value(beginsInterval: false) else { return 0 }
+        return count
+    }
+
     /// The values of a series without labels; empty if there is none.
     package func distribution(_ label: String) -> Distribution {
         let series = state.withLock { $0.series[Key(label: label, dimensions: [])] }

@@ -1,3 +1,4 @@
+package import ConsulServer
 import MetricTypes
 import Platform
 import Raft
@@ -18,6 +19,8 @@ extension NodeReport {
         agreements = counters.agreements.collect()
         receivedCount = counters.receivedEntries.current
         committedReceivedCount = counters.committedReceived.current
+        addEvents(counters)
+        addLatencies(counters)
         guard let raft = counters.raft else { return }
         pendingSyncCount = raft.pendingReads
         if let since = raft.leadsSince {
@@ -30,5 +33,46 @@ extension NodeReport {
         let synced = reachable.filter { $0.state == .replicate && $0.isCaughtUp }
         syncedFollowerCount = synced.count { $0.isVoter }
         syncedObserverCount = synced.count { !$0.isVoter }
+    }
+
+    private mutating func addEvents(_ counters: NodeCounters) {
+        func handshakes(_ outcome: String) -> UInt64 {
+            let dimensions = [("port", "zookeeper"), ("outcome", outcome)]
+            return counters.registry.count(EventMetrics.tlsConnectionsName, dimensions: dimensions)
+        }
+        failedHandshakeCount = handshakes("failed") + handshakes("late")
+        crowdedHandshakeCount = handshakes("crowded")
+        failedSnapshotCount = counters.registry.count(EventMetrics.failedSnapshotsName)
+        corruptionCount = counters.corruptions.current
+        expiredSessionCount = counters.expiredSessions.current
+        snapshotSyncCount = counters.snapshotSyncs.current
+        logSyncCount = counters.logSyncs.current
+        recovery.add(UInt64(max(0, counters.recovery.microseconds)))
+        stateRecovery.add(UInt64(max(0, counters.recovery.stateMicroseconds)))
+        replayedEntries.add(UInt64(counters.recovery.unappliedCount))
+    }
+
+    private mutating func addLatencies(_ counters: NodeCounters) {
+        commits = counters.dispatches.collect()
+        commits.merge(counters.stores.collect())
+        applies = counters.applies.collect()
+        appliedCount = counters.appliedEntries.collect().sum
+        syncs = counters.syncTimes.collect()
+        untilArrival = counters.arrivalLatencies.collect()
+        untilStored = counters.storedLatencies.collect()
+        untilCommitted = counters.committedLatencies.collect()
+        untilApplied = counters.appliedLatencies.collect()
+    }
+}
+
+extension NodeFacts {
+    /// The part of `consul info` about the log.
+    package init(_ counters: NodeCounters) {
+        self.init()
+        guard let raft = counters.raft else { return }
+        lastLogTerm = raft.lastTerm.rawValue
+        snapshotIndex = raft.snapshot?.index.rawValue ?? 0
+        snapshotTerm = raft.snapshot?.term.rawValue ?? 0
+        membershipIndex = raft.status.membershipIndex.rawValue
     }
 }

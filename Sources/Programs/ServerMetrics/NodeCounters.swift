@@ -1,4 +1,6 @@
-import MetricTypes
+import Bytes
+import LogCommands
+package import MetricTypes
 import Platform
 package import Raft
 package import RaftStore
@@ -40,18 +42,46 @@ package final class NodeCounters: Sendable {
     let preCandidateTerms = SharedCount()
     let candidateTerms = SharedCount()
     let leaderTerms = SharedCount()
+    /// Entries that a commit of the log could store in a second.
+    let writeCapacities = SharedDistribution()
+    /// From the leader's time in a commit's first command until this node began to store it as a
+    /// follower, had stored it, and as a follower knew it to be committed.
+    let arrivalLatencies = SharedDistribution()
+    let storedLatencies = SharedDistribution()
+    let committedLatencies = SharedDistribution()
+    /// From a new leader until this follower had applied all that was committed.
+    let syncTimes = SharedDistribution()
+    /// As leader: members that caught up by a snapshot, and by the log.
+    let snapshotSyncs = SharedCount()
+    let logSyncs = SharedCount()
+    /// Microseconds of each second in which the log was written, and the state.
+    let logLoads = SharedDistribution()
+    let applyLoads = SharedDistribution()
+    package let corruptions = SharedCount()
+    package let expiredSessions = SharedCount()
     private let lastRaft = Mutex<RaftMetrics?>(nil)
 
     // The thread that applies, one at a time.
 
     let applies = SharedDistribution()
     let appliedEntries = SharedDistribution()
+    /// From the leader's time in a batch's first command.
+    let appliedLatencies = SharedDistribution()
+    let applyMicroseconds = SharedCount()
     /// Whether writes are refused because the state's disk is full.
     package let isStateFull = Atomic<Bool>(false)
     /// Times of the last batches; also written by the Raft thread.
     package let stages = StageTimings()
 
-    package init(log: WriteAheadLog, registry: MetricsRegistry) {
+    let recovery: RecoveryFigures
+    /// The last installation of a snapshot, or else the opening of the state.
+    package let lastRestoreMicroseconds: Atomic<Int64>
+    /// Milliseconds since 1970.
+    private let startedAt = wallMilliseconds()
+
+    package init(log: WriteAheadLog, recovery: RecoveryFigures, registry: MetricsRegistry) {
+        self.recovery = recovery
+        lastRestoreMicroseconds = Atomic(recovery.stateMicroseconds)
         flushes = log.flushes
         slots = log.slots
         self.registry = registry
@@ -73,8 +103,17 @@ package final class NodeCounters: Sendable {
     package func applied(_ entries: [Entry], since began: Int64) {
         let now = bootMicroseconds()
         applies.add(UInt64(max(0, now - began)))
+        applyMicroseconds.add(UInt64(max(0, now - began)))
         appliedEntries.add(UInt64(entries.count))
+        if let age = age(of: entries) { appliedLatencies.add(age) }
         if !entries.isEmpty { stages.record(appliedAt: now) }
+    }
+
+    /// Microseconds since the leader stamped the first command. Nil without one, and for one from
+    /// before the start: a replay says nothing of the cluster's speed.
+    func age(of entries: [Entry]) -> UInt64? {
+        guard let time = entries.firstCommandTime, time >= startedAt else { return nil }
+        return UInt64(max(0, wallMilliseconds() - time)) * 1_000
     }
 
     /// Raft's status at its last tick; nil before the first.
@@ -91,6 +130,12 @@ struct RaftMetrics: Sendable {
     var status: Status
     /// The first entry of the log.
     var first: LogIndex
+    /// On a leader: when the log's oldest command was proposed, in milliseconds since 1970.
+    var firstTime: Int64?
+    /// Of the last stored entry.
+    var lastTerm: Term
+    /// The newest.
+    var snapshot: (index: LogIndex, term: Term)?
     /// Sessions and checks that this leader expires, and requests that wait for one.
     var leases: Int
     var held: Int
@@ -101,4 +146,23 @@ struct RaftMetrics: Sendable {
     var asOf: Int64
     /// The length of the ticks that `status` counts.
     var tickMilliseconds: Int64
+}
+
+/// What the start of a node took.
+package struct RecoveryFigures: Sendable {
+    /// To open log and state, and the state alone.
+    package var microseconds: Int64 = 0
+    package var stateMicroseconds: Int64 = 0
+    /// Entries of the log that the state lacked.
+    package var unappliedCount = 0
+
+    package init() {}
+}
+
+extension [Entry] {
+    /// In milliseconds since 1970.
+    var firstCommandTime: Int64? {
+        guard let payload = first(where: { $0.kind == .normal })?.payload else { return nil }
+        return CommandHeader.time(of: payload.rawSpan)
+    }
 }

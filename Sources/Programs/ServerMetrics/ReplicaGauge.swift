@@ -1,11 +1,12 @@
 import MetricTypes
 import Platform
 package import Raft
+import RaftStore
 package import Replica
 import RequestTracing
 import Synchronization
 
-/// Measures the Raft thread, at a few additions and two clock readings per commit. Used on that
+/// Measures the Raft thread, at a few additions and clock readings per commit. Used on that
 /// thread only.
 package struct ReplicaGauge {
     private let counters: NodeCounters
@@ -17,18 +18,29 @@ package struct ReplicaGauge {
     private var leaderlessSince: Int64?
     /// Stored but not known to be committed, oldest first.
     private var uncommitted: [Stored] = []
+    /// When this follower met its leader; nil once it has caught up.
+    private var syncsSince: Int64?
+    /// As leader: the members that are not following yet, and whether they were sent a snapshot.
+    private var syncing: [NodeID: Bool] = [:]
+    private var following: Set<NodeID> = []
+    private var oldest: (index: LogIndex, time: Int64)?
+    /// The present sample of the threads' load: its start, and the times that count for it.
+    private var load: (began: Int64, storing: UInt64, appliedBefore: UInt64)
 
     private struct Stored {
         var last: LogIndex
         var count: UInt64
         var began: Int64
         var asLeader: Bool
+        /// Of its first command, when it was stored.
+        var age: (microseconds: UInt64, at: Int64)?
     }
 
     package init(counters: NodeCounters, tickMilliseconds: Int64) {
         self.tickMilliseconds = tickMilliseconds
         self.counters = counters
-        leaderlessSince = bootMicroseconds()
+        load = (bootMicroseconds(), 0, 0)
+        leaderlessSince = load.began
         counters.leaderlessCount.add()
     }
 
@@ -55,17 +67,28 @@ package struct ReplicaGauge {
         }
         counters.commitEntries.add(count)
         counters.commitBytes.add(UInt64(bytes))
+        counters.writeCapacities.add(count * 1_000_000 / max(1, took))
+        load.storing += took
+        let age = counters.age(of: write.entries)
+        if let age { counters.storedLatencies.add(age) }
         if role == .leader {
             counters.dispatches.add(took)
             counters.lastDispatchEntries.store(write.entries.count, ordering: .relaxed)
         } else {
             counters.stores.add(took)
             counters.receivedEntries.add(count)
+            if let age { counters.arrivalLatencies.add(age - min(age, took)) }
         }
         // A new leader's entries may replace older ones.
         while let newest = uncommitted.last, newest.last >= first.index { uncommitted.removeLast() }
         uncommitted.append(
-            Stored(last: last.index, count: count, began: began, asLeader: role == .leader)
+            Stored(
+                last: last.index,
+                count: count,
+                began: began,
+                asLeader: role == .leader,
+                age: age.map { ($0, now) }
+            )
         )
     }
 
@@ -80,6 +103,8 @@ package struct ReplicaGauge {
                 counters.agreements.add(UInt64(max(0, now - stored.began)), times: stored.count)
             } else {
                 counters.committedReceived.add(stored.count)
+                guard let age = stored.age else { continue }
+                counters.committedLatencies.add(age.microseconds + UInt64(max(0, now - age.at)))
             }
         }
         uncommitted.removeFirst(count)
@@ -94,6 +119,7 @@ package struct ReplicaGauge {
         }
         if let next = change.leader {
             if next != leader { counters.leaderChanges.add() }
+            if next != leader || leaderlessSince != nil { syncsSince = role == .leader ? nil : now }
             if let since = leaderlessSince { counters.leaderless.add(UInt64(max(0, now - since))) }
             leaderlessSince = nil
             leader = next
@@ -112,10 +138,30 @@ package struct ReplicaGauge {
         }
     }
 
-    package func ticked(_ consensus: borrowing Consensus) throws(ReplicaError) {
+    package mutating func ticked(_ consensus: borrowing Consensus) throws(ReplicaError) {
         let status = consensus.status
-        let first: LogIndex
-        do { first = try consensus.log.firstIndex() } catch { throw .raft(.storage(error)) }
+        let (first, lastTerm): (LogIndex, Term)
+        do throws(LogStorageError) {
+            let log = consensus.log
+            let last = try log.lastIndex()
+            first = try log.firstIndex()
+            lastTerm = try log.term(at: last)
+            if role == .leader, oldest?.index != first, first <= last {
+                let end = min(
+                    last.next,
+                    LogIndex(first.rawValue + CollectionLimits.oldestEntriesMax)
+                )
+                let time = try log.entries(
+                    from: first,
+                    to: end,
+                    bytesMax: CollectionLimits.oldestBytesMax
+                ).firstCommandTime
+                oldest = time.map { (first, $0) }
+            }
+        } catch { throw .raft(.storage(error)) }
+        let now = bootMicroseconds()
+        measureSyncs(status, clusterCommit: consensus.clusterCommit, now: now)
+        measureLoad(now: now)
         for peer in status.peers where peer.isVoter {
             let silence = UInt64(max(0, peer.ticksSinceContact))
             counters.followerSilences.add(silence * UInt64(tickMilliseconds) * 1_000)
@@ -124,6 +170,9 @@ package struct ReplicaGauge {
             RaftMetrics(
                 status: status,
                 first: first,
+                firstTime: role == .leader && oldest?.index == first ? oldest?.time : nil,
+                lastTerm: lastTerm,
+                snapshot: consensus.log.manifests.last.map { ($0.index, $0.term) },
                 leases: consensus.leaseCount,
                 held: consensus.heldCount,
                 pendingReads: consensus.pendingReadCount,
@@ -132,5 +181,35 @@ package struct ReplicaGauge {
                 tickMilliseconds: tickMilliseconds
             )
         )
+    }
+
+    private mutating func measureSyncs(_ status: Status, clusterCommit: LogIndex, now: Int64) {
+        if let since = syncsSince, status.leader != nil, status.applied >= clusterCommit {
+            counters.syncTimes.add(UInt64(max(0, now - since)))
+            syncsSince = nil
+        }
+        let (wereFollowing, wereSyncing) = (following, syncing)
+        (following, syncing) = ([], [:])
+        for peer in status.peers {
+            let hadSnapshot = wereSyncing[peer.id] == true || peer.state == .snapshot
+            guard peer.state == .replicate, peer.ticksSinceContact < RaftLimits().electionTicks
+            else {
+                syncing[peer.id] = hadSnapshot
+                continue
+            }
+            following.insert(peer.id)
+            if wereFollowing.contains(peer.id) { continue }
+            (hadSnapshot ? counters.snapshotSyncs : counters.logSyncs).add()
+        }
+    }
+
+    /// A write counts for the second in which it ends, so a long one is cut off.
+    private mutating func measureLoad(now: Int64) {
+        let (span, whole) = (UInt64(max(0, now - load.began)), CollectionLimits.loadMicroseconds)
+        guard span >= whole else { return }
+        let applied = counters.applyMicroseconds.current
+        counters.logLoads.add(min(span, load.storing) * whole / span)
+        counters.applyLoads.add(min(span, applied - load.appliedBefore) * whole / span)
+        load = (now, 0, applied)
     }
 }

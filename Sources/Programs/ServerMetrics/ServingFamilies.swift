@@ -2,6 +2,7 @@ import ConsulServer
 import DNSServer
 import MetricTypes
 import Platform
+import ProcessOutputs
 import Replica
 import RoostAPI
 import StateMachine
@@ -13,7 +14,7 @@ enum ServingFamilies {
     static func metrics(_ collected: CollectedMetrics) -> [Metric] {
         requests(collected) + wakeTimes(collected.loops) + clients(collected) + zooKeeper(collected)
             + consul(collected.loops) + state(collected) + disk(collected.storage)
-            + [uptime(collected)] + process(collected.process)
+            + [uptime(collected)] + collected.process.metrics
     }
 
     private static func uptime(_ collected: CollectedMetrics) -> Metric {
@@ -265,31 +266,5 @@ enum ServingFamilies {
                 "Size of the data directory's file system."
             ),
         ]
-    }
-
-    /// By the names of Prometheus' own client libraries.
-    static func process(_ process: ProcessResources) -> [Metric] {
-        var metrics: [Metric] = [
-            Metric(
-                "process_cpu_seconds_total",
-                .counter,
-                "User and system CPU time.",
-                [Metric.Sample(.real(process.processorSeconds))]
-            ),
-            .gauge("process_resident_memory_bytes", process.residentBytes, "Resident memory."),
-            .gauge("process_open_fds", process.openFiles, "Open file descriptors."),
-            .real(
-                "process_start_time_seconds",
-                process.startSeconds,
-                "Start time of the process in Unix time."
-            ),
-        ]
-        metrics[0].countsOnes = false
-        if let limit = process.openFilesMax {
-            metrics.append(
-                .gauge("process_max_fds", limit, "Maximum number of open file descriptors.")
-            )
-        }
-        return metrics
     }
 }

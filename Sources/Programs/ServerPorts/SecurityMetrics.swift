@@ -6,8 +6,8 @@ import TransportSecurity
 struct SecurityMetrics: Sendable {
     private let registry: MetricsRegistry
 
-    private static let connections = "roost.tls.connections_total"
-    private static let expiry = "roost.tls.certificate_not_after_seconds"
+    private static let connections = EventMetrics.tlsConnectionsName
+    private static let expiry = EventMetrics.certificateEndName
 
     init(_ registry: MetricsRegistry) {
         self.registry = registry

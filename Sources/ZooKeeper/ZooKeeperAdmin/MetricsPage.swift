@@ -5,7 +5,7 @@ import ZooKeeperProtocol
 
 /// The figures of `mntr` as ZooKeeper's PrometheusMetricsProvider names them: without `zk_`.
 final class MetricsPage: Sendable {
-    /// The summaries at two earlier times, by name. Quantiles cover the time since the older.
+    /// The summaries at two earlier times, by series. Quantiles cover the time since the older.
     private struct Baselines {
         var older: [String: Distribution] = [:]
         var newer: [String: Distribution] = [:]
@@ -34,7 +34,7 @@ final class MetricsPage: Sendable {
         let report = facts.report
         let summaries = report.monitorSummaries.map { summary in
             let scale: Metric.Scale = summary.isTime ? .microsecondsAsMilliseconds : .whole
-            let sample = Metric.Sample(.distribution(summary.values, scale))
+            let sample = Metric.Sample(.distribution(summary.values, scale), labels: summary.labels)
             return Metric(summary.name, .summary, summary.name, [sample])
         }
         let all =
@@ -45,7 +45,9 @@ final class MetricsPage: Sendable {
 
     private func recent(in report: ServerReport) -> [String: Distribution] {
         let now = Dictionary(
-            uniqueKeysWithValues: report.monitorSummaries.map { ($0.name, $0.values) }
+            uniqueKeysWithValues: report.monitorSummaries.map {
+                (PrometheusText.key($0.name, $0.labels), $0.values)
+            }
         )
         let older = baselines.withLock { kept in
             let age = report.uptimeMilliseconds - kept.uptimeMilliseconds
@@ -59,7 +61,9 @@ final class MetricsPage: Sendable {
             return kept.older
         }
         var recent: [String: Distribution] = [:]
-        for (name, values) in now { recent[name] = values.since(older[name] ?? Distribution()) }
+        for (name, values) in now {
+            recent[name] = values.sinceLongAgo(older[name] ?? Distribution())
+        }
         return recent
     }
 }

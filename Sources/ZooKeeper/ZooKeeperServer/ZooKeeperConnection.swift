@@ -359,6 +359,12 @@ final class ZooKeeperConnection {
         }
         let bytes = unsentBytes - before
         loop.traffic.eventBytesSent &+= UInt64(bytes)
+        switch event.kind {
+        case .created: loop.usage.createdEvents &+= 1
+        case .deleted: loop.usage.deletedEvents &+= 1
+        case .dataChanged: loop.usage.changedEvents &+= 1
+        case .childrenChanged: loop.usage.childEvents &+= 1
+        }
         countSent(bytes)
     }
 

@@ -23,6 +23,7 @@ final class ZooKeeperLoop {
     let audit: AuditLog?
     var sampler: Sampler
     var traffic = TrafficCounts()
+    var usage = ClientUsage()
     /// How long requests took since the start; `srst` does not reset it.
     var times = RequestTimes()
     /// Connections that the server closed; `srst` does not reset it.

@@ -10,7 +10,8 @@ import Testing
 @Suite struct ClusterBindingTests {
     private let first = HostPort(host: "a", port: 8_500)
     private let second = HostPort(host: "b", port: 8_500)
-    private var binding = ClusterBinding(datacenter: "dc1")
+    private let third = HostPort(host: "c", port: 8_500)
+    private var binding = ClusterBinding(datacenter: "dc1", silenceMilliseconds: 10, now: 0)
 
     private func tag(founding: UInt8, id: UInt8? = nil) -> ClusterTag {
         ClusterTag(
@@ -59,7 +60,7 @@ import Testing
         let action = refuse(by: first, as: other, in: "dc2")
         #expect(action == .avoid(.otherDatacenter("dc2"), isNews: true))
         #expect(binding.cluster == nil)
-        binding = ClusterBinding(datacenter: nil)
+        binding = ClusterBinding(datacenter: nil, silenceMilliseconds: 10, now: 0)
         #expect(refuse(by: first, as: other, in: "dc2") == .resend(isNews: true))
     }
 
@@ -79,8 +80,59 @@ import Testing
     @Test mutating func `a refusal is news again after the server has accepted a request`() {
         #expect(refuse(by: first, as: nil) == .avoid(.noCluster, isNews: true))
         #expect(refuse(by: first, as: nil) == .avoid(.noCluster, isNews: false))
-        binding.accepted(by: first)
+        binding.accepted(by: first, now: 0)
         #expect(refuse(by: first, as: nil) == .avoid(.noCluster, isNews: true))
+    }
+
+    private mutating func follows(
+        _ server: HostPort,
+        configured: [HostPort],
+        isReachable: Bool = false,
+        at now: Int64
+    ) -> Bool {
+        let servers = ClusterBinding.Surroundings(
+            configured: configured,
+            listed: [first, second, third],
+            isReachable: isReachable
+        )
+        return binding.follow(server, among: servers, now: now)
+    }
+
+    @Test mutating func `a rebuilt cluster is followed once the own one has been silent`() {
+        let rebuilt = tag(founding: 2)
+        refuse(by: first, as: tag(founding: 1))
+        binding.accepted(by: second, now: 100)
+        refuse(by: first, as: rebuilt)
+        let results = [
+            follows(first, configured: [first], at: 109),
+            follows(first, configured: [first], isReachable: true, at: 110),
+            follows(first, configured: [first], at: 110),
+        ]
+        #expect(results == [false, false, true])
+        #expect(binding.tag == rebuilt.text && binding.mismatch(at: first) == nil)
+    }
+
+    @Test(arguments: [true, false])
+    mutating func `most servers must be in the same other cluster`(areConfigured: Bool) {
+        let configured = areConfigured ? [first, second, third] : []
+        refuse(by: first, as: tag(founding: 1))
+        refuse(by: first, as: tag(founding: 2))
+        refuse(by: second, as: tag(founding: 3))
+        let isFollowedAlone = follows(first, configured: configured, at: 100)
+        refuse(by: third, as: tag(founding: 2))
+        let isFollowedByTwo = follows(third, configured: configured, at: 100)
+        #expect(!isFollowedAlone && isFollowedByTwo)
+    }
+
+    @Test mutating func `a server that is joined counts alone, but not in another datacenter`() {
+        binding = ClusterBinding(datacenter: nil, silenceMilliseconds: 10, now: 0)
+        refuse(by: first, as: tag(founding: 1))
+        binding.beginJoin(at: second)
+        refuse(by: second, as: tag(founding: 2), in: "dc2")
+        let isOtherFollowed = follows(second, configured: [first], at: 100)
+        refuse(by: second, as: tag(founding: 2))
+        let isOwnFollowed = follows(second, configured: [first], at: 100)
+        #expect(!isOtherFollowed && isOwnFollowed)
     }
 
     @Test func `only hexadecimal IDs are a tag`() {

@@ -159,4 +159,14 @@ import Testing
         let watch = RequestWatch.off
         #expect(!watch.isOn && !watch.isSlow(.max - 1))
     }
+
+    /// The quantiles of ZooKeeper's page fell to 0 when an interval of Consul's had no values.
+    @Test func `quantiles since long ago outlast an interval`() {
+        var values = Distribution()
+        values.add(7)
+        let earlier = values
+        values.add(5)
+        values.beginInterval()
+        #expect(values.sinceLongAgo(earlier).quantile(0.99) == 5)
+    }
 }

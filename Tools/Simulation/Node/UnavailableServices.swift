@@ -24,6 +24,7 @@ extension ServerServices {
             runChecks: {},
             isOnMachine: { _ in false },
             inquire: { _ in .text(500, "not available") },
+            facts: { NodeFacts() },
             collect: { $1(refusal) },
             overview: { $0(refusal) },
             reload: { $0(.done) },

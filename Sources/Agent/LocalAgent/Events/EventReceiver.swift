@@ -12,7 +12,7 @@ final class EventReceiver {
     private unowned let agent: AgentLoop
     private(set) var inbox = EventInbox()
     /// Monotonic milliseconds.
-    private let startedAt: Int64
+    private var startedAt: Int64
     private var exchange: ServerExchange?
     private var pause: Scheduled<Void>?
     private var isStopped = false
@@ -29,9 +29,20 @@ final class EventReceiver {
 
     func start() { follow() }
 
+    /// For another cluster. The events that it has so far are not news, as at a start.
+    func restart() {
+        cancel()
+        (inbox, startedAt) = (EventInbox(), agent.now().monotonic)
+        follow()
+    }
+
     func stop() {
         isStopped = true
-        pause?.cancel()
+        cancel()
+    }
+
+    private func cancel() {
+        pause.take()?.cancel()
         exchange.take()?.cancel()
     }
 

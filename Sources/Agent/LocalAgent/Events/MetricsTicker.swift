@@ -9,6 +9,8 @@ final class MetricsTicker {
     private var before: [Metric] = []
     /// Milliseconds since 1970.
     private var began: Int64
+    /// The last complete interval.
+    private(set) var finished: MetricsInterval?
     private var timer: Scheduled<Void>?
 
     init(_ agent: AgentLoop) {
@@ -28,9 +30,8 @@ final class MetricsTicker {
     private func publish() {
         let (metrics, now) = (agent.counts.metrics(agent), agent.now().wall)
         let changes = Metric.changes(of: metrics, since: before)
-        agent.process.publish(
-            MetricsInterval(began: began, ended: now, metrics: metrics, changes: changes)
-        )
-        (before, began) = (metrics, now)
+        let interval = MetricsInterval(began: began, ended: now, metrics: metrics, changes: changes)
+        agent.process.publish(interval)
+        (finished, before, began) = (interval, metrics, now)
     }
 }

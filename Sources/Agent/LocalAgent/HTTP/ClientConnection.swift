@@ -161,6 +161,12 @@ final class ClientConnection: RequestReceiver {
         switch Destination(of: request) {
         case .server where agent.isLeaving && request.readsCatalog:
             respond(.text(500, "the agent is leaving the cluster"))
+        case .server where request.readsCatalog && request.isWhole:
+            phase = .working
+            let isHeld = agent.holdUntilRegistered { [weak self] in
+                if let self, case .working = phase { pass(request) }
+            }
+            if !isHeld { pass(request) }
         case .server: pass(request)
         case .router(let response): respond(response)
         case .agent where !request.isWhole:
@@ -259,6 +265,7 @@ final class ClientConnection: RequestReceiver {
             agent.poller.responseBegan()
             if response.status == 500, serveInstead(of: exchange) { return }
             if response.status >= 500 { agent.counts.serverErrors += 1 }
+            if response.status == 429 { agent.counts.limited += 1 }
             relay(response)
         case .body(let piece): socket.send(encoded: framed(piece, isLast: false))
         case .pause: socket.flush()

@@ -292,7 +292,10 @@ final class LocalExchange {
     private func metrics(asPrometheus: Bool) -> Response {
         let metrics = agent.counts.metrics(agent)
         if asPrometheus {
-            let text = PrometheusText.text(metrics)
+            let text = PrometheusText.text(
+                metrics,
+                recent: agent.metrics.finished?.summaries ?? [:]
+            )
             return Response(head: ResponseHead(content: .prometheus), body: Array(text.utf8))
         }
         let (began, now) = (agent.began, agent.now().wall)

@@ -2,7 +2,9 @@ import AgentAPI
 import AgentState
 import Bytes
 import ConsulProtocol
+import KeyRotation
 import LogCommands
+import TransportSecurity
 
 /// An agent's store of /v1/agent/: its state, and its configuration.
 struct LocalStore: AgentStore {
@@ -26,6 +28,8 @@ struct LocalStore: AgentStore {
         identity.httpsPort = agent.httpsPort
         identity.dnsAddresses = agent.dnsAddresses
         identity.statistics["consul"] = ["known_servers": "\(agent.pool.list.addresses.count)"]
+        identity.statistics["serf_lan"] = agent.pool.discovery.memberCounts.table
+        identity.statistics["serf_lan"]?["encrypted"] = "\(!agent.keys.policy.keys.isEmpty)"
         return identity
     }
 

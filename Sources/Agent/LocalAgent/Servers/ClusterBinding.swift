@@ -6,8 +6,9 @@ import HTTP
 /// Which cluster the agent belongs to, and which servers are not of it.
 ///
 /// The agent takes the cluster of the first server in its datacenter that responds, and names it in
-/// every request (`ClusterTag`). A restart takes any cluster at a configured address, so that it
-/// follows one that was restored or rebuilt.
+/// every request (`ClusterTag`). It follows a cluster that was restored or rebuilt when that has
+/// taken the place of its own. One address of several is not enough for that: a stranger may have
+/// got it.
 struct ClusterBinding {
     /// What a server says of itself when it refuses a request's tag.
     struct Refusal {
@@ -33,8 +34,22 @@ struct ClusterBinding {
         case avoid(Mismatch, isNews: Bool)
     }
 
-    /// Nil: any.
-    private let datacenter: String?
+    /// What the agent knows of its servers when it considers another cluster.
+    struct Surroundings {
+        var configured: [HostPort]
+        /// With the learned ones.
+        var listed: [HostPort]
+        /// False if the last attempt at each of them has failed.
+        var isReachable: Bool
+    }
+
+    /// Nil: any, until a server has named one.
+    private var datacenter: String?
+    private let silenceMilliseconds: Int64
+    /// When a server last took a request, or the agent started.
+    private var answeredAt: Int64
+    /// The address of a `consul join` that is under way.
+    private var joined: HostPort?
     private(set) var cluster: ClusterTag?
     /// For every request.
     private(set) var tag = ClusterTag.absent
@@ -42,9 +57,13 @@ struct ClusterBinding {
     /// Servers that are only remembered from the last run, and the cluster that they were in.
     private var remembered: [HostPort: ClusterTag] = [:]
 
-    /// - Parameter datacenter: the one that servers must be in; nil: any.
-    init(datacenter: String?) {
+    /// - Parameters:
+    ///   - datacenter: the one that servers must be in; nil: any.
+    ///   - silenceMilliseconds: how long the cluster must be silent before another takes its place.
+    init(datacenter: String?, silenceMilliseconds: Int64, now: Int64) {
         self.datacenter = datacenter
+        self.silenceMilliseconds = silenceMilliseconds
+        answeredAt = now
     }
 
     /// These servers cannot give the agent another cluster: their addresses may have been reused.
@@ -52,8 +71,13 @@ struct ClusterBinding {
         for server in servers { remembered[server] = cluster }
     }
 
-    /// An operator has named this server, so it counts as a configured one.
-    mutating func forgetExpectation(at server: HostPort) { remembered[server] = nil }
+    /// An operator has named this server, so its next word counts as that of all configured ones.
+    mutating func beginJoin(at server: HostPort) {
+        remembered[server] = nil
+        joined = server
+    }
+
+    mutating func endJoin() { joined = nil }
 
     /// Why the server is not used; nil: nothing is known against it.
     func mismatch(at server: HostPort) -> Mismatch? { mismatches[server] }
@@ -68,27 +92,50 @@ struct ClusterBinding {
         guard let offered = refusal.cluster, offered != cluster else {
             return .resend(isNews: false)
         }
+        take(offered, in: refusal.datacenter)
+        return .resend(isNews: true)
+    }
+
+    /// Takes the cluster of a server that is avoided, if the agent's own is silent, and the server
+    /// was joined, or most of the configured or of all servers are in that cluster too.
+    /// - Returns: whether it did.
+    mutating func follow(_ server: HostPort, among servers: Surroundings, now: Int64) -> Bool {
+        guard case .otherCluster(let offered)? = mismatches[server], !servers.isReachable,
+            now - answeredAt >= silenceMilliseconds
+        else { return false }
+        func isMajority(_ all: [HostPort]) -> Bool {
+            all.count { mismatches[$0] == .otherCluster(offered) } * 2 > all.count
+        }
+        guard server == joined || isMajority(servers.configured) || isMajority(servers.listed)
+        else { return false }
+        take(offered, in: datacenter)
+        (mismatches, remembered, answeredAt) = ([:], [:], now)
+        return true
+    }
+
+    private mutating func take(_ offered: ClusterTag, in datacenter: String?) {
         cluster = offered
         tag = offered.text
-        return .resend(isNews: true)
+        self.datacenter = datacenter
     }
 
     private func mismatch(of refusal: Refusal, from server: HostPort) -> Mismatch? {
         guard let offered = refusal.cluster else { return .noCluster }
-        guard let cluster else {
-            if let former = remembered[server], former != offered, !former.precedes(offered) {
-                return .otherCluster(offered)
-            }
-            // Consul ignores the case of a datacenter's name.
-            let isOwn = datacenter.map { $0.lowercased() == refusal.datacenter.lowercased() }
-            return isOwn == false ? .otherDatacenter(refusal.datacenter) : nil
+        if let cluster, offered == cluster || cluster.precedes(offered) { return nil }
+        // Consul ignores the case of a datacenter's name.
+        if let datacenter, datacenter.lowercased() != refusal.datacenter.lowercased() {
+            return .otherDatacenter(refusal.datacenter)
         }
-        if offered == cluster || cluster.precedes(offered) { return nil }
-        return offered.precedes(cluster) ? .lacksID : .otherCluster(offered)
+        if let cluster { return offered.precedes(cluster) ? .lacksID : .otherCluster(offered) }
+        guard let former = remembered[server], former != offered, !former.precedes(offered) else {
+            return nil
+        }
+        return .otherCluster(offered)
     }
 
     /// A server has taken a request.
-    mutating func accepted(by server: HostPort) {
+    mutating func accepted(by server: HostPort, now: Int64) {
+        answeredAt = now
         if !mismatches.isEmpty { mismatches[server] = nil }
     }
 
@@ -117,8 +164,8 @@ extension ClusterBinding.Mismatch {
             "it is in datacenter \(Strconv.quoted(name)); correct --datacenter or --servers, and "
                 + "restart this agent"
         case .otherCluster(let tag):
-            "it is in another cluster, \(tag.id); if the cluster was restored or rebuilt, restart "
-                + "this agent, otherwise correct --servers"
+            "it is in another cluster, \(tag.id); this agent moves there if its own stays "
+                + "silent and most of its servers are in that one; otherwise correct --servers"
         case .lacksID:
             "it does not know the cluster's ID; wait until it has caught up, or restart this agent "
                 + "if the cluster was rebuilt"

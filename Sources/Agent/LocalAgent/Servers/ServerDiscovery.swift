@@ -1,3 +1,4 @@
+import AgentAPI
 import AgentState
 import Bytes
 import ConsulProtocol
@@ -16,6 +17,8 @@ final class ServerDiscovery {
     private var isListedByServers = false
     /// The peer address of the server at a configured HTTP address.
     private var identities: [HostPort: HostPort] = [:]
+    /// As a server last told them.
+    private(set) var memberCounts = MemberCounts(of: [])
     private var stored: [UInt8]?
     private let store: Store
 
@@ -57,6 +60,7 @@ final class ServerDiscovery {
             guard case .success(let response) = result else { return }
             if response.status == 404 { isListedByServers = false }
             guard response.status == 200, let json = response.json(pool.limits.http) else { return }
+            memberCounts = MemberCounts(json["Members"]) ?? memberCounts
             learn(json, from: server)
         }
     }
@@ -95,5 +99,15 @@ final class ServerDiscovery {
         guard !isListedByServers else { return }
         let port = pool.configured.first?.port ?? ServerAddresses.plainPort
         pool.list.learn(hosts.map { HostPort(host: $0, port: port) })
+    }
+}
+
+extension MemberCounts {
+    /// Nil for the response of a server that does not count them.
+    fileprivate init?(_ json: JSONValue?) {
+        guard let all = json?["All"]?.integer, let failed = json?["Failed"]?.integer,
+            let left = json?["Left"]?.integer
+        else { return nil }
+        self.init(all: Int(all), failed: Int(failed), left: Int(left))
     }
 }

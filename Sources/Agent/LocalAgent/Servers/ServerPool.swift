@@ -29,6 +29,8 @@ final class ServerPool {
     private var returnAt: Int64 = 0
     /// This machine's address, as the servers see it; nil before the first connection.
     private(set) var localAddress: String?
+    /// Drops what others know of the former cluster.
+    var onNewCluster: (() -> Void)?
     private(set) lazy var queries = SharedQueries(self)
     private(set) lazy var cache = ResponseCache(self)
     private(set) lazy var discovery = ServerDiscovery(self, store: storeServers)
@@ -49,7 +51,11 @@ final class ServerPool {
         self.storeServers = storeServers
         self.logger = logger
         datacenter = configuration.datacenter
-        binding = ClusterBinding(datacenter: configuration.requiresDatacenter ? datacenter : nil)
+        binding = ClusterBinding(
+            datacenter: configuration.requiresDatacenter ? datacenter : nil,
+            silenceMilliseconds: limits.state.livenessMilliseconds,
+            now: clock().monotonic
+        )
         list = ServerList(
             configuration.servers,
             pause: configuration.limits.failureMilliseconds,
@@ -91,9 +97,10 @@ final class ServerPool {
     }
 
     private func add(_ address: HostPort, _ done: @escaping (Bool) -> Void) {
-        binding.forgetExpectation(at: address)
+        binding.beginJoin(at: address)
         ask(inquiry("/v1/status/leader", at: address), bytesMax: limits.responseBytesMax) {
             [self] result in
+            binding.endJoin()
             guard case .success = result else { return done(false) }
             list.add(address)
             done(true)
@@ -133,7 +140,7 @@ final class ServerPool {
     /// - Parameter silent: those that did not answer the same request.
     func responded(_ server: HostPort, unlike silent: [HostPort]) {
         list.responded(server)
-        binding.accepted(by: server)
+        binding.accepted(by: server, now: now)
         if !warnings.isEmpty { warnings[server] = nil }
         for other in silent where other != server { drop(other) }
         discovery.responded(server)
@@ -196,11 +203,32 @@ final class ServerPool {
             return true
         case .avoid(let mismatch, let isNews):
             postpone(server)
+            if follow(server) { return true }
             // A server speaks HTTP/2 only when it is in a cluster.
             if mismatch == .noCluster { links[server]?.forgetProtocol() }
             if isNews { logger.warning("not using server: \(mismatch.text)", metadata: metadata) }
             return false
         }
+    }
+
+    private func follow(_ server: HostPort) -> Bool {
+        let servers = ClusterBinding.Surroundings(
+            configured: configured,
+            listed: list.addresses,
+            isReachable: isReachable
+        )
+        guard binding.follow(server, among: servers, now: now) else { return false }
+        logger.warning(
+            "moved to another cluster, which has taken the place of this agent's",
+            metadata: ["server": "\(server.text)", "cluster": "\(binding.cluster?.id ?? "")"]
+        )
+        // The request that was refused is still being handled.
+        after(0) { [self] in
+            guard !isStopped else { return }
+            onNewCluster?()
+            cache.removeAll()
+        }
+        return true
     }
 
     // MARK: Connections

@@ -137,6 +137,7 @@ extension AgentStore {
             "check_monitors": "\(scripts)", "check_ttls": "\(ttls)", "checks": "\(all.count)",
             "services": "\(serviceCount)",
         ]
+        tables["runtime"] = process.runtime
         tables["build"] = [
             "prerelease": "", "revision": "roost", "version": ConsulVersion.reported,
         ]

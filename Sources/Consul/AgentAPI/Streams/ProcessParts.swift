@@ -7,6 +7,10 @@ package struct ProcessParts: Sendable {
     package let startedAt: Int64
     package let streams = StreamHub()
     package let host: @Sendable () -> HostFacts
+    /// The table `runtime` of `consul info`.
+    package var runtime: [String: String] = [:]
+    /// The metrics of memory, processor time and descriptors.
+    package var resources: @Sendable () -> [Metric] = { [] }
     /// Sends metrics to statsd and its like, and does not block.
     private let telemetry: @Sendable (MetricsInterval) -> Void
 
@@ -42,6 +46,18 @@ package struct MetricsInterval: Sendable {
         self.ended = ended
         self.metrics = metrics
         self.changes = changes
+    }
+
+    /// The values of each summary, from which `PrometheusText` takes its quantiles.
+    package var summaries: [String: Distribution] {
+        var found: [String: Distribution] = [:]
+        for metric in changes where metric.kind == .summary {
+            for sample in metric.samples {
+                guard case .distribution(let values, _) = sample.value else { continue }
+                found[PrometheusText.key(metric.name, sample.labels)] = values
+            }
+        }
+        return found
     }
 
     /// As /v1/agent/metrics has it.

@@ -2,6 +2,7 @@ import AgentAPI
 import Bytes
 import ConsulProtocol
 import Discovery
+import GoFormats
 import LogCommands
 import Replica
 import StateMachine
@@ -41,14 +42,33 @@ struct AgentCatalog: AgentStore {
             "bootstrap": "\(status.isAlone)", "known_datacenters": "1",
             "leader": "\(status.isLeader)", "leader_addr": status.leaderAddress,
         ]
-        identity.statistics["raft"] = [
+        let facts = loop.services.facts()
+        identity.statistics["raft"] = try raftTable(facts)
+        identity.statistics["serf_lan"] = try AgentMembers.counts(on: loop).table
+        identity.statistics["serf_lan"]?["encrypted"] = "\(facts.hasPeerKey)"
+        return identity
+    }
+
+    /// The versions are those that hashicorp/raft reports.
+    private func raftTable(_ facts: NodeFacts) throws(StateError) -> [String: String] {
+        let status = loop.status
+        let contact = GoDuration(milliseconds: status.lastContactMilliseconds).description
+        return [
             "applied_index": "\(status.applied)", "commit_index": "\(status.commit)",
-            "last_contact": "\(status.lastContactMilliseconds)",
+            "last_contact": status.isLeader ? "0" : contact,
+            "fsm_pending": "\(status.commit - min(status.commit, status.applied))",
+            "last_log_term": "\(facts.lastLogTerm)",
+            "last_snapshot_index": "\(facts.snapshotIndex)",
+            "last_snapshot_term": "\(facts.snapshotTerm)",
+            "latest_configuration": try AgentMembers.raftConfiguration(on: loop),
+            "latest_configuration_index": "\(facts.membershipIndex)",
+            "protocol_version_min": "0", "protocol_version_max": "3",
+            "snapshot_version_min": "0", "snapshot_version_max": "1",
             "last_log_index": "\(max(status.last, status.commit))",
-            "num_peers": "\(max(0, status.peerAddresses.count - 1))", "protocol_version": "3",
+            "num_peers": "\(status.isVoter ? max(0, status.peerAddresses.count - 1) : 0)",
+            "protocol_version": "3",
             "state": Self.raftState(status), "term": "\(status.term)",
         ]
-        return identity
     }
 
     /// A voter without a leader is reported as Candidate; hashicorp/raft has no other state for it.

@@ -1,5 +1,6 @@
 import AgentAPI
 import Bytes
+import ConsulProtocol
 import Filters
 import HTTP
 import LogCommands
@@ -15,12 +16,36 @@ enum AgentMembers {
         for request: Request,
         on loop: ConsulLoop
     ) throws(StateError) -> Response {
-        let servers = try servers(loop)
-        var members = isWAN ? servers : servers + (try agents(loop))
-        let names = Set(members.map(\.name))
-        members += try released(loop).filter { !names.contains($0.name) }
-        return tags(loop.settings, hasOneServer: servers.count == 1)
+        let members = try members(isWAN: isWAN, on: loop)
+        return tags(loop.settings, hasOneServer: loop.status.servers.count == 1)
             .list(members, isWAN: isWAN, filter: filter, for: request.caller, limits: loop.limits)
+    }
+
+    private static func members(isWAN: Bool, on loop: ConsulLoop) throws(StateError)
+        -> [AgentMember]
+    {
+        let members = try servers(loop) + (isWAN ? [] : agents(loop))
+        let names = Set(members.map(\.name))
+        return try members + released(loop).filter { !names.contains($0.name) }
+    }
+
+    /// Probes and all agents ask for them, so they are kept for longer the more nodes there are.
+    static func counts(on loop: ConsulLoop) throws(StateError) -> MemberCounts {
+        let now = loop.replica.clock.monotonic()
+        if let kept = loop.memberCounts, now < kept.until { return kept.counts }
+        let counts = MemberCounts(of: try members(isWAN: false, on: loop))
+        let took = loop.replica.clock.monotonic() - now
+        loop.memberCounts = (counts, now + took * ConsulLimits.memberCountsPauseFactor)
+        return counts
+    }
+
+    /// Raft's members, as Go prints hashicorp/raft's configuration.
+    static func raftConfiguration(on loop: ConsulLoop) throws(StateError) -> String {
+        let servers = zip(loop.status.servers, try servers(loop)).map { server, member in
+            let suffrage = server.isVoter ? "Voter" : "Nonvoter"
+            return "{Suffrage:\(suffrage) ID:\(member.id) Address:\(server.address)}"
+        }
+        return "[\(servers.joined(separator: " "))]"
     }
 
     /// The JSON of servers that have no cluster yet.

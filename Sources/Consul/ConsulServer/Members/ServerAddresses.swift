@@ -1,13 +1,15 @@
+import AgentAPI
 import Bytes
 import ConsulProtocol
 import HTTP
 import JSON
 import Replica
+import StateMachine
 
 /// /v1/roost/agents/servers: where an agent reaches this server, and the others. It needs no
 /// token, as /v1/status/peers. A server knows only its own HTTP ports.
 enum ServerAddresses {
-    static func list(_ request: Request, on loop: ConsulLoop) -> Response {
+    static func list(_ request: Request, on loop: ConsulLoop) throws(StateError) -> Response {
         let settings = loop.settings
         var json = JSONWriter()
         json.beginObject()
@@ -20,6 +22,8 @@ enum ServerAddresses {
             json.string(server.address)
         }
         json.endArray()
+        json.name("Members")
+        try AgentMembers.counts(on: loop).write(to: &json)
         json.endObject()
         return .json(json.bytes)
     }

@@ -3,6 +3,7 @@ package import ConsulACL
 import ConsulProtocol
 import HTTP
 package import LogCommands
+import MetricTypes
 import Replica
 package import StateMachine
 
@@ -33,6 +34,10 @@ package struct Authorizer: Equatable {
 
     /// Looks the request's token up in the open snapshot; nil if it does not exist or has expired.
     static func resolve(_ request: Request, on loop: ConsulLoop) throws(StateError) -> Authorizer? {
+        let began = loop.replica.clock.microseconds()
+        defer {
+            loop.counts.tokenTimes.add(UInt64(max(0, loop.replica.clock.microseconds() - began)))
+        }
         let sent = request.sentSecret
         let secret = loop.secret(sent: sent)
         guard var found = try resolve(secret: secret, on: loop) else { return nil }

@@ -7,6 +7,7 @@ import RaftStore
 import Replica
 import ServerMetrics
 package import StateMachine
+import Synchronization
 
 /// The state's files in a server, with metrics and log lines of what is applied to them. Used by
 /// one thread at a time.
@@ -90,6 +91,7 @@ final class StateFiles: ApplySurroundings {
     private func installed(_ manifest: SnapshotManifest) {
         let milliseconds = HostClock.monotonic() - installBegan
         counters.rare.snapshotInstalled(milliseconds: milliseconds)
+        counters.lastRestoreMicroseconds.store(milliseconds * 1_000, ordering: .relaxed)
         logger.notice(
             "installed snapshot from leader",
             metadata: [

@@ -10,6 +10,7 @@ import Platform
 import Raft
 package import RaftStore
 import Replica
+import ServerMetrics
 package import StateMachine
 
 /// An open data directory: log, snapshots and state.
@@ -23,6 +24,7 @@ package struct Storage {
     let spare: SpareSpace?
     /// Whether the state was marked as corrupt before this start, which may have replaced it.
     private var wasCorrupt = false
+    private(set) var recovery = RecoveryFigures()
 
     /// Opens a directory that has a log.
     package static func open(
@@ -30,6 +32,7 @@ package struct Storage {
         logger: Logger
     ) throws(StartupError) -> Storage {
         do throws(StoreError) {
+            let began = HostClock.microseconds()
             try warn(of: directory, logger)
             // A start writes its markers.
             try SpareSpace(directory)?.adjust(stateBytes: 0)
@@ -50,13 +53,24 @@ package struct Storage {
                 try snapshots.removeLeftovers()
             } catch { throw .database("\(directory.snapshotsPath): \(error)") }
             let wasCorrupt = try DivergenceMarker(directory: directory.statePath).read() != nil
+            let stateBegan = HostClock.microseconds()
             let storage = try openState(directory, log, snapshots)
             logger.info("\(storage.state.origin)", metadata: ["state": "\(directory.statePath)"])
             var repaired = try storage.repaired(logger)
             repaired.wasCorrupt = wasCorrupt
+            try repaired.measureRecovery(since: began, stateSince: stateBegan)
             return repaired
         } catch {
             throw .storage(error)
+        }
+    }
+
+    private mutating func measureRecovery(since began: Int64, stateSince: Int64) throws(StoreError)
+    {
+        let now = HostClock.microseconds()
+        (recovery.microseconds, recovery.stateMicroseconds) = (now - began, now - stateSince)
+        do { recovery.unappliedCount = try log.lastIndex().count(after: applied.index) } catch {
+            throw .database("\(directory.logPath): \(error)")
         }
     }
 

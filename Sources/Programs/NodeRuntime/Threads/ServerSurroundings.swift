@@ -113,6 +113,7 @@ final class ServerSurroundings: ReplicaSurroundings {
 
     func leasesExpired(_ leases: [Lease]) {
         for lease in leases {
+            if case .zooKeeper = lease { dependencies.counters.expiredSessions.add() }
             guard var line = lease.expiryLine,
                 let omitted = expiryLines.admit(now: HostClock.monotonic())
             else { continue }
@@ -129,6 +130,7 @@ final class ServerSurroundings: ReplicaSurroundings {
             return logger.notice("state repaired; serving clients again")
         }
         dependencies.history.distrust()
+        dependencies.counters.corruptions.add()
         logger.error(
             "\(divergence.text)",
             metadata: [

@@ -23,8 +23,73 @@ package struct NodeReport: Equatable, Sendable {
     package var syncedObserverCount = 0
     /// Syncs and reads of this node's clients that wait for the leader.
     package var pendingSyncCount = 0
+    /// Commits of the log, and transactions of the state with their entries.
+    package var commits = Distribution()
+    package var applies = Distribution()
+    package var appliedCount: UInt64 = 0
+    /// From the leader's clock in a command; the first and the third only as a follower.
+    package var untilArrival = Distribution()
+    package var untilStored = Distribution()
+    package var untilCommitted = Distribution()
+    package var untilApplied = Distribution()
+    /// As a follower: from a new leader until this node had caught up.
+    package var syncs = Distribution()
+    /// As the leader: members that caught up by a snapshot, and by the log.
+    package var snapshotSyncCount: UInt64 = 0
+    package var logSyncCount: UInt64 = 0
+    package var expiredSessionCount: UInt64 = 0
+    /// The start: opening log and state, the state alone, and the entries that it lacked.
+    package var recovery = Distribution()
+    package var stateRecovery = Distribution()
+    package var replayedEntries = Distribution()
+    package var corruptionCount: UInt64 = 0
+    package var failedSnapshotCount: UInt64 = 0
+    /// TLS handshakes of clients that failed, and that were one too many.
+    package var failedHandshakeCount: UInt64 = 0
+    package var crowdedHandshakeCount: UInt64 = 0
 
     package init() {}
+}
+
+/// What clients have done since the start; `srst` does not reset it. Plain counts, since each
+/// request adds to them.
+package struct ClientUsage: Equatable, Sendable {
+    package struct Amount: Equatable, Sendable {
+        fileprivate var count: UInt64 = 0
+        fileprivate var bytes: UInt64 = 0
+
+        package mutating func add(bytes: Int) {
+            count &+= 1
+            self.bytes &+= UInt64(truncatingIfNeeded: bytes)
+        }
+
+        fileprivate mutating func merge(_ other: Amount) {
+            count += other.count
+            bytes += other.bytes
+        }
+    }
+
+    /// Reads of one znode, with the bytes of path and response, and commands.
+    package var reads = Amount()
+    package var writes = Amount()
+    /// Watch events that were sent.
+    package var createdEvents: UInt64 = 0
+    package var deletedEvents: UInt64 = 0
+    package var changedEvents: UInt64 = 0
+    package var childEvents: UInt64 = 0
+    package var resumedSessions: UInt64 = 0
+
+    package init() {}
+
+    package mutating func merge(_ other: ClientUsage) {
+        reads.merge(other.reads)
+        writes.merge(other.writes)
+        createdEvents += other.createdEvents
+        deletedEvents += other.deletedEvents
+        changedEvents += other.changedEvents
+        childEvents += other.childEvents
+        resumedSessions += other.resumedSessions
+    }
 }
 
 /// `mntr`: the real server's gauges, in its order, and those of its counters and summaries that
@@ -37,6 +102,10 @@ extension ServerReport {
         /// In microseconds.
         package var isTime = true
         fileprivate var hasPercentiles = false
+        /// Of a summary that ZooKeeper has for each of several keys.
+        fileprivate var key: String?
+
+        package var labels: [Metric.Label] { key.map { [Metric.Label("key", $0)] } ?? [] }
     }
 
     package var monitorText: String { monitorPairs.map { "zk_\($0.0)\t\($0.1)\n" }.joined() }
@@ -124,6 +193,11 @@ extension ServerReport {
             ("large_requests_rejected", "\(traffic.largeRequestsRejected)"),
             ("connection_request_count", "\(traffic.connectionsAccepted)"),
             ("unrecoverable_error_count", "0"),
+            ("connection_revalidate_count", "\(usage.resumedSessions)"),
+            ("revalidate_count", "\(usage.resumedSessions)"),
+            ("unsuccessful_handshake", "\(node.failedHandshakeCount)"),
+            ("tls_handshake_exceeded", "\(node.crowdedHandshakeCount)"),
+            ("prep_processor_request_queued", "\(usage.writes.count)"),
         ]
     }
 
@@ -134,11 +208,60 @@ extension ServerReport {
             ("looking_count", "\(node.electionCount)"),
             ("learner_proposal_received_count", "\(node.receivedCount)"),
             ("learner_commit_received_count", "\(node.committedReceivedCount)"),
+            ("sync_processor_request_queued", "\(node.batches.sum)"),
+            ("request_commit_queued", "\(node.appliedCount)"),
+            ("snap_count", "\(node.snapshotSyncCount)"),
+            ("diff_count", "\(node.logSyncCount)"),
+            ("stale_sessions_expired", "\(node.expiredSessionCount)"),
+            ("digest_mismatches_count", "\(node.corruptionCount)"),
+            ("snapshot_error_count", "\(node.failedSnapshotCount)"),
         ]
     }
 
-    package var monitorSummaries: [Summary] {
+    package var monitorSummaries: [Summary] { nodeSummaries + latencySummaries + usageSummaries }
+
+    private var latencySummaries: [Summary] {
         [
+            ("sync_processor_queue_flush_time_ms", node.commits),
+            ("write_final_proc_time_ms", node.applies), ("read_final_proc_time_ms", times.reads),
+            ("local_write_committed_time_ms", times.writes),
+            ("proposal_latency", node.untilArrival),
+            ("proposal_ack_creation_latency", node.untilStored),
+            ("commit_propagation_latency", node.untilCommitted),
+            ("propagation_latency", node.untilApplied),
+        ].map { Summary(name: $0, values: $1, hasPercentiles: true) }
+    }
+
+    /// The names of znodes are not for a port without authentication, so all are one namespace.
+    private var usageSummaries: [Summary] {
+        let events = [
+            ("created", usage.createdEvents), ("deleted", usage.deletedEvents),
+            ("changed", usage.changedEvents), ("children", usage.childEvents),
+        ].map { kind, count in
+            let values = Distribution(count: count, sum: count)
+            return Summary(name: "node_\(kind)_watch_count", values: values, isTime: false)
+        }
+        return events
+            + [("read", usage.reads), ("write", usage.writes)].map { kind, amount in
+                let values = Distribution(count: amount.count, sum: amount.bytes)
+                return Summary(
+                    name: "\(kind)_per_namespace",
+                    values: values,
+                    isTime: false,
+                    key: "all"
+                )
+            }
+    }
+
+    private var nodeSummaries: [Summary] {
+        [
+            Summary(name: "dbinittime", values: node.recovery),
+            Summary(name: "startup_snap_load_time", values: node.stateRecovery),
+            Summary(name: "startup_txns_loaded", values: node.replayedEntries, isTime: false),
+            Summary(name: "follower_sync_time", values: node.syncs),
+            Summary(name: "unavailable_time", values: node.elections),
+            Summary(name: "sync_process_time", values: node.commits),
+            Summary(name: "commit_process_time", values: node.applies),
             Summary(name: "election_time", values: node.elections),
             Summary(name: "fsynctime", values: node.flushes),
             Summary(name: "snapshottime", values: node.snapshots),
@@ -151,7 +274,7 @@ extension ServerReport {
 
     /// Times are printed in milliseconds, as in the real server.
     private static func pairs(of summary: Summary) -> [(String, String)] {
-        let (name, values) = (summary.name, summary.values)
+        let (name, values) = ((summary.key.map { "\($0)_" } ?? "") + summary.name, summary.values)
         let divisor: UInt64 = summary.isTime ? 1_000 : 1
         let pairs = [
             ("avg_\(name)", javaText(values.mean / Double(divisor))),

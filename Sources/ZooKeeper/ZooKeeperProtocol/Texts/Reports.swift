@@ -185,6 +185,7 @@ package struct ServerReport: Equatable, Sendable {
     package var traffic = TrafficCounts()
     /// Request times since the start; `srst` does not reset them.
     package var times = RequestTimes()
+    package var usage = ClientUsage()
     package var node = NodeReport()
     package var connectionCount = 0
     package var outstandingCount = 0

@@ -9,6 +9,7 @@ import ZooKeeperProtocol
 /// One event loop's part of a response to a four-letter word.
 struct LoopSnapshot: Sendable {
     var traffic: TrafficCounts
+    var usage: ClientUsage
     var times: RequestTimes
     var closings: CloseCounts
     var connectionCount: Int
@@ -20,6 +21,7 @@ struct LoopSnapshot: Sendable {
 
     init(_ loop: ZooKeeperLoop, of source: FourLetterWord.Source) {
         traffic = loop.traffic
+        usage = loop.usage
         times = loop.times
         closings = loop.closings.counts
         connectionCount = loop.connections.count

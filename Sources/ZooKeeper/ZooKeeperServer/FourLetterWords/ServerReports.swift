@@ -154,6 +154,7 @@ extension ZooKeeperLoop {
         report.node = frontEnd.probes.node()
         for snapshot in snapshots {
             report.traffic.merge(snapshot.traffic)
+            report.usage.merge(snapshot.usage)
             report.times.merge(snapshot.times)
             report.connectionCount += snapshot.connectionCount
             report.outstandingCount += snapshot.outstandingCount

@@ -242,10 +242,11 @@ extension ZooKeeperConnection {
         ) throws(StateError) -> Void
     ) -> ErrorCode {
         let header = header(xid)
-        let start = out.mark
+        let (start, before) = (out.mark, out.count)
         let code = inspect(path, for: opcode, &out) { view, znode, out throws(StateError) in
             try write(view, znode, header, &out)
         }
+        loop.usage.reads.add(bytes: path.byteCount + out.count - before)
         auditRead(opcode, path: path, code: code)
         if code != .ok {
             out.abandon(start)

@@ -20,6 +20,7 @@ extension ZooKeeperConnection {
         case .applied(let index, let outcome):
             let index = Int64(bitPattern: index)
             zxid = index
+            if case .znode(.sessionAttached) = outcome { loop.usage.resumedSessions += 1 }
             action = write { out in out.respond(to: request, outcome, zxid: index) }
         case .barrier(let index):
             // Not lower than what the client has seen already.

@@ -46,6 +46,7 @@ extension ZooKeeperConnection {
             request.payload = command
             request.isTraced = loop.watch.isTracing && loop.sampler.takes()
         }
+        loop.usage.writes.add(bytes: command.count)
         replica.propose(command, from: slot, tag: append(request))
     }
 

@@ -1,12 +1,14 @@
 import Glibc
+package import MetricTypes
 import Platform
 
 /// Resources this process has used; zeros where unknown.
-struct ProcessResources: Sendable {
+package struct ProcessResources: Sendable {
     var processorSeconds = 0.0
     var residentBytes: UInt64 = 0
     /// The resident bytes that no file backs: heap and stacks.
     var anonymousBytes: UInt64 = 0
+    var virtualBytes: UInt64 = 0
     var openFiles: UInt64 = 0
     var openFilesMax: UInt64?
     /// Since 1970.
@@ -15,7 +17,7 @@ struct ProcessResources: Sendable {
     /// When the machine started, since 1970. Computed once: alerts take a change for a restart.
     private static let bootSeconds = Double(wallMilliseconds() - bootMilliseconds()) / 1_000
 
-    static func current() -> ProcessResources {
+    package static func current() -> ProcessResources {
         var resources = ProcessResources()
         resources.openFiles = UInt64((try? FileSystem.list("/proc/self/fd").count) ?? 0)
         resources.openFilesMax = SystemIdentity.openFilesMax().map { UInt64($0) }
@@ -33,9 +35,52 @@ struct ProcessResources: Sendable {
         resources.processorSeconds = (field(14) + field(15)) / ticks
         let pageBytes = UInt64(max(1, sysconf(Int32(_SC_PAGESIZE))))
         resources.residentBytes = UInt64(field(24)) * pageBytes
+        resources.virtualBytes = UInt64(field(23))
         resources.anonymousBytes = anonymousPages() * pageBytes
         resources.startSeconds = bootSeconds + field(22) / ticks
         return resources
+    }
+
+    /// Under the names that all Prometheus clients use.
+    package var metrics: [Metric] {
+        let seconds = [Metric.Sample(.real(processorSeconds))]
+        var time = Metric(
+            "process_cpu_seconds_total",
+            .counter,
+            "User and system CPU time.",
+            seconds
+        )
+        time.countsOnes = false
+        let limit = openFilesMax.map {
+            Metric.gauge("process_max_fds", $0, "Maximum number of open file descriptors.")
+        }
+        return [
+            time,
+            .gauge("process_resident_memory_bytes", residentBytes, "Resident memory."),
+            .gauge(
+                "process_virtual_memory_bytes",
+                virtualBytes,
+                "Virtual memory, with mapped files."
+            ),
+            .gauge("process_open_fds", openFiles, "Open file descriptors."),
+            .real(
+                "process_start_time_seconds",
+                startSeconds,
+                "Start time of the process in Unix time."
+            ),
+        ] + [limit].compactMap(\.self)
+    }
+
+    /// Under the names that Consul has for Go's runtime.
+    package var consulMetrics: [Metric] {
+        [
+            .gauge(
+                "consul.runtime.alloc_bytes",
+                anonymousBytes,
+                "Resident memory without mapped files."
+            ),
+            .gauge("consul.runtime.sys_bytes", residentBytes, "Resident memory."),
+        ]
     }
 
     /// The file has the pages that are mapped, resident, and resident for a file.

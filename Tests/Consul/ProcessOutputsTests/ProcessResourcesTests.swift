@@ -1,7 +1,7 @@
 import Platform
 import Testing
 
-@testable import ServerMetrics
+@testable import ProcessOutputs
 
 @Suite struct ProcessResourcesTests {
     @Test func `the figures of this process are read`() throws {

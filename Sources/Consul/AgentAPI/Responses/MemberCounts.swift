@@ -1,0 +1,32 @@
+import Bytes
+package import JSON
+
+/// How many servers and agents /v1/agent/members lists, for the table `serf_lan` of `consul info`.
+package struct MemberCounts: Equatable, Sendable {
+    private var all = 0
+    private var failed = 0
+    private var left = 0
+
+    package init(of members: [AgentMember]) {
+        all = members.count
+        failed = members.count { $0.status == .failed }
+        left = members.count { $0.status == .left }
+    }
+
+    package init(all: Int, failed: Int, left: Int) {
+        (self.all, self.failed, self.left) = (all, failed, left)
+    }
+
+    package func write(to json: inout JSONWriter) {
+        json.beginObject()
+        json.member("All", all)
+        json.member("Failed", failed)
+        json.member("Left", left)
+        json.endObject()
+    }
+
+    /// A node counts itself also before the catalog has it.
+    package var table: [String: String] {
+        ["members": "\(max(1, all))", "failed": "\(failed)", "left": "\(left)"]
+    }
+}
