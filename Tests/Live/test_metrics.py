@@ -294,6 +294,7 @@ def test_consuls_names_are_the_real_ones(node: Roost) -> None:
     eventually(lambda: value(node, "consul_state_nodes", datacenter="dc1") == 1, 20, "its own entry")
     assert value(node, "consul_state_kv_entries", datacenter="dc1") >= 1
     assert 0 < value(node, "consul_runtime_alloc_bytes") < value(node, "consul_runtime_sys_bytes")
+    assert value(node, "consul_raft_leader_oldestLogAge") <= value(node, "roost_up_seconds") * 1_000 + 10_000
     assert value(node, "consul_server_isLeader") == 1 == value(node, "consul_raft_peers")
     for wanted in ("raft_apply", "raft_commitTime", "raft_leader_dispatchLog", "kvs_apply",
                    "txn_apply", "session_apply", "session_renew", "catalog_register",

@@ -136,16 +136,17 @@ def test_a_leaving_agent_does_not_show_its_clients_that_its_node_is_gone(process
     assert node_of(server, "m1") is None
 
 
-def test_an_agent_that_has_left_shows_its_node_from_the_first_read_after_a_start(process):
+def test_an_agent_that_has_left_shows_its_services_from_the_first_read_after_a_start(process):
     """consul-template ends at a template that reads a missing node."""
     server = process("n1").start()
-    agent = process("m1", {"leave_on_terminate": True}, server).start()
+    agent = process("m1", {"leave_on_terminate": True, "services": [{"name": "a"}, {"name": "b"}]}, server).start()
     assert agent.stop() == 0 and node_of(server, "m1") is None
     agent.spawn()
     first = eventually(lambda: (found := http_get(f"{agent.http}/v1/catalog/node/m1?stale", 60))[0] and found, 60,
                        pause=0.001)
     # A slow machine may have used up the time for which reads wait.
-    assert json.loads(first[1]) or metric(agent, "process_start_time_seconds") < time.time() - 3
+    is_late = metric(agent, "process_start_time_seconds") < time.time() - 3
+    assert is_late or set(json.loads(first[1])["Services"]) == {"a", "b"}
 
 
 def test_a_server_keeps_new_output_of_a_check_back_for_check_update_interval(process, tmp_path):
@@ -266,9 +267,10 @@ def test_what_consuls_files_define_moves_to_roosts_file(tmp_path, request):
         check {{ id = "disk", name = "disk", ttl = "1h" }}
         watches = [{{ type = "key", key = "a", args = ["tee", "{tmp_path}/seen"] }}]
         config_entries {{ bootstrap {{ kind = "service-defaults", name = "web", protocol = "http" }} }}""")
-    shown = subprocess.check_output([binary_of("roost"), "config", "show", "--role=server", f"--data-dir={tmp_path}",
-                                     "-config-file", tmp_path / "old.hcl"], text=True, timeout=60)
-    assert "secret" not in shown
+    show = [binary_of("roost"), "config", "show", "--role=server", f"--data-dir={tmp_path}", "-config-file",
+            tmp_path / "old.hcl"]
+    assert "secret" not in subprocess.check_output(show, text=True, timeout=60)
+    shown = subprocess.check_output([*show, "--secrets"], text=True, timeout=60)
     settings, file = json.loads(shown), tmp_path / "roost.json"
     file.write_text(shown)
     server = Roost(tmp_path / "server", arguments=[f"--config={file}"])

@@ -247,7 +247,11 @@ final class AgentLoop {
     private func releaseReads() { for resume in heldReads.take() ?? [] { resume() } }
 
     func resumeReads() {
-        if state.isNodeInSync || tenure.refusal != nil || !pool.isReachable { releaseReads() }
+        if heldReads != nil,
+            driver.machine.isRegistered || tenure.refusal != nil || !pool.isReachable
+        {
+            releaseReads()
+        }
         let due = waiting.filter { state.services[$0.value.service]?.contentHash != $0.value.hash }
         for (number, read) in due {
             waiting[number] = nil

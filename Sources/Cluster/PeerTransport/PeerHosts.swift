@@ -15,10 +15,11 @@ extension HostResolver {
             servesExpired: true
         )
     ) { name throws(HostLookup.Failure) in
-        do throws(HostLookup.Failure) { return try HostLookup.addresses(of: name) } catch {
-            guard let source = GreetingSources.address(of: name) else { throw error }
-            return [source]
-        }
+        var isResolved = false
+        defer { GreetingSources.record(isResolved: isResolved, of: name) }
+        let addresses = try HostLookup.addresses(of: name)
+        isResolved = true
+        return addresses
     }
 
     /// Numeric ones; at least one.
@@ -30,7 +31,10 @@ extension HostResolver {
         if (try? SocketAddress(ipAddress: host, port: 0)) != nil {
             return loop.makeSucceededFuture([host])
         }
-        if let known = cachedAddresses(of: host) { return loop.makeSucceededFuture(known) }
+        if let known = cachedAddresses(of: host) {
+            let source = GreetingSources.standIn(for: host).filter { !known.contains($0) }
+            return loop.makeSucceededFuture(known + source)
+        }
         let found = loop.makePromise(of: [String].self)
         let waiter = ObjectIdentifier(found.futureResult)
         lookUp(host, for: waiter) { result in
@@ -43,26 +47,50 @@ extension HostResolver {
             found.fail(DialError.lookup(host, "no response"))
         }
         found.futureResult.whenComplete { _ in timeout.cancel() }
-        return found.futureResult
+        return found.futureResult.flatMapErrorThrowing { error in
+            let source = GreetingSources.standIn(for: host)
+            if source.isEmpty { throw error }
+            return source
+        }
     }
 }
 
-/// Where members' greetings came from, by the host names that they gave. That address stands in for
-/// a name that does not resolve: Kubernetes may publish a pod's name only once the pod is ready,
-/// which it is not before the leader has reached it.
+/// Where members' greetings came from, by the host names that they gave. Kubernetes may publish a
+/// pod's name only once the pod is ready, which it is not before the leader has reached it.
+///
+/// Such an address is tried last, and only while the name does not resolve: behind NAT, or on a
+/// host with several addresses, the member does not listen there.
 enum GreetingSources {
-    private static let addresses = Mutex<[String: String]>([:])
+    private struct Host {
+        var source: String?
+        var isResolved = false
+    }
+
+    private static let hosts = Mutex<[String: Host]>([:])
 
     /// - Parameter advertised: HOST:PORT in a greeting that was accepted.
     static func record(_ source: SocketAddress?, of advertised: String) {
-        guard let name = HostPort(advertised)?.host, let address = source?.ipAddress else { return }
-        addresses.withLock { addresses in
-            if addresses.count >= PeerLimits.hostNamesMax { addresses = [:] }
-            addresses[name] = address
-        }
+        guard let name = HostPort(advertised)?.host else { return }
+        update(name) { $0.source = source?.ipAddress }
     }
 
-    fileprivate static func address(of name: String) -> String? { addresses.withLock { $0[name] } }
+    fileprivate static func record(isResolved: Bool, of name: String) {
+        update(name) { $0.isResolved = isResolved }
+    }
+
+    /// One address at most.
+    fileprivate static func standIn(for name: String) -> [String] {
+        guard let host = hosts.withLock({ $0[name] }), !host.isResolved, let source = host.source
+        else { return [] }
+        return [source]
+    }
+
+    private static func update(_ name: String, _ change: (inout Host) -> Void) {
+        hosts.withLock { hosts in
+            if hosts[name] == nil, hosts.count >= PeerLimits.hostNamesMax { hosts = [:] }
+            change(&hosts[name, default: Host()])
+        }
+    }
 }
 
 /// Gives NIO addresses that are known already, so that its timeout is that of connecting alone.

@@ -54,8 +54,9 @@ public struct ConsulLimits: Sendable {
     public var requestMillisecondsMax: Int64 = 60_000
     /// Interval of the search for stalled connections.
     public static let sweepMilliseconds: Int64 = 1_000
-    /// The counts of members are kept for so many times as long as counting took.
-    public static let memberCountsPauseFactor: Int64 = 500
+    /// How long the counts of members are kept: a worker's, and an event loop's own.
+    public static let longMemberCountsMilliseconds: Int64 = 10_000
+    public static let memberCountsMilliseconds: Int64 = 500
     /// An uploaded snapshot is written in pieces of this size. The client waits while so much
     /// is not written.
     public static let uploadPieceBytes = 256 << 10

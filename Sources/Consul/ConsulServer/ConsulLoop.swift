@@ -1,4 +1,3 @@
-import AgentAPI
 package import Bytes
 package import ConsulProtocol
 package import HTTP
@@ -38,8 +37,7 @@ package final class ConsulLoop {
     /// Of logins that bind nothing.
     var loginLines = LogLineLimiter()
     var counts: ConsulCounts
-    /// Until when they count, in monotonic milliseconds.
-    var memberCounts: (counts: MemberCounts, until: Int64)?
+    let memberCounter = MemberCounter()
     /// Requests answered from the open snapshot, which are measured together.
     var unmeasured: [RequestTiming] = []
     /// The cluster's status when the newest snapshot was opened.

@@ -19,7 +19,7 @@ package struct ProcessResources: Sendable {
 
     package static func current() -> ProcessResources {
         var resources = ProcessResources()
-        resources.openFiles = UInt64((try? FileSystem.list("/proc/self/fd").count) ?? 0)
+        resources.openFiles = UInt64(openFileCount())
         resources.openFilesMax = SystemIdentity.openFilesMax().map { UInt64($0) }
         // The fields after the command name in parentheses, which may contain anything; the state
         // is field 3.
@@ -81,6 +81,13 @@ package struct ProcessResources: Sendable {
             ),
             .gauge("consul.runtime.sys_bytes", residentBytes, "Resident memory."),
         ]
+    }
+
+    /// Since Linux 6.2 it is the directory's size, which spares listing thousands of connections.
+    private static func openFileCount() -> Int {
+        let path = "/proc/self/fd"
+        if let size = try? FileSystem.status(path).size, size > 0 { return size }
+        return (try? FileSystem.list(path).count) ?? 0
     }
 
     /// The file has the pages that are mapped, resident, and resident for a file.

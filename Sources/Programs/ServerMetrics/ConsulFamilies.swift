@@ -50,7 +50,7 @@ enum ConsulFamilies {
             UInt64(collected.threads.lastDispatchEntries),
             "Entries in the last commit."
         )
-        let age = raft.firstTime.map { UInt64(max(0, wallMilliseconds() - $0)) } ?? 0
+        let age = UInt64(max(0, collected.now - raft.firstTime))
         let oldest = Metric.gauge(
             "consul.raft.leader.oldestLogAge",
             age,
@@ -267,8 +267,7 @@ private struct VoterHealth {
         let voters = status.membership.incoming
         let reachable = voters.filter { voter in
             if voter == status.id { return true }
-            let peer = status.peers.first { $0.id == voter }
-            return peer.map { $0.ticksSinceContact < RaftLimits().electionTicks } ?? false
+            return status.peers.contains { $0.id == voter && $0.isReachable }
         }
         areAllReachable = reachable.count == voters.count
         tolerance = max(0, reachable.count - (voters.count / 2 + 1))

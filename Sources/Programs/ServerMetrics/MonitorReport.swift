@@ -26,9 +26,7 @@ extension NodeReport {
         if let since = raft.leadsSince {
             leaderUptimeMilliseconds = max(0, bootMilliseconds() - since)
         }
-        let reachable = raft.status.peers.filter {
-            $0.ticksSinceContact < RaftLimits().electionTicks
-        }
+        let reachable = raft.status.peers.filter(\.isReachable)
         learnerCount = reachable.count
         let synced = reachable.filter { $0.state == .replicate && $0.isCaughtUp }
         syncedFollowerCount = synced.count { $0.isVoter }

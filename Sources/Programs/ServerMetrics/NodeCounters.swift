@@ -112,7 +112,9 @@ package final class NodeCounters: Sendable {
     /// Microseconds since the leader stamped the first command. Nil without one, and for one from
     /// before the start: a replay says nothing of the cluster's speed.
     func age(of entries: [Entry]) -> UInt64? {
-        guard let time = entries.firstCommandTime, time >= startedAt else { return nil }
+        guard let payload = entries.first(where: { $0.kind == .normal })?.payload,
+            let time = CommandHeader.time(of: payload.rawSpan), time >= startedAt
+        else { return nil }
         return UInt64(max(0, wallMilliseconds() - time)) * 1_000
     }
 
@@ -130,8 +132,8 @@ struct RaftMetrics: Sendable {
     var status: Status
     /// The first entry of the log.
     var first: LogIndex
-    /// On a leader: when the log's oldest command was proposed, in milliseconds since 1970.
-    var firstTime: Int64?
+    /// Since when this process has had it, in monotonic milliseconds.
+    var firstTime: Int64
     /// Of the last stored entry.
     var lastTerm: Term
     /// The newest.
@@ -157,12 +159,4 @@ package struct RecoveryFigures: Sendable {
     package var unappliedCount = 0
 
     package init() {}
-}
-
-extension [Entry] {
-    /// In milliseconds since 1970.
-    var firstCommandTime: Int64? {
-        guard let payload = first(where: { $0.kind == .normal })?.payload else { return nil }
-        return CommandHeader.time(of: payload.rawSpan)
-    }
 }

@@ -23,7 +23,7 @@ package struct ReplicaGauge {
     /// As leader: the members that are not following yet, and whether they were sent a snapshot.
     private var syncing: [NodeID: Bool] = [:]
     private var following: Set<NodeID> = []
-    private var oldest: (index: LogIndex, time: Int64)?
+    private var logAges = LogAges()
     /// The present sample of the threads' load: its start, and the times that count for it.
     private var load: (began: Int64, storing: UInt64, appliedBefore: UInt64)
 
@@ -143,21 +143,7 @@ package struct ReplicaGauge {
         let (first, lastTerm): (LogIndex, Term)
         do throws(LogStorageError) {
             let log = consensus.log
-            let last = try log.lastIndex()
-            first = try log.firstIndex()
-            lastTerm = try log.term(at: last)
-            if role == .leader, oldest?.index != first, first <= last {
-                let end = min(
-                    last.next,
-                    LogIndex(first.rawValue + CollectionLimits.oldestEntriesMax)
-                )
-                let time = try log.entries(
-                    from: first,
-                    to: end,
-                    bytesMax: CollectionLimits.oldestBytesMax
-                ).firstCommandTime
-                oldest = time.map { (first, $0) }
-            }
+            (first, lastTerm) = (try log.firstIndex(), try log.term(at: log.lastIndex()))
         } catch { throw .raft(.storage(error)) }
         let now = bootMicroseconds()
         measureSyncs(status, clusterCommit: consensus.clusterCommit, now: now)
@@ -170,7 +156,7 @@ package struct ReplicaGauge {
             RaftMetrics(
                 status: status,
                 first: first,
-                firstTime: role == .leader && oldest?.index == first ? oldest?.time : nil,
+                firstTime: logAges.time(of: first, last: status.last, now: now / 1_000),
                 lastTerm: lastTerm,
                 snapshot: consensus.log.manifests.last.map { ($0.index, $0.term) },
                 leases: consensus.leaseCount,
@@ -192,8 +178,7 @@ package struct ReplicaGauge {
         (following, syncing) = ([], [:])
         for peer in status.peers {
             let hadSnapshot = wereSyncing[peer.id] == true || peer.state == .snapshot
-            guard peer.state == .replicate, peer.ticksSinceContact < RaftLimits().electionTicks
-            else {
+            guard peer.state == .replicate, peer.isReachable else {
                 syncing[peer.id] = hadSnapshot
                 continue
             }
@@ -212,4 +197,9 @@ package struct ReplicaGauge {
         counters.applyLoads.add(min(span, applied - load.appliedBefore) * whole / span)
         load = (now, 0, applied)
     }
+}
+
+extension PeerStatus {
+    /// Whether the leader has heard from it lately.
+    var isReachable: Bool { ticksSinceContact < RaftLimits().electionTicks }
 }

@@ -52,6 +52,11 @@ struct CatalogWrite {
     }
 }
 
+extension AgentMachine {
+    /// Whether the catalog has the node with all its services and checks, as far as is known.
+    package var isRegistered: Bool { state.nextWrite(node) == nil }
+}
+
 extension LocalState {
     /// The next difference that is known: the node first, then removals, services with their
     /// checks, and the other checks. Nil: there is none.

@@ -28,7 +28,7 @@ struct LocalStore: AgentStore {
         identity.httpsPort = agent.httpsPort
         identity.dnsAddresses = agent.dnsAddresses
         identity.statistics["consul"] = ["known_servers": "\(agent.pool.list.addresses.count)"]
-        identity.statistics["serf_lan"] = agent.pool.discovery.memberCounts.table
+        identity.statistics["serf_lan"] = agent.pool.discovery.memberCounts?.table ?? [:]
         identity.statistics["serf_lan"]?["encrypted"] = "\(!agent.keys.policy.keys.isEmpty)"
         return identity
     }

@@ -101,6 +101,7 @@ struct ClusterBinding {
     /// - Returns: whether it did.
     mutating func follow(_ server: HostPort, among servers: Surroundings, now: Int64) -> Bool {
         guard case .otherCluster(let offered)? = mismatches[server], !servers.isReachable,
+            datacenter != nil,
             now - answeredAt >= silenceMilliseconds
         else { return false }
         func isMajority(_ all: [HostPort]) -> Bool {

@@ -18,7 +18,7 @@ final class ServerDiscovery {
     /// The peer address of the server at a configured HTTP address.
     private var identities: [HostPort: HostPort] = [:]
     /// As a server last told them.
-    private(set) var memberCounts = MemberCounts(of: [])
+    private(set) var memberCounts: MemberCounts?
     private var stored: [UInt8]?
     private let store: Store
 

@@ -44,7 +44,7 @@ struct AgentCatalog: AgentStore {
         ]
         let facts = loop.services.facts()
         identity.statistics["raft"] = try raftTable(facts)
-        identity.statistics["serf_lan"] = try AgentMembers.counts(on: loop).table
+        identity.statistics["serf_lan"] = try loop.memberCounter.counts(on: loop)?.table ?? [:]
         identity.statistics["serf_lan"]?["encrypted"] = "\(facts.hasPeerKey)"
         return identity
     }

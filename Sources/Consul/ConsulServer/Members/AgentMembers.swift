@@ -1,6 +1,5 @@
 import AgentAPI
 import Bytes
-import ConsulProtocol
 import Filters
 import HTTP
 import LogCommands
@@ -9,6 +8,16 @@ import StateMachine
 
 /// /v1/agent/members: servers and agents, and whether they are alive.
 enum AgentMembers {
+    /// What an event loop knows of the servers, for a read on any thread.
+    struct Roll: Sendable {
+        let status: ReplicaStatus
+        let places: [ServerPlace]
+
+        init(_ loop: ConsulLoop) {
+            (status, places) = (loop.status, [loop.place] + loop.otherPlaces)
+        }
+    }
+
     /// Lists Raft's members, not the instances of the service "consul", which anybody may register.
     static func list(
         isWAN: Bool,
@@ -16,32 +25,30 @@ enum AgentMembers {
         for request: Request,
         on loop: ConsulLoop
     ) throws(StateError) -> Response {
-        let members = try members(isWAN: isWAN, on: loop)
+        let roll = Roll(loop)
+        let members = try loop.replica.read { view throws(StateError) in
+            try Self.members(isWAN: isWAN, of: roll, in: view)
+        }
         return tags(loop.settings, hasOneServer: loop.status.servers.count == 1)
             .list(members, isWAN: isWAN, filter: filter, for: request.caller, limits: loop.limits)
     }
 
-    private static func members(isWAN: Bool, on loop: ConsulLoop) throws(StateError)
+    static func members(isWAN: Bool, of roll: Roll, in view: borrowing StateView) throws(StateError)
         -> [AgentMember]
     {
-        let members = try servers(loop) + (isWAN ? [] : agents(loop))
+        var members = try servers(of: roll, in: view)
+        if !isWAN { members += try agents(of: roll, in: view) }
         let names = Set(members.map(\.name))
-        return try members + released(loop).filter { !names.contains($0.name) }
-    }
-
-    /// Probes and all agents ask for them, so they are kept for longer the more nodes there are.
-    static func counts(on loop: ConsulLoop) throws(StateError) -> MemberCounts {
-        let now = loop.replica.clock.monotonic()
-        if let kept = loop.memberCounts, now < kept.until { return kept.counts }
-        let counts = MemberCounts(of: try members(isWAN: false, on: loop))
-        let took = loop.replica.clock.monotonic() - now
-        loop.memberCounts = (counts, now + took * ConsulLimits.memberCountsPauseFactor)
-        return counts
+        return try members + released(in: view).filter { !names.contains($0.name) }
     }
 
     /// Raft's members, as Go prints hashicorp/raft's configuration.
     static func raftConfiguration(on loop: ConsulLoop) throws(StateError) -> String {
-        let servers = zip(loop.status.servers, try servers(loop)).map { server, member in
+        let roll = Roll(loop)
+        let members = try loop.replica.read { view throws(StateError) in
+            try Self.servers(of: roll, in: view)
+        }
+        let servers = zip(roll.status.servers, members).map { server, member in
             let suffrage = server.isVoter ? "Voter" : "Nonvoter"
             return "{Suffrage:\(suffrage) ID:\(member.id) Address:\(server.address)}"
         }
@@ -81,45 +88,46 @@ enum AgentMembers {
         )
     }
 
-    private static func servers(_ loop: ConsulLoop) throws(StateError) -> [AgentMember] {
+    private static func servers(of roll: Roll, in view: borrowing StateView) throws(StateError)
+        -> [AgentMember]
+    {
         var members: [AgentMember] = []
-        for server in loop.status.servers {
+        for server in roll.status.servers {
             let name = ByteString(server.name)
-            let (node, check) = try loop.replica.read { view throws(StateError) in
-                (try view.node(name), try view.check(node: name, id: AgentHandler.ownCheck))
-            }
+            let check = try view.check(node: name, id: AgentHandler.ownCheck)
             var member = member(server)
-            if let node {
+            if let node = try view.node(name) {
                 member.address = node.definition.address
                 member.id = node.definition.id
             }
             // The leader's check says whether another member is alive; this one is.
             let isSilent = check?.definition.status == .critical
-            if isSilent, server.node != loop.status.node { member.status = .failed }
+            if isSilent, server.node != roll.status.node { member.status = .failed }
             members.append(member)
         }
         return members
     }
 
     /// Servers that have left, or that autopilot has released, until they are removed for good.
-    private static func released(_ loop: ConsulLoop) throws(StateError) -> [AgentMember] {
-        try loop.replica.read { view throws(StateError) -> [AgentMember] in
-            let ensemble = try view.ensemble
-            var members: [AgentMember] = []
-            for record in try view.members {
-                guard ensemble?.entry(of: record.node)?.member?.isAway == true else { continue }
-                var gone = member(named: record.name, at: record.address.text)
-                gone.status = .left
-                members.append(gone)
-            }
-            return members
+    private static func released(in view: borrowing StateView) throws(StateError) -> [AgentMember] {
+        let ensemble = try view.ensemble
+        var members: [AgentMember] = []
+        for record in try view.members {
+            guard ensemble?.entry(of: record.node)?.member?.isAway == true else { continue }
+            var gone = member(named: record.name, at: record.address.text)
+            gone.status = .left
+            members.append(gone)
         }
+        return members
     }
 
     static func agentNames(on loop: ConsulLoop) throws(StateError) -> (
         live: [String], failed: [String]
     ) {
-        let agents = try agents(loop)
+        let roll = Roll(loop)
+        let agents = try loop.replica.read { view throws(StateError) in
+            try Self.agents(of: roll, in: view)
+        }
         return (
             agents.filter { $0.status == .alive }.map(\.name.text),
             agents.filter { $0.status == .failed }.map(\.name.text)
@@ -127,30 +135,29 @@ enum AgentMembers {
     }
 
     /// Agents, and those that left lately.
-    private static func agents(_ loop: ConsulLoop) throws(StateError) -> [AgentMember] {
-        let servers = [loop.place] + loop.otherPlaces
-        return try loop.replica.read { view throws(StateError) -> [AgentMember] in
-            var members: [AgentMember] = []
-            for record in try view.nodes() {
-                let name = record.definition.name
-                guard !servers.contains(where: { $0.node == name }),
-                    let (node, check) = try AgentMembership.agent(name, in: view)
-                else { continue }
-                var member = AgentMember(name: name, address: node.address, id: node.id)
-                if check.status == .critical { member.status = .failed }
+    private static func agents(of roll: Roll, in view: borrowing StateView) throws(StateError)
+        -> [AgentMember]
+    {
+        let servers = roll.places
+        var members: [AgentMember] = []
+        for record in try view.nodes() {
+            let name = record.definition.name
+            guard !servers.contains(where: { $0.node == name }),
+                let (node, check) = try AgentMembership.agent(name, in: view)
+            else { continue }
+            var member = AgentMember(name: name, address: node.address, id: node.id)
+            if check.status == .critical { member.status = .failed }
+            members.append(member)
+        }
+        var names = Set(members.map(\.name))
+        for server in servers {
+            let own = try view.service(node: server.node, id: AgentHandler.ownService)
+            for gone in own?.definition.departures ?? [] where names.insert(gone.name).inserted {
+                var member = AgentMember(name: gone.name, address: gone.address, id: gone.id)
+                member.status = .left
                 members.append(member)
             }
-            var names = Set(members.map(\.name))
-            for server in servers {
-                let own = try view.service(node: server.node, id: AgentHandler.ownService)
-                for gone in own?.definition.departures ?? [] where names.insert(gone.name).inserted
-                {
-                    var member = AgentMember(name: gone.name, address: gone.address, id: gone.id)
-                    member.status = .left
-                    members.append(member)
-                }
-            }
-            return members
         }
+        return members
     }
 }

@@ -22,8 +22,13 @@ enum ServerAddresses {
             json.string(server.address)
         }
         json.endArray()
-        json.name("Members")
-        try AgentMembers.counts(on: loop).write(to: &json)
+        // An agent at the peer port may know them, as a member of Consul's gossip does.
+        if !settings.tokens.isEnabled || request.peerProof != nil,
+            let counts = try loop.memberCounter.counts(on: loop)
+        {
+            json.name("Members")
+            counts.write(to: &json)
+        }
         json.endObject()
         return .json(json.bytes)
     }

@@ -127,15 +127,15 @@ struct ConfigShow: AsyncParsableCommand {
         commandName: "show",
         abstract: "Print the effective settings as a configuration file.",
         discussion: """
-            Omits defaults (add them with --all) and secrets, such as the tokens and headers of \
-            services, checks and watches (add them with --secrets). The peer key is never printed. \
+            Omits defaults (add them with --all) and secrets (add them with --secrets, which also \
+            adds services, checks, watches and config entries). The peer key is never printed. \
             For a server, standard error has the policy that follows from the settings: who is \
             released, replaced and promoted.
 
             EXAMPLES
               roost config show --name n1 --bind 10.0.0.1 >roost.json
               roost config show --config roost.json --all --json
-              roost config show -config-dir /etc/consul.d >roost.json
+              roost config show -config-dir /etc/consul.d --secrets >roost.json
             """
     )
 
@@ -172,8 +172,14 @@ struct ConfigShow: AsyncParsableCommand {
             }
             members[setting.key] = .setting(entry.value)
         }
-        for (key, definitions) in loaded.consul?.definitions.written ?? [:] {
-            members[key.rawValue] = .definition(.array(definitions), hasSecrets: secrets)
+        let written = loaded.consul?.definitions.written ?? [:]
+        if secrets {
+            for (key, list) in written { members[key.rawValue] = .definition(.array(list)) }
+        } else if !written.isEmpty {
+            let keys = written.keys.map(\.rawValue).sorted().joined(separator: ", ")
+            Terminal.printError(
+                "warning: left out, since they may hold secrets: \(keys); add --secrets"
+            )
         }
         if json { return try Terminal.json(members) }
         let encoder = JSONEncoder()
@@ -191,29 +197,22 @@ struct ConfigShow: AsyncParsableCommand {
 
     private enum FileValue: Encodable {
         case setting(SettingValue)
-        case definition(JSONValue, hasSecrets: Bool)
-
-        /// A header of a check or a watch may have credentials.
-        private static let secretNames = ["token", "header"]
+        case definition(JSONValue)
 
         func encode(to encoder: any Encoder) throws {
             var container = encoder.singleValueContainer()
             switch self {
             case .setting(.number(let number)): try container.encode(number)
             case .setting(let value): try container.encode(value.description)
-            case .definition(.null, _): try container.encodeNil()
-            case .definition(.bool(let bool), _): try container.encode(bool)
-            case .definition(.number(let text), _): try container.encode(Decimal(string: text))
-            case .definition(.string(let text), _): try container.encode(text.text)
-            case .definition(.array(let elements), let hasSecrets):
-                try container.encode(elements.map { Self.definition($0, hasSecrets: hasSecrets) })
-            case .definition(.object(let members), let hasSecrets):
-                var shown: [String: FileValue] = [:]
-                for member in members
-                where hasSecrets || !Self.secretNames.contains(member.name.lowercased()) {
-                    shown[member.name] = .definition(member.value, hasSecrets: hasSecrets)
-                }
-                try container.encode(shown)
+            case .definition(.null): try container.encodeNil()
+            case .definition(.bool(let bool)): try container.encode(bool)
+            case .definition(.number(let text)): try container.encode(Decimal(string: text))
+            case .definition(.string(let text)): try container.encode(text.text)
+            case .definition(.array(let elements)):
+                try container.encode(elements.map(Self.definition))
+            case .definition(.object(let members)):
+                let pairs = members.map { ($0.name, Self.definition($0.value)) }
+                try container.encode(Dictionary(pairs) { _, last in last })
             }
         }
     }

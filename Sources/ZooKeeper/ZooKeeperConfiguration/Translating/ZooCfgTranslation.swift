@@ -180,7 +180,7 @@ struct ZooCfgTranslation {
         // ZooKeeper skips access lists only for "yes".
         guard let skip = take("skipACL"), skip.value == "yes" else { return }
         let advice = "open them, or name a superuser"
-        guard isEnabled else {
+        guard isEnabled, !own.isGiven(.reconfigSkipsAcl) || own.bool(.reconfigSkipsAcl) else {
             return note(skip, "ignored: access lists always count here; \(advice)")
         }
         set(.reconfigSkipsAcl, to: "true", from: skip)

@@ -1,0 +1,34 @@
+import AgentAPI
+import ConsulProtocol
+import LongReads
+import Replica
+import StateMachine
+
+/// The counts of members for one event loop. Probes and all agents ask for them, so they are kept
+/// for a while, and a large catalog is counted on a worker while the last counts are served.
+final class MemberCounter {
+    private var counts: MemberCounts?
+    /// Monotonic milliseconds.
+    private var dueAt = Int64.min
+    private var read: LongRead<MemberCounts>?
+
+    /// Nil until a large catalog has been counted once.
+    func counts(on loop: ConsulLoop) throws(StateError) -> MemberCounts? {
+        let now = loop.replica.clock.monotonic()
+        guard now >= dueAt, read == nil else { return counts }
+        let roll = AgentMembers.Roll(loop)
+        let body: LongRead<MemberCounts>.Body = { view throws(StateError) in
+            MemberCounts(of: try AgentMembers.members(isWAN: false, of: roll, in: view))
+        }
+        if let quick = try loop.evaluator.reads.attempt(body) {
+            (counts, dueAt) = (quick, now + ConsulLimits.memberCountsMilliseconds)
+            return quick
+        }
+        dueAt = now + ConsulLimits.longMemberCountsMilliseconds
+        read = LongRead(of: loop.evaluator.reads, for: nil, body: body) { [weak self] result, _ in
+            self?.read = nil
+            if case .success(let counted) = result { self?.counts = counted }
+        }
+        return counts
+    }
+}
