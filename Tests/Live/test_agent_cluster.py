@@ -40,6 +40,7 @@ def test_a_running_agent_finds_a_rebuilt_cluster_and_forgets_the_indexes_of_the_
 
     rebuilt = replace(own, tmp_path / "rebuilt", keep)
     eventually(lambda: listed(rebuilt, "web") == ["m1"], 90)
+    eventually(lambda: b'"web"' in http_get(f"{agent.http}/v1/catalog/services")[1])
     assert agent.log().count("moved to another cluster") == 1
     assert put(f"{agent.http}/v1/kv/b", b"2") == b"true"
     assert b'"old"' not in http_get(f"{agent.http}/v1/catalog/services?cached")[1]

@@ -17,6 +17,8 @@ package enum AgentEvent {
     case stored(failures: [String: String])
     /// The time of the last `AgentEffect.wake` has come.
     case woke
+    /// The servers are now those of another cluster.
+    case moved
     /// Removes the node from the catalog. Answered by `AgentEffect.left`.
     case leave
     /// The last event.

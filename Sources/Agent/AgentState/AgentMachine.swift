@@ -101,6 +101,7 @@ package struct AgentMachine {
         case .responded(let id, let response): received(response, to: id)
         case .stored(let failures): stored(failures: failures)
         case .woke: woke()
+        case .moved: registerAnew()
         case .leave: beginLeaving()
         case .stop: stop()
         }

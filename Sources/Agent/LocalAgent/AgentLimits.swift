@@ -25,6 +25,8 @@ package struct AgentLimits: Sendable {
     /// The least time between two requests for the list of servers, and how many it may name.
     package var discoveryMilliseconds: Int64 = 5_000
     package var learnedServersMax = 256
+    /// Names of servers that are looked up at once, while another cluster answers at one of them.
+    package var lookupsMax = 4
     /// Open streams of a connection; further ones get another. The end of a stream takes
     /// swift-nio-http2 time in proportion to their number, here and on the server.
     package var streamsPerConnectionMax = 2_048

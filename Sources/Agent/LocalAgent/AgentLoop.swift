@@ -40,7 +40,7 @@ final class AgentLoop {
     private var waiting: [Int: WaitingRead] = [:]
     private var waitingCount = 0
     /// Reads of the catalog that wait for the node's registration; nil once they need not.
-    private var heldReads: [() -> Void]? = []
+    private var heldReads: [() -> Void]?
     /// Milliseconds since 1970.
     let began: Int64
     private var isStopped = false
@@ -119,11 +119,9 @@ final class AgentLoop {
     /// Takes over the stored state, and begins to keep the catalog up to date.
     func start(_ stored: StoredState, _ runner: CheckRunner) {
         pool.onNewCluster = { [weak self] in self?.forgetCluster() }
+        beginHoldingReads()
         keyFollower.resume()
         driver.start(from: stored, with: AgentSettings(configuration), runner: runner)
-        pool.after(configuration.limits.registrationMilliseconds) { [weak self] in
-            self?.releaseReads()
-        }
         probe.start()
         sweepLater()
         events.start()
@@ -146,10 +144,11 @@ final class AgentLoop {
         }
     }
 
-    /// Indexes begin anew, so clients lose their connections as at a restart. The catalog is
-    /// compared at the next heartbeat, since the last one is older than the node's TTL.
+    /// Indexes begin anew, so clients lose their connections as at a restart.
     private func forgetCluster() {
         retire()
+        driver.handle(.moved)
+        beginHoldingReads()
         events.restart()
         if let settings = configuration.dns { dns?.use(settings) }
     }
@@ -236,12 +235,19 @@ final class AgentLoop {
 
     func stopWaiting(_ number: Int) { waiting[number] = nil }
 
-    /// Holds a read of the catalog right after the start, for the reason for which `leave` ends
-    /// them: a node that has left is not there before it has registered again.
+    /// Holds a read of the catalog after a start or a move, until the node and its services are
+    /// registered: programs take their absence for an error, as at a `leave`.
     /// - Returns: false if the read need not wait.
     func holdUntilRegistered(_ resume: @escaping () -> Void) -> Bool {
         heldReads?.append(resume)
         return heldReads != nil
+    }
+
+    private func beginHoldingReads() {
+        heldReads = heldReads ?? []
+        pool.after(configuration.limits.registrationMilliseconds) { [weak self] in
+            self?.releaseReads()
+        }
     }
 
     private func releaseReads() { for resume in heldReads.take() ?? [] { resume() } }

@@ -30,15 +30,16 @@ package struct EnsembleSettings: Hashable, Sendable {
 
     /// The lines that the dynamic file is to have; nil: it stays as it is.
     ///
-    /// This node's own line keeps its addresses, since they say where it listens. A node that is
-    /// not listed keeps its file, since it could not start without its line.
-    package func lines(following listed: [EnsembleServer]) -> [EnsembleServer]? {
-        guard followsEnsemble, var own = ownLine,
-            let place = listed.firstIndex(where: { $0.id == own.id })
-        else { return nil }
-        own.isObserver = listed[place].isObserver
-        var lines = listed
-        lines[place] = own
+    /// This node's own line keeps its addresses, since they say where it listens. It stays also if
+    /// the node is not listed, which could not start without it.
+    /// - Parameter isAtStart: a node that starts unlisted calls itself an observer, and Pravega's
+    ///   probe then adds it. One that has just been removed must not be added again so.
+    package func lines(following listed: [EnsembleServer], isAtStart: Bool) -> [EnsembleServer]? {
+        guard followsEnsemble, var own = ownLine else { return nil }
+        let listedOwn = listed.first { $0.id == own.id }
+        guard listedOwn != nil || isAtStart else { return nil }
+        own.isObserver = listedOwn?.isObserver ?? true
+        let lines = (listed.filter { $0.id != own.id } + [own]).sorted { $0.id < $1.id }
         return lines == servers ? nil : lines
     }
 

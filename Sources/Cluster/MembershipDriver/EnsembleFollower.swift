@@ -6,7 +6,7 @@ import StateMachine
 
 /// Passes on the servers of /zookeeper/config whenever they have changed, for the dynamic file.
 package struct EnsembleFollower: Sendable {
-    package typealias Store = @Sendable ([EnsembleServer]) async throws -> Void
+    package typealias Store = @Sendable ([EnsembleServer], _ isFirst: Bool) async throws -> Void
 
     private let replica: ReplicaClient
     private let sharedStatus: SharedStatus
@@ -35,7 +35,7 @@ package struct EnsembleFollower: Sendable {
             pause = MemberLimits.autopilotMilliseconds
             guard let listed = try? await listed(ifOtherThan: stored) else { continue }
             do {
-                try await store(listed)
+                try await store(listed, stored == nil)
                 (stored, warning) = (listed, nil)
             } catch {
                 pause = MemberLimits.dynamicFileRetryMilliseconds

@@ -77,6 +77,12 @@ package enum DefinitionKey: String, CaseIterable, Sendable {
     case checks
     case watches
     case configEntries
+
+    package init?(spelledAsInConsul name: String) {
+        guard let key = DefinitionSource.keys[name] ?? DefinitionSource.keys["\(name).bootstrap"]
+        else { return nil }
+        self = key
+    }
 }
 
 /// A definition as a file has it.

@@ -35,9 +35,9 @@ struct MembershipService: Service {
             replica: engine.replicaClient,
             sharedStatus: engine.sharedStatus,
             logger: logger
-        ) { [sources = configuration.sources] listed in
+        ) { [sources = configuration.sources] listed, isFirst in
             try await NIOThreadPool.singleton.runIfActive {
-                try sources.rewriteDynamicFile(following: listed)
+                try sources.rewriteDynamicFile(following: listed, isAtStart: isFirst)
             }
         }
     }

@@ -11,6 +11,7 @@ import Testing
     private let first = HostPort(host: "a", port: 8_500)
     private let second = HostPort(host: "b", port: 8_500)
     private let third = HostPort(host: "c", port: 8_500)
+    private let name = HostPort(host: "name", port: 8_500)
     private var binding = ClusterBinding(datacenter: "dc1", silenceMilliseconds: 10, now: 0)
 
     private func tag(founding: UInt8, id: UInt8? = nil) -> ClusterTag {
@@ -88,12 +89,14 @@ import Testing
         _ server: HostPort,
         configured: [HostPort],
         isReachable: Bool = false,
+        addressesOfName: [String] = [],
         at now: Int64
     ) -> Bool {
         let servers = ClusterBinding.Surroundings(
             configured: configured,
-            listed: [first, second, third],
-            isReachable: isReachable
+            listed: [first, second, third] + configured.filter { $0 == name },
+            isReachable: isReachable,
+            addresses: ["a": ["1"], "b": ["2"], "c": ["3"], "name": addressesOfName]
         )
         return binding.follow(server, among: servers, now: now)
     }
@@ -122,6 +125,16 @@ import Testing
         refuse(by: third, as: tag(founding: 2))
         let isFollowedByTwo = follows(third, configured: configured, at: 100)
         #expect(!isFollowedAlone && isFollowedByTwo)
+    }
+
+    /// A stranger with one address of three got the agent, which did not return.
+    @Test mutating func `a name counts with all its addresses`() {
+        refuse(by: first, as: tag(founding: 1))
+        for server in [name, first] { refuse(by: server, as: tag(founding: 2)) }
+        let results = [["1", "2", "3"], ["1", "4", "5"]].map {
+            follows(name, configured: [name], addressesOfName: $0, at: 100)
+        }
+        #expect(results == [false, true])
     }
 
     @Test mutating func `a server that is joined counts alone, but not in another datacenter`() {

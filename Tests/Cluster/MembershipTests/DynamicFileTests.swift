@@ -24,13 +24,21 @@ import Testing
 
     @Test func `the own line takes its role from the ensemble, and keeps its addresses`() throws {
         let listed = try servers(other, own("participant", host: "b"))
-        let lines = try settings(as: "observer").lines(following: listed)
+        let lines = try settings(as: "observer").lines(following: listed, isAtStart: false)
         #expect(try lines == servers(other, own("participant")))
-        #expect(try settings(as: "participant").lines(following: listed) == nil)
+        #expect(try settings(as: "participant").lines(following: listed, isAtStart: false) == nil)
     }
 
-    @Test func `a server that is not listed keeps its file`() throws {
-        #expect(try settings(as: "observer").lines(following: servers(other)) == nil)
+    @Test
+    func `a server that is removed keeps its file, and is an observer in it from its next start`()
+        throws
+    {
+        let (settings, listed) = (try settings(as: "participant"), try servers(other))
+        #expect(settings.lines(following: listed, isAtStart: false) == nil)
+        #expect(
+            try settings.lines(following: listed, isAtStart: true)
+                == servers(other, own("observer"))
+        )
     }
 
     /// It would promote itself, though a reconfig may have demoted it while it was away.

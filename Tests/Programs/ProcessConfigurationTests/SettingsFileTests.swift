@@ -55,6 +55,8 @@ import Testing
             "line 2: unknown setting \"data_dir\"; did you mean \"dataDir\"?"
         ),
         (#"{"cloud": {"a": 1}}"#, "unknown setting \"cloud\"; see roost server --help"),
+        (#"{"config_entries": {}}"#, "Consul's key; here it is the list \"configEntries\""),
+        (#"{"services": [{"port": 80}]}"#, ".json:1: service \"\": Service name missing"),
         (#"{"httpPort": "many"}"#, ".json: \"httpPort\" is \"many\"; expected -1 to 65535"),
         (#"{"logLevel": "loud"}"#, ".json: \"logLevel\" is \"loud\"; expected trace"),
     ])

@@ -81,6 +81,12 @@ extension AgentMachine {
         sync.isHurried = false
     }
 
+    /// For servers that may not know the node.
+    mutating func registerAnew() {
+        (state.isNodeInSync, sync.rewritesNode) = (false, true)
+        compare()
+    }
+
     /// A client waits, and the servers may be back before the pause is over.
     mutating func hurry() {
         guard case .paused = sync.activity, !sync.isComparisonDue else { return }

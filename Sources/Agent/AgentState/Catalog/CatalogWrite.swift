@@ -54,7 +54,7 @@ struct CatalogWrite {
 
 extension AgentMachine {
     /// Whether the catalog has the node with all its services and checks, as far as is known.
-    package var isRegistered: Bool { state.nextWrite(node) == nil }
+    package var isRegistered: Bool { !sync.isComparisonDue && state.nextWrite(node) == nil }
 }
 
 extension LocalState {

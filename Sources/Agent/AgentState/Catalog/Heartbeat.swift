@@ -73,8 +73,7 @@ extension AgentMachine {
             )
         case .register where state.isNodeInSync || sync.skipsNode:
             log(.notice, "servers do not know this node; registering it", [:])
-            (state.isNodeInSync, sync.rewritesNode) = (false, true)
-            compare()
+            registerAnew()
         case .register: hurry()
         case .compare: compare()
         }

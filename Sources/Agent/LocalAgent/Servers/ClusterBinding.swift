@@ -41,6 +41,8 @@ struct ClusterBinding {
         var listed: [HostPort]
         /// False if the last attempt at each of them has failed.
         var isReachable: Bool
+        /// The numeric ones of each host, as far as they have been looked up.
+        var addresses: [String: [String]]
     }
 
     /// Nil: any, until a server has named one.
@@ -100,18 +102,34 @@ struct ClusterBinding {
     /// was joined, or most of the configured or of all servers are in that cluster too.
     /// - Returns: whether it did.
     mutating func follow(_ server: HostPort, among servers: Surroundings, now: Int64) -> Bool {
-        guard case .otherCluster(let offered)? = mismatches[server], !servers.isReachable,
-            datacenter != nil,
-            now - answeredAt >= silenceMilliseconds
+        guard case .otherCluster(let offered)? = mismatches[server], datacenter != nil,
+            !servers.isReachable, now - answeredAt >= silenceMilliseconds
         else { return false }
         func isMajority(_ all: [HostPort]) -> Bool {
-            all.count { mismatches[$0] == .otherCluster(offered) } * 2 > all.count
+            let votes = all.flatMap { self.votes(of: $0, for: offered, among: servers) }
+            return votes.count { $0 } * 2 > votes.count
         }
         guard server == joined || isMajority(servers.configured) || isMajority(servers.listed)
         else { return false }
         take(offered, in: datacenter)
         (mismatches, remembered, answeredAt) = ([:], [:], now)
         return true
+    }
+
+    /// One for each of the server's addresses. A request to a name reaches only one of them, so
+    /// where the agent knows a server at such an address, the word of that one counts.
+    private func votes(of server: HostPort, for offered: ClusterTag, among servers: Surroundings)
+        -> [Bool]
+    {
+        func isInOffered(_ server: HostPort) -> Bool {
+            mismatches[server] == .otherCluster(offered)
+        }
+        guard let addresses = servers.addresses[server.host] else { return [false] }
+        guard addresses.count > 1 else { return [isInOffered(server)] }
+        return addresses.map { address in
+            let known = servers.listed.filter { servers.addresses[$0.host] == [address] }
+            return known.isEmpty ? isInOffered(server) : known.contains(where: isInOffered)
+        }
     }
 
     private mutating func take(_ offered: ClusterTag, in datacenter: String?) {

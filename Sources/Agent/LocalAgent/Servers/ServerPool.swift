@@ -5,6 +5,7 @@ import GoFormats
 import HTTP
 import Logging
 import NIOCore
+import Platform
 import TransportSecurity
 
 /// The servers as a whole: which one gets a request, and what follows when one fails.
@@ -31,6 +32,14 @@ final class ServerPool {
     private(set) var localAddress: String?
     /// Drops what others know of the former cluster.
     var onNewCluster: (() -> Void)?
+    private lazy var resolver = HostResolver(
+        caching: .init(
+            milliseconds: limits.discoveryMilliseconds,
+            namesMax: limits.learnedServersMax + configured.count,
+            servesExpired: true
+        ),
+        threadsMax: limits.lookupsMax
+    )
     private(set) lazy var queries = SharedQueries(self)
     private(set) lazy var cache = ResponseCache(self)
     private(set) lazy var discovery = ServerDiscovery(self, store: storeServers)
@@ -212,12 +221,15 @@ final class ServerPool {
     }
 
     private func follow(_ server: HostPort) -> Bool {
+        guard case .otherCluster? = binding.mismatch(at: server) else { return false }
         let servers = ClusterBinding.Surroundings(
             configured: configured,
             listed: list.addresses,
-            isReachable: isReachable
+            isReachable: isReachable,
+            addresses: knownAddresses()
         )
         guard binding.follow(server, among: servers, now: now) else { return false }
+        list.responded(server)
         logger.warning(
             "moved to another cluster, which has taken the place of this agent's",
             metadata: ["server": "\(server.text)", "cluster": "\(binding.cluster?.id ?? "")"]
@@ -229,6 +241,16 @@ final class ServerPool {
             cache.removeAll()
         }
         return true
+    }
+
+    /// Of the listed hosts. It waits for no lookup: the next refusal has the result.
+    private func knownAddresses() -> [String: [String]] {
+        var known: [String: [String]] = [:]
+        for host in list.addresses.map(\.host) {
+            known[host] = resolver.cachedAddresses(of: host)
+            if known[host] == nil { resolver.lookUp(host, for: ObjectIdentifier(self)) { _ in } }
+        }
+        return known
     }
 
     // MARK: Connections

@@ -11,10 +11,12 @@ import ZooKeeperConfiguration
 /// that zoo.cfg names is replaced: that is one atomic step, and zoo.cfg may be read-only.
 extension SettingSources {
     /// Reads the settings anew, so that an operator's change of this server's addresses stays.
-    package func rewriteDynamicFile(following listed: [EnsembleServer]) throws(ConfigurationError) {
+    package func rewriteDynamicFile(following listed: [EnsembleServer], isAtStart: Bool)
+        throws(ConfigurationError)
+    {
         let present = try ServerConfiguration.load(from: self)
         guard let named = present.zooCfg?.dynamicFile,
-            let lines = present.ensemble.lines(following: listed)
+            let lines = present.ensemble.lines(following: listed, isAtStart: isAtStart)
         else { return }
         let contents = Array(lines.map { $0.line + "\n" }.joined().utf8)
         var trial = self
@@ -30,7 +32,9 @@ extension SettingSources {
             let directory = file.deletingLastPathComponent().path
             try FileSystem.replaceKeepingAccess(file.path, with: contents, in: directory)
         } catch {
-            let advice = "the file and its directory must belong to the server's user"
+            let advice =
+                "it is replaced by a rename, so it must belong to the server's user, lie in a "
+                + "directory that this user may write, and not be mounted by itself"
             throw .file(path: named, reason: "\(error.reason); \(advice)")
         }
     }

@@ -38,6 +38,11 @@ struct SettingsFile {
             }
             guard let setting = Setting.named(member.name) else {
                 let location = "\(path), line \(member.position.line)"
+                if let key = DefinitionKey(spelledAsInConsul: member.name) {
+                    let reason =
+                        "\"\(member.name)\" is Consul's key; here it is the list \"\(key)\""
+                    throw .file(path: location, reason: reason)
+                }
                 throw .unknown(member.name, location: location)
             }
             values[setting] = try Self.value(of: member, path: path)
