@@ -1,5 +1,7 @@
 """An agent uses only servers of its own cluster and datacenter."""
 
+import time
+
 import pytest
 from servers import Roost, free_port, http_get
 from test_agent import Agent, listed, names, put
@@ -39,8 +41,16 @@ def test_a_running_agent_finds_a_rebuilt_cluster_and_forgets_the_indexes_of_the_
     assert b'"old"' in http_get(f"{agent.http}/v1/catalog/services?cached")[1]
 
     rebuilt = replace(own, tmp_path / "rebuilt", keep)
-    eventually(lambda: listed(rebuilt, "web") == ["m1"], 90)
-    eventually(lambda: b'"web"' in http_get(f"{agent.http}/v1/catalog/services")[1])
+
+    def services():
+        asked = time.monotonic()
+        status, body = http_get(f"{agent.http}/v1/catalog/services", 60)
+        # On a slow machine the registration may outlast the 3 s for which reads wait.
+        assert status != 200 or b'"web"' in body or time.monotonic() - asked > 2
+        return b'"web"' in body
+
+    eventually(services, 90)
+    assert listed(rebuilt, "web") == ["m1"]
     assert agent.log().count("moved to another cluster") == 1
     assert put(f"{agent.http}/v1/kv/b", b"2") == b"true"
     assert b'"old"' not in http_get(f"{agent.http}/v1/catalog/services?cached")[1]

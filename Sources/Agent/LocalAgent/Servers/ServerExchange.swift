@@ -33,6 +33,8 @@ final class ServerExchange {
 
     private(set) var request: ServerRequest
     private let pool: ServerPool
+    /// The pool's, when the request was made.
+    private let moveCount: Int
     private var receive: ((Event) -> Void)?
     private var progress = Progress.unsent
     private var carrier: Carrier?
@@ -59,6 +61,7 @@ final class ServerExchange {
     ) {
         self.request = request
         self.pool = pool
+        moveCount = pool.moveCount
         self.receive = receive
         self.silent = silent
         tried = request.avoided + silent
@@ -92,6 +95,10 @@ final class ServerExchange {
     }
 
     private func open(_ server: HostPort) {
+        // It was meant for the former cluster, unless it names its server, as a join does.
+        guard moveCount == pool.moveCount || request.server != nil else {
+            return finish(.failed(.noServer, isBegun: false))
+        }
         if case .sent = progress, exchange(&request.refreshesCache, with: false) {
             request.head = request.head.adding(parameters: "index=0")
         }

@@ -30,6 +30,8 @@ final class ServerPool {
     private var returnAt: Int64 = 0
     /// This machine's address, as the servers see it; nil before the first connection.
     private(set) var localAddress: String?
+    /// How often the agent has moved to another cluster.
+    private(set) var moveCount = 0
     /// Drops what others know of the former cluster.
     var onNewCluster: (() -> Void)?
     private lazy var resolver = HostResolver(
@@ -229,6 +231,7 @@ final class ServerPool {
             addresses: knownAddresses()
         )
         guard binding.follow(server, among: servers, now: now) else { return false }
+        moveCount += 1
         list.responded(server)
         logger.warning(
             "moved to another cluster, which has taken the place of this agent's",
