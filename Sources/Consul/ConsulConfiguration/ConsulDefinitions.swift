@@ -109,7 +109,8 @@ struct DefinitionSource: Sendable {
         if key == .watches { return addWatch(to: &definitions) }
         if key == .configEntries { return definitions.addConfigEntry(value, place: place) }
         guard case .block(let members) = value.content else {
-            throw .invalid(place: place, reason: "\(key.rawValue) must be a block")
+            let kind = key == .services ? "service" : "check"
+            throw .invalid(place: place, reason: "a \(kind) must be a block")
         }
         var checks = [value]
         if key == .services {

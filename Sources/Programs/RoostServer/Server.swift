@@ -72,12 +72,7 @@ package struct Server: Sendable {
             definitions: definitions.continuation,
             logger: logger,
             peerKeys: security.peerKeys,
-            changes: SettingChanges(
-                since: settings,
-                followsEnsemble: configuration.ensemble.followsEnsemble,
-                logLevel: logLevel,
-                logger: logger
-            ),
+            changes: changesSinceStart,
             authentication: configuration.authentication,
             dataDirectory: configuration.dataDirectory,
             controls: controls,
@@ -124,6 +119,15 @@ package struct Server: Sendable {
         // Connections have unowned references to their loops.
         withExtendedLifetime(frontEnds) {}
         logger.notice("stopped")
+    }
+
+    private var changesSinceStart: SettingChanges {
+        SettingChanges(
+            since: configuration.settings,
+            followsEnsemble: configuration.ensemble.followsEnsemble,
+            logLevel: logLevel,
+            logger: logger
+        )
     }
 
     /// Returns when the services are to stop. Until then clients are served, and peers too.
