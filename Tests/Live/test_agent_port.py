@@ -72,7 +72,9 @@ def test_one_connection_has_more_watches_than_an_address_has_connections(start):
             assert {agent.response(stream) for stream in watches} == {(True, b"new")}
             assert agent.ask("GET", "/v1/agent/self")[0] == (port == "http")
             assert agent.ask("GET", "/v1/snapshot")[1][:2] == b"\x1f\x8b"
-            assert json.loads(agent.ask("GET", "/v1/roost/agents/servers")[1]) == {
+            listed = json.loads(agent.ask("GET", "/v1/roost/agents/servers")[1])
+            assert listed.pop("Members") == {"All": 1, "Failed": 0, "Left": 0}
+            assert listed == {
                 "Peer": node.peer, "HTTPPort": node.ports["http"], "HTTPSPort": -1, "Peers": [node.peer]}
     with connect(node) as agent:
         watch = agent.send("GET", "/v1/kv/peer?raw&index=100000")
