@@ -39,6 +39,9 @@ static const unsigned char distances_js[] = {
 static const unsigned char dom_js[] = {
 #embed "files/dom.js"
 };
+static const unsigned char editor_css[] = {
+#embed "files/editor.css"
+};
 static const unsigned char editor_js[] = {
 #embed "files/editor.js"
 };
@@ -47,6 +50,9 @@ static const unsigned char events_js[] = {
 };
 static const unsigned char explain_js[] = {
 #embed "files/explain.js"
+};
+static const unsigned char folders_js[] = {
+#embed "files/folders.js"
 };
 static const unsigned char format_js[] = {
 #embed "files/format.js"
@@ -78,6 +84,9 @@ static const unsigned char main_js[] = {
 static const unsigned char members_js[] = {
 #embed "files/members.js"
 };
+static const unsigned char merge_js[] = {
+#embed "files/merge.js"
+};
 static const unsigned char narrow_css[] = {
 #embed "files/narrow.css"
 };
@@ -102,8 +111,14 @@ static const unsigned char sessions_js[] = {
 static const unsigned char stream_js[] = {
 #embed "files/stream.js"
 };
+static const unsigned char syntax_js[] = {
+#embed "files/syntax.js"
+};
 static const unsigned char tree_js[] = {
 #embed "files/tree.js"
+};
+static const unsigned char undo_js[] = {
+#embed "files/undo.js"
 };
 static const unsigned char value_js[] = {
 #embed "files/value.js"
@@ -136,9 +151,11 @@ const struct console_file console_files[] = {
     ROW("diff.js", diff_js),
     ROW("distances.js", distances_js),
     ROW("dom.js", dom_js),
+    ROW("editor.css", editor_css),
     ROW("editor.js", editor_js),
     ROW("events.js", events_js),
     ROW("explain.js", explain_js),
+    ROW("folders.js", folders_js),
     ROW("format.js", format_js),
     ROW("history.js", history_js),
     ROW("icon.svg", icon_svg),
@@ -149,6 +166,7 @@ const struct console_file console_files[] = {
     ROW("log.js", log_js),
     ROW("main.js", main_js),
     ROW("members.js", members_js),
+    ROW("merge.js", merge_js),
     ROW("narrow.css", narrow_css),
     ROW("objects.js", objects_js),
     ROW("overview.js", overview_js),
@@ -157,7 +175,9 @@ const struct console_file console_files[] = {
     ROW("route.js", route_js),
     ROW("sessions.js", sessions_js),
     ROW("stream.js", stream_js),
+    ROW("syntax.js", syntax_js),
     ROW("tree.js", tree_js),
+    ROW("undo.js", undo_js),
     ROW("value.js", value_js),
     ROW("views.css", views_css),
     ROW("widgets.css", widgets_css),
