@@ -1,5 +1,5 @@
 """roost for people: its terminal behaviour on a real pty, locks with everything that can go wrong
-with them, trees, and the examples of CommandLine.md and Locks.md as they stand there."""
+with them, trees, and a transcript of its everyday commands."""
 
 import contextlib
 import fcntl
@@ -25,9 +25,10 @@ from kazoo.security import make_digest_acl
 
 from cluster import roost
 from servers import PEERS_HOME, REPOSITORY, Server
+from shell_examples import examples, open_shell
 from waiting import eventually, throughout
 
-MANUAL = REPOSITORY / "Sources/Documentation"
+TRANSCRIPT = REPOSITORY / "Tests/Live/Transcripts/command_line.txt"
 BINARY = os.environ.get("ROOST_BIN", str(REPOSITORY / ".build/debug/roost"))
 CONSUL = Path("/usr/bin/consul"), PEERS_HOME / "consul/usr/bin/consul"
 ESCAPES = re.compile(r"\x1b\[[?0-9;]*[A-Za-z]")
@@ -119,33 +120,14 @@ def running(server: Server, *words: str, under: Sequence[str] = ()) -> Iterator[
     process.communicate(timeout=30)
 
 
-# The document.
-
-def examples(page: str) -> list[tuple[str, str]]:
-    """Commands and what they print, of all console blocks in their order."""
-    found = []
-    for block in re.findall(r"^```console\n(.*?)^```", (MANUAL / page).read_text(), re.M | re.S):
-        for part in re.split(r"^\$ ", block, flags=re.M)[1:]:
-            command, _, output = part.partition("\n")
-            found.append((command, output.replace("<BLANKLINE>", "")))
-    return found
-
+# The transcript.
 
 @pytest.mark.roost_only
-@pytest.mark.parametrize(("page", "count"), [("CommandLine.md", 15), ("Locks.md", 4)])
-def test_the_document_s_examples_do_what_they_say(launch, page, count):
-    server = launch()
-    path = f"{Path(server.binary).parent}:{os.environ['PATH']}"
-    environment = dict(os.environ, ROOST_HTTP_ADDR=server.http, PATH=path)
-    assert len(examples(page)) >= count
-    for command, expected in examples(page):
-        done = subprocess.run(["bash", "-c", f"({command}) 2>&1"], capture_output=True, text=True,
-                              env=environment, timeout=60, stdin=subprocess.DEVNULL)
-        wanted = ".*".join(re.escape(piece) for piece in expected.rstrip("\n").split("..."))
-        # The status warns of this machine's disk, if that is nearly full.
-        printed = re.sub(r"^problem .*\n +Free space on its disk.*\n", "", done.stdout, flags=re.M)
-        assert re.fullmatch(wanted, printed.rstrip("\n")), (
-            f"{command}\n{done.stdout}\nwanted:\n{expected}")
+def test_the_commands_of_the_transcript_print_what_it_says(launch, tmp_path):
+    transcript = re.sub(r"^#.*\n", "", TRANSCRIPT.read_text(), flags=re.MULTILINE)
+    assert len(examples(transcript)) >= 40
+    with open_shell(tmp_path, isolated=False, ROOST_HTTP_ADDR=launch().http) as shell:
+        shell.check(transcript)
 
 
 # Status and top.
