@@ -239,7 +239,7 @@ PATHS = [
     ("GET", "/v1/catalog/nodes", None, {"Origin": "http://x"}), ("GET", "/v1/catalog/nodes", None, {"Accept": "text/html"}), ("GET", "/v1/catalog/nodes", "a body"),
 ]
 
-# Where Roost differs on purpose, and why; Documentation/Compatibility.md says it to its readers. What is matched: "METHOD PATH BODY".
+# Where Roost differs on purpose, and why; ConsulCompatibility.md says it to its readers. What is matched: "METHOD PATH BODY".
 DELIBERATE = [
     (r"GET \S*[?&]partition=x", "1.8.7 passes over a partition; newer ones refuse it, and an answer from another tenancy misleads"),
     (r"GET /v1/(catalog|health)/\S*[?&]peer=x", "1.8.7 knows no peered clusters and passes over them; 1.13 and later answer of the other cluster"),

@@ -378,7 +378,7 @@ def test_what_is_remembered_is_forgotten_with_any_change(roost):
 
 def test_what_consul_cannot_say_is_said(roost):
     """Long texts, backslashes and spaces: Consul sends no answer to the first, reads the second as
-    escapes, and does not find the third (see Compatibility.md)."""
+    escapes, and does not find the third (see ConsulCompatibility.md)."""
     long = "x" * 300
     server = roost(bodies=[node("long", "10.0.0.1", NodeMeta={"k": long}), node("slash", "10.0.0.2", NodeMeta={"k": "a\\b\\065\"é"}),
                            node("sp ace", "10.0.0.3", service("sp ace"))])

@@ -6,7 +6,7 @@ Go keeps in maps are taken out. What the catalog says of an agent's services is 
 tells it in its own time. In programs of the kind "watched" Roost must also keep to the rule by which clients wait, unless the
 real server breaks it in the same place: whatever changes an answer raises its X-Consul-Index, and nothing lowers it.
 
-A request has one mistake at most: which of several is told first is each server's own (Documentation/Compatibility.md).
+A request has one mistake at most: which of several is told first is each server's own (ConsulCompatibility.md).
 """
 
 import http.client
@@ -37,7 +37,7 @@ UNORDERED = ("/v1/session", "/v1/agent/health", "/v1/agent/services", "/v1/agent
 OWN = re.compile(rf'({UUID.pattern})|("(?:Create|Modify)Index":\s*|current modify index )(\d+)(?: != \d+)?'
                  r'|("ContentHash":\s*")[0-9a-f]+|("(?:Port|ServicePort)":\s*)(?:2[2-9]|30)\d{3}\b')
 
-# Where Roost differs on purpose, and why; Documentation/Compatibility.md says it to its readers. What is matched: "METHOD PATH BODY".
+# Where Roost differs on purpose, and why; ConsulCompatibility.md says it to its readers. What is matched: "METHOD PATH BODY".
 DELIBERATE: list[tuple[str, str]] = [
     (r"GET \S*filter=Node%20%3D%3D%20n-a\b", "a bare value may have any form: the meaning is plain"),
 ]

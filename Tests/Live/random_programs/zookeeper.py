@@ -2,7 +2,7 @@
 
 All must, but for what is each server's own: zxids are compared by equality and order, sessions by name, times by their being
 there, passwords by their being zeros; children are sorted, and so are the events of a session's end, and access lists: the id
-"auth" stands for a set. What Compatibility.md lists as different on purpose is not asked: opcodes 20 and -10, setWatches of
+"auth" stands for a set. What ZooKeeperCompatibility.md lists as different on purpose is not asked: opcodes 20 and -10, setWatches of
 what the client may not read, characters beyond U+FFFF, ids as only Java reads them, null paths in multiRead, a TTL's mode without
 a TTL, and under a hard quota several writes at once. Both servers serve TTLs and enforce quotas; nothing expires.
 """
