@@ -1,11 +1,11 @@
 """Types the commands of a `console` block into one shell, and compares what they print with the block.
 
-A command begins with `$ `, and goes on in lines that begin with a space or follow a backslash, up to the `done` of
-a loop. It must succeed. In its output
+A command begins with `$ `, and goes on in lines that begin with four spaces, up to the `done` of a loop. It must
+succeed. In its output
 
 - `...` stands for any text within a line, and a timestamp for any other;
 - in a table whose heading is in capitals, the columns may have other widths;
-- an index at the beginning of a row, below the heading INDEX, stands for the real one, from then on also in commands.
+- an index below the heading INDEX, or after "Done as change", stands for the real one, from then on also in commands.
 """
 
 import contextlib
@@ -15,6 +15,7 @@ import select
 import shutil
 import signal
 import subprocess
+import sys
 from pathlib import Path
 from typing import NamedTuple
 
@@ -27,7 +28,7 @@ BINARY = Path(os.environ.get("ROOST_BIN", REPOSITORY / ".build/debug/roost")).re
 ISOLATED = ["unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
 SILENCE_SECONDS_MAX = 100
 TIMESTAMP = re.compile(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?Z?")
-END = re.compile(rb"\x1e(\d+)\n\Z")
+END = re.compile(rb"\x1e(\d+)\n")
 
 
 class Example(NamedTuple):
@@ -35,14 +36,21 @@ class Example(NamedTuple):
     output: str
 
 
-def blocks(page: Path, language: str) -> list[str]:
-    return re.findall(rf"^```{language}\n(.*?)^```", page.read_text(), re.MULTILINE | re.DOTALL)
+def blocks(text: str, language: str) -> list[str]:
+    return re.findall(rf"^```{language}\n(.*?)^```", text, re.MULTILINE | re.DOTALL)
+
+
+def section(page: str, heading: str) -> str:
+    found = re.search(rf"^## {re.escape(heading)}\n(.*?)(?=^## |\Z)", (MANUAL / page).read_text(),
+                      re.MULTILINE | re.DOTALL)
+    assert found, f"{page} has no section {heading!r}"
+    return found[1]
 
 
 def examples(text: str) -> list[Example]:
     found = []
     for part in re.split(r"^\$ ", text, flags=re.MULTILINE)[1:]:
-        command = re.match(r".*; do\n(?: .*\n)+done.*\n|(?:.*\\\n)*.*\n?", part)[0]
+        command = re.match(r".*\n(?:    .*\n)*(?:done\n)?", part)[0]
         found.append(Example(command.strip(), part.removeprefix(command)))
     return found
 
@@ -50,7 +58,13 @@ def examples(text: str) -> list[Example]:
 def comparable(output: str) -> str:
     # The status warns of this machine's disk, if that is nearly full.
     output = re.sub(r"^problem .*\n +Free space on its disk.*\n", "", output, flags=re.MULTILINE)
+    # The shell reports a killed job whenever it notices.
+    output = re.sub(r"bash: line \d+: +\d+ Killed .*\n", "", output)
     return TIMESTAMP.sub("TIME", output).rstrip("\n")
+
+
+def new_indexes(output: str) -> list[str]:
+    return re.findall(r"^\d+" if output.startswith("INDEX") else r"(?<=^Done as change )\d+", output, re.MULTILINE)
 
 
 class Shell:
@@ -80,25 +94,39 @@ class Shell:
         """Runs the examples of a block."""
         for command, expected in examples(text):
             printed = comparable(self.run(self.with_real_indexes(command)))
-            if expected.startswith("INDEX"):
-                for shown, real in zip(*(re.findall(r"^\S*", rows, re.MULTILINE) for rows in (expected, printed))):
-                    if shown.isdigit():
-                        self.indexes.setdefault(shown, real)
+            self.indexes = dict(zip(new_indexes(expected), new_indexes(printed), strict=False)) | self.indexes
             wanted = ".*".join(map(re.escape, self.with_real_indexes(comparable(expected)).split("...")))
             if re.match(r"[A-Z]+  ", expected):
                 wanted = re.sub(r"(\\ )+", " +", wanted)
             assert re.fullmatch(wanted, printed), f"$ {command}\n{printed}\nwanted:\n{expected}"
 
+    def follow(self, text: str) -> None:
+        """Runs all `console` blocks of a page, or of a part of one."""
+        found = blocks(text, "console")
+        assert found, "there is nothing to run"
+        for block in found:
+            self.check(block)
+
+    def wait_for(self, command: str) -> None:
+        """Repeats it until it succeeds."""
+        self.run(f"until {command}; do sleep 0.2; done >/dev/null 2>&1")
+
+    def start_server(self, *flags: str) -> None:
+        """As the tutorial does."""
+        start = blocks(section("Tutorial.md", "Start a server"), "console")[0]
+        self.check(start.replace("roost server", " ".join(["roost server", *flags])))
+
 
 @contextlib.contextmanager
 def open_shell(folder: Path, *, isolated: bool, **variables: str):
-    """A shell with `roost` in its PATH. What it started ends with it. An isolated one has the usual ports to itself."""
+    """A shell with `roost` and the tests' Python. What it started ends with it. An isolated one has its own ports."""
     if isolated and (not shutil.which("unshare") or subprocess.run([*ISOLATED, "true"], check=False).returncode):
         pytest.skip("needs root and namespaces of network and processes")
     programs = folder / "bin"
     programs.mkdir(exist_ok=True)
     (programs / "roost").symlink_to(BINARY)
-    environment = {"PATH": f"{programs}:{os.environ['PATH']}", "HOME": str(folder), **variables}
+    path = f"{programs}:{Path(sys.executable).parent}:{os.environ['PATH']}"
+    environment = {"PATH": path, "HOME": str(folder), **variables}
     with subprocess.Popen([*(ISOLATED if isolated else []), "bash", "-o", "pipefail"], cwd=folder, env=environment,
                           stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, bufsize=0,
                           start_new_session=True) as process:

@@ -1,65 +1,70 @@
-"""What the README tells a newcomer to type, typed."""
+"""What the README and the manual's first pages tell a newcomer to type, typed."""
 
-import os
-import re
-import shutil
-import subprocess
-from pathlib import Path
+import shlex
 
 import pytest
 
-from servers import REPOSITORY
+from servers import JAVA, REPOSITORY
+from shell_examples import MANUAL, blocks, open_shell, section
 
 pytestmark = pytest.mark.roost_only
 
 
-def blocks(heading: str) -> list[str]:
-    """The indented blocks of a section of README.md, in their order."""
-    text = (REPOSITORY / "README.md").read_text()
-    section = re.search(rf"^## {re.escape(heading)}\n(.*?)(?=^## |\Z)", text, re.M | re.S)
-    assert section, f"README.md has no section {heading!r}"
-    found = re.findall(r"(?:^    .*\n(?:\n(?=    ))?)+", section[1], re.M)
-    return [re.sub(r"^    ", "", block, flags=re.M) for block in found]
-
-
 @pytest.fixture
-def typed(tmp_path: Path):
-    """Types a script where the usual ports are free: in a network of its own. What it started ends
-    with it."""
-    can = shutil.which("unshare") and not subprocess.run(["unshare", "-np", "true"]).returncode
-    if os.geteuid() or not can:
-        pytest.skip("needs root and namespaces of network and processes")
-    binary = Path(os.environ.get("ROOST_BIN", REPOSITORY / ".build/debug/roost"))
-    programs = tmp_path / "bin"
-    programs.mkdir()
-    (programs / "roost").symlink_to(binary.resolve())
-
-    def run(script: str) -> str:
-        path = tmp_path / "typed"
-        path.write_text(f"set -euo pipefail\nip link set lo up\n{script}")
-        environment = {"PATH": f"{programs}:{os.environ['PATH']}", "HOME": str(tmp_path)}
-        done = subprocess.run(
-            ["unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", "bash", path],
-            cwd=tmp_path, env=environment, capture_output=True, text=True, timeout=100)
-        logs = "".join(f"{log}:\n{log.read_text()[-2000:]}" for log in tmp_path.glob("**/*.log"))
-        assert done.returncode == 0, f"{done.stdout}\n{done.stderr}\n{logs}"
-        return done.stdout
-
-    return run
+def shell(tmp_path):
+    with open_shell(tmp_path, isolated=True) as opened:
+        yield opened
 
 
-def test_a_name_is_looked_up_as_the_readme_says(typed):
-    lookup = next(block for block in blocks("First steps") if block.startswith("dig "))
-    server = "roost server --name n1 2>server.log &\nuntil roost status >/dev/null; do sleep 1; done\n"
-    printed = typed(f"{server}{lookup}")
-    assert "status: NOERROR" in printed and re.search(r"^consul\.service\.consul\.\s+0\s+IN\s+A\s+127\.0\.0\.1$", printed, re.M), printed
+def test_the_first_steps_of_the_readme(shell):
+    shell.start_server()
+    shell.wait_for("grep 'registered in the catalog' server.log")
+    shell.follow((REPOSITORY / "README.md").read_text())
 
 
-def test_three_nodes_are_started_as_the_readme_says(typed):
-    start, use, lose = blocks("Three nodes")
-    printed = typed(f"{start}\necho ==\n{use}\necho ==\n{lose}")
-    _, before, after = printed.split("==\n")
-    rows = [line.split() for line in before.splitlines()]
-    names = sorted(row[1] for row in rows if row[:1] and row[0].isdigit())
-    assert names == ["n1", "n2", "n3"], before
-    assert before.endswith("fast") and after.endswith("fast"), printed
+def test_the_tutorial(shell):
+    page = (MANUAL / "Tutorial.md").read_text()
+    (shell.folder / "owner.py").write_text(*blocks(page, "python"))
+    shell.follow(page)
+
+
+def test_the_tutorial_of_three_servers(shell):
+    shell.follow((MANUAL / "TutorialCluster.md").read_text())
+
+
+def test_the_examples_of_keys_and_znodes(shell):
+    page = (MANUAL / "Keys.md").read_text()
+    shell.start_server("--extended-types-enabled true")
+    shell.follow(page)
+    typed = "".join(blocks(page, "zkcli")) + "quit\n"
+    printed = shell.run(f"printf %s {shlex.quote(typed)} | {shlex.join(JAVA)} -cp /usr/share/java/zookeeper.jar "
+                        "org.apache.zookeeper.ZooKeeperMain -server 127.0.0.1:2181")
+    assert "countHardLimit=10000" in printed and "Output stat for /app count=3,bytes=10" in printed, printed
+    assert '"TTLMilliseconds":60000' in shell.run("curl -s '127.0.0.1:8500/v1/roost/znode?path=/answer'")
+
+
+def test_the_examples_of_locks(shell):
+    shell.start_server()
+    shell.follow((MANUAL / "Locks.md").read_text())
+
+
+def test_the_second_candidate_of_kazoo_leads_when_the_first_is_killed(shell):
+    program = blocks(section("Locks.md", "Leader election with ZooKeeper's protocol"), "python")
+    (shell.folder / "elect.py").write_text(*program)
+    shell.start_server()
+    shell.run("python3 elect.py a >>leaders.log & first=$!")
+    shell.wait_for("grep leads leaders.log")
+    shell.run("python3 elect.py b >>leaders.log &")
+    shell.wait_for("[ $(roost znode ls /billing/election | wc -l) = 2 ]")
+    assert shell.run("cat leaders.log") == "a leads\n"
+    shell.run("kill -9 $first")
+    shell.wait_for("grep 'b leads' leaders.log")
+    assert shell.run("roost znode ls /billing/election | wc -l") == "1\n"
+
+
+@pytest.mark.parametrize("block", [
+    "$ echo a\nb\n", "$ echo a; echo b\na\n", "$ echo a; echo b\n...\n", "$ false\n", "$ false | cat\n",
+    "$ printf 'INDEX\\n8\\n9\\n'\nINDEX\n5\n5\n"])
+def test_an_example_that_does_not_hold_is_seen(tmp_path, block):
+    with open_shell(tmp_path, isolated=False) as shell, pytest.raises(AssertionError):
+        shell.check(block)
