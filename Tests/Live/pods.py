@@ -22,7 +22,7 @@ import yaml
 
 from servers import REPOSITORY, SHARE, http_get
 
-MANUAL = REPOSITORY / "Sources/Documentation/Deploying.md"
+MANUAL = REPOSITORY / "Sources/Documentation/Containers.md"
 CONTAINERFILE = REPOSITORY / "Tools/container/Containerfile"
 BINARY = os.environ.get("ROOST_BIN", str(REPOSITORY / ".build/debug/roost"))
 NAMESPACES = ["--net", "--mount", "--uts", "--pid"]

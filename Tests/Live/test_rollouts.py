@@ -106,7 +106,7 @@ def test_servers_that_are_rebuilt_as_soon_as_the_last_one_runs_keep_the_data(clu
         eventually(lambda node=node: word(node.zookeeper, b"ruok") == b"imok", pause=0.005)
     for node in three.nodes:
         node.wait_until_serving()
-        assert node.index("kept") and "DisasterRecovery" not in node.log()
+        assert node.index("kept") and "Troubleshooting" not in node.log()
 
 
 @pytest.mark.timed

@@ -1,5 +1,5 @@
 # Prometheus' alert rules for servers of Roost, which are scraped by a job whose name begins with "roost".
-# See "Alarms" in Monitoring.md.
+# See "Alerts" in Monitoring.md.
 groups:
   - name: roost
     rules:
@@ -67,7 +67,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The state of {{ $labels.instance }} differs from the majority's"
-          description: It serves no clients. See "A node with corrupt state" in Operating.md.
+          description: It serves no clients. See "state is corrupt" in Troubleshooting.md.
 
       - alert: RoostOtherCluster
         expr: roost_cluster_foreign_servers > 0
@@ -161,4 +161,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A certificate of {{ $labels.instance }} expires in {{ humanizeDuration $value }}"
-          description: See "Renew certificates" in Security.md.
+          description: See "Renew certificates" in TLS.md.

@@ -1,11 +1,11 @@
-# Required: Roost's image in your registry, with its tag. See "Container" in Deploying.md.
+# Required: Roost's image in your registry, with its tag. See "The image" in Containers.md.
 image: ""
 imagePullSecrets: []
 
 # Of the Services, the StatefulSet and the label `app`. Default: the release's name; set another in a subchart.
 name: ""
 
-# 3 or 5; 1 for a trial. An upgrade that would take servers away fails: see "Kubernetes" in Deploying.md.
+# 3 or 5; 1 for a trial. An upgrade that would take servers away fails: see "Scale" in Containers.md.
 replicas: 3
 
 # A Secret with the file peer.key, which closes the servers' own port. Default: NAME-peer-key.
