@@ -87,11 +87,13 @@ def flag(name):
 def settings(binary):
     """The values for each setting that the binary has; None for one that this module does not know."""
     reference = printed(binary, "config", "reference")
-    rows = re.findall(r"(?m)^\| (?:`--[a-z-]+`|[^|`]*) ?\| `(\w+)` \| `ROOST_\w+` \| `?([^|`]*)`? ?\|(.*)", reference)
+    rows = re.findall(r"(?m)^\| `--(\S+)` \| .* \| `?([^|`]*)`? \| ([^|]*) \| (?:servers|agents|both) \|", reference)
+    assert len(rows) == reference.count("\n| `--") > 0
     found = {}
-    for name, default, explanation in rows:
+    for dashed, default, bounds in rows:
+        name = re.sub("-(.)", lambda start: start[1].upper(), dashed)
         if re.fullmatch(r"-?\d+", default) and name not in TEXT_SETTINGS:
-            found[name] = [b"", b"\xff", *digits(), *digits(limits(explanation))]
+            found[name] = [b"", b"\xff", *digits(), *digits(limits(bounds))]
         else:
             found[name] = [b"true", b"false", b"", b"-1"] if default in ("true", "false") else TEXT_SETTINGS.get(name)
     # The machine's syslog is not the test's.
@@ -99,15 +101,14 @@ def settings(binary):
     return found
 
 
-def limits(explanation):
+def limits(bounds):
     """The ends of a number's range, as the reference gives them."""
-    ends = re.search(r"\((-?\d+) to (\d+)\)", explanation)
-    return sorted({int(end) for end in ends.groups()} - set(NUMBERS)) if ends else []
+    return sorted({int(end) for end in re.findall(r"-?\d+", bounds)} - set(NUMBERS))
 
 
 @functools.cache
 def agent_flags(binary):
-    return re.findall(r"(?m)^  (--[a-z-]+) <", printed(binary, "agent", "--help"))
+    return re.findall(r"(?m)^  (--[a-z-]+) <", printed(binary, "agent", "--help", "all"))
 
 
 def companions(name):

@@ -67,11 +67,6 @@ def test_what_show_prints_is_a_file_that_says_the_same(tmp_path: Path):
     assert len(again.stdout.splitlines()) == 1
 
 
-def test_the_reference_is_the_committed_page():
-    page = REPOSITORY / "Sources/Documentation/Configuration.md"
-    assert config("reference").stdout == page.read_text()
-
-
 def test_check_reads_the_certificates(tmp_path: Path):
     for words in (["create-ca"], ["create-cert", "--node", "n1"], ["create-cert", "--client", "c"]):
         subprocess.run([BINARY, "tls", *words], cwd=tmp_path, check=True, capture_output=True)

@@ -303,7 +303,7 @@ def test_consuls_names_are_the_real_ones(node: Roost) -> None:
         assert f"consul_{wanted}" in kinds
 
 
-# What mntr of the real server says and this one cannot truthfully; see Monitoring.md.
+# What mntr of the real server says and this one cannot truthfully; see Metrics.md.
 LEFT_OUT = re.compile(
     r"zk_((avg|min|max|cnt|sum|p50|p95|p99|p999)_)?("
     r"\w*commit_?proc(?!ess_time$)\w*|\w*session_queue\w*|prep_process(_time|or_queue\w*)"
@@ -439,32 +439,6 @@ def test_a_cluster_tells_lags_and_roles(cluster: Cluster) -> None:
                   for reason in ("no_leader", "timed_out"))
     assert refused >= 1
     eventually(lambda: value(living, "roost_raft_has_leader") == 0, 20, "that nobody leads")
-
-
-def documented() -> dict[str, str]:
-    """The kinds of the names in the table of Monitoring.md."""
-    text = (HERE.parents[1] / "Sources/Documentation/Monitoring.md").read_text()
-    table = text.split("| roost_... |")[1].split("\n\n")[0]
-    kinds = {}
-    for line in table.splitlines()[2:]:
-        names, kind = line.strip("|").split("|")[:2]
-        for name in re.findall(r"`(\w+)[^`]*`", names):
-            kinds[f"roost_{name}"] = kind.strip()
-    return kinds
-
-
-def test_the_documents_have_every_name(cluster: Cluster) -> None:
-    leader = cluster.leader()
-    # A leader tells of itself and of the others from its next tick on.
-    eventually(lambda: "roost_raft_leases" in parse(scrape(leader))[0], 20, "its tick")
-    found = {name: kind for node in (leader, cluster.followers()[0])
-             for name, kind in parse(scrape(node))[0].items() if name.startswith("roost_")}
-    told = documented()
-    assert {name: told.get(name) for name in found} == found
-    # Not before there was a snapshot, or a backup.
-    late = {"roost_snapshot_bytes", "roost_snapshot_last_index", "roost_backup_bytes",
-            "roost_backup_last_timestamp_seconds"}
-    assert set(told) - set(found) <= late
 
 
 def test_snapshots_are_told(tmp_path: Path) -> None:

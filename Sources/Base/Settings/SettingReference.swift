@@ -11,61 +11,71 @@ package enum SettingReference {
 
     private static func row(_ setting: Setting) -> String {
         func code(_ text: String) -> String { text.isEmpty ? "" : "`\(text)`" }
-        let range = setting.range.map { " (\($0.lowerBound) to \($0.upperBound))" } ?? ""
         let cells = [
-            code(setting.flag), code(setting.key), code(setting.variable),
-            code(setting.defaultValue.description), "\(setting.users)",
-            code(setting.consul?.names.first ?? ""),
-            setting.help.replacing("|", with: "\\|") + range,
+            code(setting.flag), setting.help.replacing("|", with: "\\|"),
+            code(setting.defaultValue.description), setting.range.map(bounds) ?? "",
+            "\(setting.users)", code(setting.consul?.names.first ?? ""),
         ]
         return "| \(cells.joined(separator: " | ")) |\n"
     }
 
+    private static func bounds(_ range: ClosedRange<Int>) -> String {
+        if range.upperBound == Int.max { return "\(range.lowerBound) or more" }
+        return "\(range.lowerBound) to \(range.upperBound)"
+    }
+
     private static let columns = """
-        | flag | in the file | variable | default | for | Consul's key | what it means |
-        |---|---|---|---|---|---|---|
+        | flag | meaning | default | range | for | Consul's key |
+        |---|---|---|---|---|---|
 
         """
 
     private static let head = """
         # Configuration
 
-        Every setting of `roost server` and `roost agent`, by topic, with its default and its range.
-        `roost config reference` prints this page.
+        Every setting of `roost server` and `roost agent`, by topic. This page is generated:
+        `roost config reference` prints it for the version that you have installed.
 
-        A setting can be given in three places. A flag wins over an environment variable, a
-        variable over the JSON file that `--config` (or `ROOST_CONFIG`) names:
+        ## Flags, variables and the file
 
-        ```
+        You can give each setting in three ways. The tables below list only the flag, because the
+        other two names follow from it. If a setting is given more than once, the first row wins.
+
+        | where | name | example |
+        |---|---|---|
+        | flag | as listed | `--data-dir /var/lib/roost` |
+        | environment variable | `ROOST_` and the flag's words in capitals \
+        | `ROOST_DATA_DIR=/var/lib/roost` |
+        | JSON file | the flag's words in camel case | `"dataDir": "/var/lib/roost"` |
+
+        Name the file with `--config` or `ROOST_CONFIG`. Besides settings, it may contain the lists
+        `services`, `checks`, `watches` and `configEntries`. Their elements are written as in
+        Consul's files, and a reload applies changes to them.
+
+        ```json
         {
             "dataDir": "/var/lib/roost",
             "bind": "10.0.0.1",
-            "httpPort": 8500
-        }
-        ```
-
-        The file may be UTF-8 or UTF-16; JSON has no comments. An unknown key in the file is an
-        error; an unknown `ROOST_` variable is a warning. `null` leaves a setting at its default.
-        Port 0 takes any free port, which the log names. A flag for true or false means true if it
-        stands alone. A setting that only the other role uses is named in a warning.
-
-        The file may also have the lists `services`, `checks`, `watches` and `configEntries`. Each
-        element is written as in Consul's files, and a reload takes changes up:
-
-        ```
-        {
+            "httpPort": 8500,
             "services": [{"name": "web", "port": 80}],
             "checks": [{"name": "ssh", "tcp": "localhost:22", "interval": "10s"}]
         }
         ```
 
-        [Consul's files](ConsulConfiguration.md) are read too.
+        `roost config check` reads the settings as a server would, without starting one. It prints
+        each value and where it comes from, or it prints the error and exits with code 4.
+        `roost config show` prints the same settings as a JSON file.
 
-        | command | what it does |
-        |---|---|
-        | `roost config check` | reads the settings as a start does, starts \
-        nothing; prints each value and its source, or the error (exit code 4) |
-        | `roost config show` | prints the file with the same settings |
+        Roost also reads [Consul's configuration files](ConsulCompatibility.md), whose keys are in
+        the last column of the tables, and [ZooKeeper's zoo.cfg](ZooKeeperCompatibility.md).
+
+        - The file may be UTF-8 or UTF-16, and cannot contain comments.
+        - `null` in the file leaves a setting at its default.
+        - An unknown key in the file is an error. An unknown `ROOST_` variable causes a warning.
+        - A Boolean flag without a value means true.
+        - Port 0 picks any free port, and the log says which.
+        - The column "for" says whether servers, agents or both use a setting. A process warns
+          about settings that only the other role uses.
 
         """
 }
@@ -94,15 +104,13 @@ package enum SettingTopic: String, CaseIterable, Sendable {
         case .clients: "Limits"
         case .sessions, .storage: nil
         case .dns: "DNS"
-        case .security: "Security"
+        case .security: "TLS"
         case .access: "Tokens"
         case .backup: "Backup"
-        case .logs: "Monitoring"
-        case .telemetry: "Telemetry"
-        case .audit: "Audit"
-        case .rates: "RateLimits"
+        case .logs, .telemetry: "Monitoring"
+        case .audit, .rates: "Audit"
         case .agent: "Agent"
-        case .zooKeeper: "ZooKeeperConfiguration"
+        case .zooKeeper: "ZooKeeperCompatibility"
         }
     }
 }

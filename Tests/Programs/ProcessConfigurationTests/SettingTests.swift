@@ -37,27 +37,12 @@ import Testing
         return (settings, settings.settings)
     }
 
-    @Test func `the committed reference is what the settings say`() throws {
-        let page = Self.repository
-            .appendingPathComponent("Sources/Documentation/Configuration.md")
-        let wanted = SettingReference.markdown
-        if ProcessInfo.processInfo.environment["ROOST_REWRITE"] == "1" {
-            try wanted.write(to: page, atomically: true, encoding: .utf8)
-        }
-        let written = try String(contentsOf: page, encoding: .utf8)
-        #expect(
-            written == wanted,
-            "ROOST_REWRITE=1 swift test --filter SettingTests, or roost config reference"
-        )
-    }
-
     @Test func `the reference has a row for every setting, and the bounds of numbers`() throws {
         let rows = SettingReference.markdown.split(separator: "\n")
         for setting in Setting.all {
             let row = try #require(rows.first { $0.hasPrefix("| `\(setting.flag)` |") })
-            #expect(row.contains("`\(setting.variable)`"))
             if setting.range != nil {
-                #expect(row.contains(/\(-?\d+ to \d+\) \|$/), "\(row)")
+                #expect(row.contains(/\| -?\d+ (to \d+|or more) \|/), "\(row)")
             }
         }
     }

@@ -1,0 +1,134 @@
+"""Commands.md, from the help that swift-argument-parser dumps."""
+
+import json
+import re
+from collections import Counter
+from collections.abc import Iterator
+from typing import Any
+
+from . import settings
+from .common import blocks, codes, filled, link, paragraph, roost, table
+
+Command = dict[str, Any]
+# An argument as its row: usage, meaning, default, environment variables.
+Option = tuple[str, str, str, str]
+
+COLUMNS = ("argument", "meaning", "default", "variable")
+SHARED = "Shared options"
+
+
+def children(command: Command) -> list[Command]:
+    return [child for child in command.get("subcommands", [])
+            if child.get("shouldDisplay", True) and child["commandName"] != "help"]
+
+
+def walk(command: Command, words: str) -> Iterator[tuple[str, Command]]:
+    for child in children(command):
+        yield f"{words} {child['commandName']}", child
+        yield from walk(child, f"{words} {child['commandName']}")
+
+
+def spelling(name: dict[str, str]) -> str:
+    return ("--" if name["kind"] == "long" else "-") + name["name"]
+
+
+def flag(argument: Command) -> str:
+    return spelling(argument["preferredName"]) if "preferredName" in argument else ""
+
+
+def takes_settings(command: Command) -> bool:
+    flags = {flag(argument) for argument in command.get("arguments", [])}
+    return 2 * len(flags & set(settings.defaults())) > len(settings.defaults())
+
+
+def own_arguments(command: Command) -> list[Command]:
+    elsewhere = {"--help", "--version", *(settings.defaults() if takes_settings(command) else ())}
+    return [argument for argument in command.get("arguments", [])
+            if argument.get("shouldDisplay", True) and flag(argument) not in elsewhere]
+
+
+def usage(argument: Command) -> str:
+    value = "" if argument["kind"] == "flag" else argument.get("valueName", "value").upper()
+    repeats = "..." if argument.get("isRepeating") and argument["kind"] == "positional" else ""
+    return f"{', '.join(map(spelling, argument.get('names', [])))} {value}{repeats}".strip()
+
+
+def prose(text: str) -> str:
+    """Help is plain text: flags and variables become code, pages links, and the rest stays literal."""
+    def marked(plain: str) -> str:
+        plain = re.sub(r"[*<]", r"\\\g<0>", plain)
+        plain = re.sub(r"(?<![\w`-])(?:--?[a-z][a-z-]+|[A-Z]+(?:_[A-Z]+)+(?:=\w+)?)\b", r"`\g<0>`", plain)
+        return re.sub(r"\b([A-Z]\w+)\.md\b", r"[\1](\1.md)", plain)
+    return "".join(part if part.startswith("`") else marked(part) for part in re.split(r"(`[^`]*`)", text))
+
+
+def option(argument: Command) -> Option:
+    meaning, default, variables = argument.get("abstract", ""), "", ""
+    if notes := re.search(r" \[(?:environment: ([A-Z_, ]+))?(?:; )?(?:default: (.*))?\]$", meaning):
+        meaning, default = meaning[:notes.start()], notes[2] or ""
+        variables = codes(notes[1].split(", ")) if notes[1] else ""
+    meaning = prose(meaning)
+    if values := argument.get("allValues"):
+        meaning += f" One of {codes(values)}."
+    if argument["kind"] != "positional" and not argument.get("isOptional"):
+        meaning += " Required."
+    if argument["kind"] != "flag" and argument.get("defaultValue"):
+        default = argument["defaultValue"]
+    default = prose(default) if " " in default else default and f"`{default}`"
+    return f"`{usage(argument)}`", meaning, default, variables
+
+
+def discussion(text: str) -> Iterator[str]:
+    """Runs of indented lines are examples or lists, which keep their form; a line in capitals is their title."""
+    for part in re.split(r"(?m)((?:^  .*\n?)+)", text):
+        if part.startswith("  "):
+            yield "```\n" + re.sub(r"(?m)^  ", "", part).rstrip() + "\n```"
+            continue
+        for line in filter(None, part.splitlines()):
+            yield f"{line.capitalize()}:" if re.fullmatch(r"[A-Z ]+", line) else paragraph(prose(line))
+
+
+def synopsis(words: str, command: Command) -> str:
+    operands = [f"[{usage(argument)}]" if argument.get("isOptional") else usage(argument)
+                for argument in own_arguments(command) if argument["kind"] == "positional"]
+    return f"Usage: `{' '.join([words, '[OPTIONS]', *operands])}`"
+
+
+def overview(words: str, command: Command) -> str:
+    return table(("command", "purpose"), [
+        (link(f"{words} {child['commandName']}", f"`{child['commandName']}`"), prose(child.get("abstract", "")))
+        for child in children(command)])
+
+
+def section(words: str, command: Command, shared: list[Option]) -> Iterator[str]:
+    yield f"{'##' if words.count(' ') == 1 else '###'} {words}"
+    aliases = f" Also called {codes(command['aliases'])}." if command.get("aliases") else ""
+    yield paragraph(prose(command.get("abstract", "")) + aliases)
+    yield overview(words, command) if children(command) else synopsis(words, command)
+    yield from discussion(command.get("discussion", ""))
+    options = [option(argument) for argument in own_arguments(command)]
+    if own := [row for row in options if row not in shared]:
+        yield table(COLUMNS, own)
+    if takes_settings(command):
+        yield "It takes the flags of all [settings](Configuration.md)."
+    taken = [row[0].strip("`").split()[0] for row in shared if row in options]
+    if len(taken) == len(shared):
+        yield f"It takes all {link(SHARED.lower())}."
+    elif taken:
+        yield paragraph(f"It takes these {link(SHARED.lower())}: {codes(taken)}.")
+
+
+def page() -> str:
+    root: Command = json.loads(roost("--experimental-dump-help"))["command"]
+    commands = list(walk(root, "roost"))
+    leaves = [command for _, command in commands if not children(command)]
+    counts = Counter(option(argument) for command in leaves for argument in own_arguments(command))
+    shared = sorted(row for row, count in counts.items() if 2 * count > len(leaves))
+    exit_codes = re.findall(r"(?m)^  (\d+) +(.+)", root["discussion"].partition("EXIT CODES")[2])
+    parts = {
+        "overview": overview("roost", root),
+        "shared": table(COLUMNS, shared),
+        "exit codes": table(("code", "meaning"), exit_codes),
+        "commands": blocks(part for words, command in commands for part in section(words, command, shared)),
+    }
+    return filled("Commands", parts.__getitem__)
