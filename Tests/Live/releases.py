@@ -20,7 +20,7 @@ from servers import http_get
 from test_rolling import caught_up
 from waiting import eventually
 
-NEWEST_LEVEL = 6
+NEWEST_LEVEL = 7
 
 
 def without_own_variables(environment):
@@ -38,7 +38,7 @@ class Release:
         return Versioned(*arguments, release=self)
 
     def knows(self, flag):
-        return flag in self.run("server", "--help")
+        return flag in self.run("server", "--help", "all")
 
     @functools.cached_property
     def version(self):
@@ -122,7 +122,7 @@ def tool(server, *words, code=0):
 def downgrade(node, release):
     """Of a stopped node, whose next start is with that release."""
     if release.level < NEWEST_LEVEL:
-        version = {1: "0.5.0", 2: "0.6.0", 3: "0.7.0", 4: "0.9.0", 5: "0.10.0"}[release.level]
+        version = {1: "0.5.0", 2: "0.6.0", 3: "0.7.0", 4: "0.9.0", 5: "0.10.0", 6: "0.11.0"}[release.level]
         tool(node, "downgrade", "--data-dir", node.data, "--to", version)
     node.release = release
 

@@ -15,7 +15,7 @@ struct DowngradeCommand: ParsableCommand {
             forever.
 
             EXAMPLES
-              roost-log downgrade --data-dir /var/lib/roost --to 0.10.0
+              roost-log downgrade --data-dir /var/lib/roost --to 0.11.0
               roost-log downgrade --data-dir /var/lib/roost --to 0.5.0
 
             EXIT CODES

@@ -13,6 +13,7 @@ enum OlderVersion: String, CaseIterable, ExpressibleByArgument {
     case eight = "0.8.0"
     case nine = "0.9.0"
     case ten = "0.10.0"
+    case eleven = "0.11.0"
 
     var needsFirstFormat: Bool { self == .five }
     private var knowsFirstIndex: Bool { self != .five }
@@ -25,6 +26,7 @@ enum OlderVersion: String, CaseIterable, ExpressibleByArgument {
         case .seven, .eight: .three
         case .nine: .four
         case .ten: .five
+        case .eleven: .six
         }
     }
 
@@ -35,6 +37,7 @@ enum OlderVersion: String, CaseIterable, ExpressibleByArgument {
         case .six: [1...10, 32...45, 48...51, 64...66]
         case .seven, .eight: [1...10, 32...45, 48...57, 64...67]
         case .nine, .ten: [1...12, 32...45, 48...57, 64...68, 70...71, 80...83]
+        case .eleven: [1...12, 32...45, 48...57, 64...71, 80...83]
         }
     }
 

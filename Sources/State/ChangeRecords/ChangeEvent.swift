@@ -43,6 +43,11 @@ public struct PreviousValue: Equatable, Sendable {
     /// nil: a znode's null.
     public var value: [UInt8]?
     public var flags: UInt64
+
+    public init(value: [UInt8]?, flags: UInt64) {
+        self.value = value
+        self.flags = flags
+    }
 }
 
 public struct KeyChange: Equatable, Sendable {

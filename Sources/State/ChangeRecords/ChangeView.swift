@@ -47,6 +47,9 @@ public struct ChangeView: ~Escapable {
         get { scope.extracting(first: kind == .service ? scope.byteCount : 0) }
     }
 
+    /// Whether a session held the key before this change.
+    public var wasLocked: Bool { kind == .key && scope.byteCount > 0 }
+
     /// The access list of this version of a znode.
     public func accessList() throws(RecordError) -> [ACLEntry] {
         do throws(BytesError) { return try decodedAccessList() } catch { throw .malformed(error) }

@@ -15,14 +15,15 @@ internal import LogCommands
 /// item     UInt8 `Tag`; UInt32 bytes that follow; then a node, or a change
 /// node     row; checks. It belongs to the sets of instances that follow, and has no ordinal.
 /// change   name and scope, byte strings; then by kind:
-/// key      (no scope) previous index varint; for a set: CreateIndex, LockIndex, flags: varints,
-///          session and value: byte strings; previous
+/// key      (scope: a byte if a session held the key before, else empty) previous index varint; for
+///          a set: CreateIndex, LockIndex, flags: varints, session and value: byte strings; previous
 /// znode    (scope: `ACLCodec`, empty if open) previous index varint; stat; data nullable; previous
 /// service  (scope: the node's name) ID byte string; for a set: the row's node byte string, row,
 ///          checks
 /// previous absent, or: flags varint, value nullable
 /// stat     czxid, mzxid - czxid, pzxid - czxid: varints; ctime, mtime - ctime, version, cversion,
-///          aversion, owner, data length, children: zig-zag
+///          aversion, owner, data length, children: zig-zag. A deletion's owner is the stored one,
+///          which may mark a container or a TTL
 /// checks   count varint; for each: time of its status zig-zag, row
 /// row      CreateIndex, ModifyIndex: varints; UInt32 bytes that follow; `Definition`
 /// nullable varint length + 1 and the bytes, or 0

@@ -82,6 +82,14 @@ public struct EntryView: ~Escapable {
         return selector.mayMatch(namesWithPrefix: prefix)
     }
 
+    /// Whether it replaced the state by a snapshot. Nothing else loses names of znodes without
+    /// their slash, or all keys together with all services.
+    public func isRestore() throws(RecordError) -> Bool {
+        guard !isKept else { return false }
+        let lost = try lostNames()
+        return lost[.znode] == [] || lost[.key] == [] && lost[.service] == []
+    }
+
     fileprivate func lostNames() throws(RecordError) -> CommonPrefixes {
         var rest = reader
         do throws(BytesError) { return try CommonPrefixes(from: &rest) } catch {

@@ -102,9 +102,10 @@ public struct RecordWriter {
         session: RawSpan,
         lockIndex: UInt64,
         createIndex: UInt64,
-        previousIndex: UInt64
+        previousIndex: UInt64,
+        wasLocked: Bool = false
     ) {
-        guard beginChange(.keySet, name: key, scope: RawSpan()) else { return }
+        guard beginChange(.keySet, key: key, wasLocked: wasLocked) else { return }
         writer.varint(previousIndex)
         writer.varint(createIndex)
         writer.varint(lockIndex)
@@ -114,8 +115,8 @@ public struct RecordWriter {
         endItem()
     }
 
-    public mutating func deleteKey(_ key: RawSpan, previousIndex: UInt64) {
-        guard beginChange(.keyDelete, name: key, scope: RawSpan()) else { return }
+    public mutating func deleteKey(_ key: RawSpan, previousIndex: UInt64, wasLocked: Bool = false) {
+        guard beginChange(.keyDelete, key: key, wasLocked: wasLocked) else { return }
         writer.varint(previousIndex)
         endItem()
     }
@@ -201,6 +202,14 @@ public struct RecordWriter {
     }
 
     // MARK: - Items
+
+    private mutating func beginChange(_ tag: RecordFormat.Tag, key: RawSpan, wasLocked: Bool)
+        -> Bool
+    {
+        guard wasLocked else { return beginChange(tag, name: key, scope: RawSpan()) }
+        let mark: [UInt8] = [1]
+        return beginChange(tag, name: key, scope: mark.rawSpan)
+    }
 
     /// - Returns: false if the entry is not kept.
     private mutating func beginChange(

@@ -109,7 +109,8 @@ package final class HistoryUpkeep: Sendable {
                 let isExcess =
                     table.byteCount > retention.bytes
                     || table.segments.count > retention.segmentsMax
-                guard isExpired || isExcess, table.dropOldest() != nil else { break }
+                guard isExpired || isExcess, let dropped = table.dropOldest() else { break }
+                table.trimmed = (dropped.range.through, newest)
                 if !isExpired {
                     memory.skipSyncUntil = newest + HistoryLimits.skipSyncMilliseconds
                 }

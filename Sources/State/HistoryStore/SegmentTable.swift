@@ -37,6 +37,8 @@ struct SegmentTable: Sendable {
     var failedAt: Int64?
     var hasMetFullDisk = false
     var isDistrusted = false
+    /// Where the segment that was last dropped for its age or size ended, and when.
+    var trimmed: (through: UInt64, time: Int64)?
     /// At the last upkeep; milliseconds since 1970.
     var now: Int64 = 0
     /// Of all segments.

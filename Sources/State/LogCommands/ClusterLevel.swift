@@ -25,6 +25,8 @@
 ///
 /// Level 6: the state holds the cluster's `Protection`, and a write is decided by it.
 /// The work of a registration or transaction on the catalog is limited (`CatalogWork`).
+///
+/// Level 7: a deleted znode can be created again with its counters (`ZnodeRevival`).
 public struct ClusterLevel: Hashable, Comparable, Sendable, CustomStringConvertible {
     public let number: UInt8
 
@@ -38,9 +40,10 @@ public struct ClusterLevel: Hashable, Comparable, Sendable, CustomStringConverti
     public static let four = ClusterLevel(4)
     public static let five = ClusterLevel(5)
     public static let six = ClusterLevel(6)
+    public static let seven = ClusterLevel(7)
 
     public static let oldest = one
-    public static let newest = six
+    public static let newest = seven
     /// The levels that this version can apply.
     public static let supported = oldest...newest
 

@@ -189,6 +189,10 @@ private struct CommandDescription {
         case .plain: break
         case .container: field("request", "container")
         case .timeToLive(let milliseconds): field("ttlMilliseconds", milliseconds)
+        case .revival(let revival):
+            field("request", "revival")
+            field("version", revival.version)
+            field("sequence", revival.sequence)
         }
         data(operation.data)
         field("acl", Self.text(operation.acl))

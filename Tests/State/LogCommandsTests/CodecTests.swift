@@ -42,6 +42,14 @@ import Testing
             ),
             identities
         ),
+        .createZnode(
+            CreateOperation(
+                path: "/a",
+                data: [],
+                request: .revival(ZnodeRevival(owner: .min, version: 3, sequence: .max))
+            ),
+            .none
+        ),
         .deleteZnode(DeleteOperation(path: "/a", version: 3), .none),
         .setData(SetDataOperation(path: "/a", data: [], version: -1), identities),
         .setACL(SetACLOperation(path: "/a", acl: [.open], version: 2), identities),

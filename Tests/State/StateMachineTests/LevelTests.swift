@@ -33,13 +33,14 @@ import Testing
         try raise(state, to: .four)
         try raise(state, to: .five)
         try raise(state, to: .six)
+        try raise(state, to: .seven)
         let before = state.machine.summary
         let next = try #require(ClusterLevel.newest.next)
         #expect(throws: StateError.newerLevel(found: next, newest: .newest)) {
             try raise(state, to: next)
         }
         #expect(state.machine.summary == before)
-        #expect(throws: StateError.newerLevel(found: .six, newest: .one)) {
+        #expect(throws: StateError.newerLevel(found: .seven, newest: .one)) {
             try Machine(
                 environment: state.environment,
                 tables: state.tables,
@@ -48,7 +49,7 @@ import Testing
             )
         }
         let text = StateError.newerLevel(found: next, newest: .newest).description
-        #expect(text.contains("level 7") && text.contains("up to 6"))
+        #expect(text.contains("level 8") && text.contains("up to 7"))
     }
 
     @Test(arguments: [(ClusterLevel.four, ["a", "b", "c"]), (.five, ["c", "b"])])

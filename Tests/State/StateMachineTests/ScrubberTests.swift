@@ -124,9 +124,9 @@ import Testing
         summary.encode(into: &again)
         #expect(try StateSummary(decoding: again.bytes.rawSpan) == summary)
         writer = ByteWriter()
-        for field in UInt64(1)...20 { writer.integer(field == 1 ? 8 : field) }
+        for field in UInt64(1)...20 { writer.integer(field == 1 ? 9 : field) }
         let newer = writer.bytes
-        #expect(throws: StateError.newerLevel(found: ClusterLevel(7), newest: .six)) {
+        #expect(throws: StateError.newerLevel(found: ClusterLevel(8), newest: .seven)) {
             try StateSummary(decoding: newer.rawSpan)
         }
     }

@@ -4,8 +4,8 @@ public import Bytes
 ///
 /// ```
 /// create    path, data nullable, acl bytes (ACLCodec, with a length before it),
-///           flags zig-zag varint, request UInt8 (0 plain, 1 container, 2 TTL + ms zig-zag varint;
-///           `CreateOptions` in its upper four bits)
+///           flags zig-zag varint, request UInt8 (0 plain, 1 container, 2 TTL + ms zig-zag varint,
+///           3 revival + owner, version, sequence: zig-zag; `CreateOptions` in its upper four bits)
 /// delete    path, version
 /// setData   path, data nullable, version
 /// setACL    path, acl bytes, version
@@ -17,7 +17,7 @@ public import Bytes
 /// multi     count varint, for each: tag UInt8 (`MultiTag`) and the operation; then the
 ///           IdentityList
 /// ```
-/// Options, conditions, and the tags above 4 are written from level 4 on.
+/// Options, conditions, and the tags above 4 are written from level 4 on, revivals from level 7.
 ///
 /// Paths are byte strings: a varint length and the bytes. Nullable data has length + 1, 0 is null.
 public struct CreateView: ~Escapable {
@@ -127,6 +127,7 @@ extension CreateRequest {
     private static let plainTag: UInt8 = 0
     private static let containerTag: UInt8 = 1
     private static let timeToLiveTag: UInt8 = 2
+    private static let revivalTag: UInt8 = 3
 
     func encode(_ options: CreateOptions, into writer: inout ByteWriter) {
         switch self {
@@ -135,6 +136,11 @@ extension CreateRequest {
         case .timeToLive(let milliseconds):
             writer.integer(Self.timeToLiveTag | options.rawValue)
             writer.signedVarint(milliseconds)
+        case .revival(let revival):
+            writer.integer(Self.revivalTag | options.rawValue)
+            writer.signedVarint(revival.owner)
+            writer.signedVarint32(revival.version)
+            writer.signedVarint32(revival.sequence)
         }
     }
 
@@ -149,6 +155,12 @@ extension CreateRequest {
         case plainTag: return (.plain, options)
         case containerTag: return (.container, options)
         case timeToLiveTag: return (.timeToLive(milliseconds: try reader.signedVarint()), options)
+        case revivalTag:
+            let owner = try reader.signedVarint()
+            let version = try reader.signedVarint32()
+            let sequence = try reader.signedVarint32()
+            let revival = ZnodeRevival(owner: owner, version: version, sequence: sequence)
+            return (.revival(revival), options)
         default: throw .badTag(offset: offset, tag: UInt64(tag))
         }
     }

@@ -6,6 +6,24 @@ public enum CreateRequest: Equatable, Sendable {
     case plain
     case container
     case timeToLive(milliseconds: Int64)
+    /// Made by an undo, from level 7 on. `flags` is 0.
+    case revival(ZnodeRevival)
+}
+
+/// What a deleted znode keeps when an undo creates it again. With counters that began anew, a
+/// client's old version would match again, and sequential children would get numbers that are taken.
+public struct ZnodeRevival: Equatable, Sendable {
+    /// As stored: 0, or the mark of a container or of a TTL. Never a session.
+    public var owner: Int64
+    public var version: Int32
+    /// The number of its next sequential child.
+    public var sequence: Int32
+
+    public init(owner: Int64, version: Int32, sequence: Int32) {
+        self.owner = owner
+        self.version = version
+        self.sequence = sequence
+    }
 }
 
 /// What a create may ask for from level 4 on. The first two are settings of the server that took

@@ -21,7 +21,8 @@ extension ApplyTransaction {
             session: holder.bytes.rawSpan,
             lockIndex: lockIndex,
             createIndex: old?.createIndex ?? entry.index,
-            previousIndex: old?.modifyIndex ?? 0
+            previousIndex: old?.modifyIndex ?? 0,
+            wasLocked: old?.session.isEmpty == false
         )
         if let old { try recordPrevious(old, stored: stored, with: recorder) }
     }
@@ -29,7 +30,8 @@ extension ApplyTransaction {
     func recordDelete(key: RawSpan, stored: RawSpan, of old: KeyRow) throws(StateError) {
         guard let recorder else { return }
         recorder.open(entry)
-        recorder.writer.deleteKey(key, previousIndex: old.modifyIndex)
+        let wasLocked = !old.session.isEmpty
+        recorder.writer.deleteKey(key, previousIndex: old.modifyIndex, wasLocked: wasLocked)
         try recordPrevious(old, stored: stored, with: recorder)
     }
 

@@ -25,11 +25,14 @@ extension ApplyTransaction {
             recorder.open(entry, identities: names)
         }
         let view = self.view
+        var stat = record.stat
+        // So that an undo knows a container or a TTL. Clients do not see a deletion's stat.
+        if action == .delete { stat.ephemeralOwner = record.owner }
         recorder.writer.changeZnode(
             action,
             path: path,
             data: data,
-            stat: record.stat,
+            stat: stat,
             accessList: try view.encodedList(record.acl),
             previousIndex: previousIndex
         )
@@ -76,6 +79,14 @@ extension ApplyTransaction {
         }
         try view.forEachDataPiece(of: znode, body)
     }
+}
+
+extension Stat {
+    /// Also right for the stat in the record of a deletion, which has any kind of owner.
+    public var isOfEphemeral: Bool { ZnodeRecord.isSession(owner: ephemeralOwner) }
+
+    /// The number that the next sequential child gets.
+    public var nextSequence: Int32 { Int32(UInt32(bitPattern: cversion &+ childCount) / 2) }
 }
 
 extension [ACLEntry] {

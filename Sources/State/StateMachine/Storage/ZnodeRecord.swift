@@ -57,6 +57,10 @@ struct ZnodeRecord: Equatable {
         owner & ~timeToLiveMillisecondsMax == timeToLiveOwner
     }
 
+    static func isSession(owner: Int64) -> Bool {
+        owner != 0 && owner != containerOwner && !isTimeToLive(owner: owner)
+    }
+
     private enum Mark {
         static let nullData: UInt8 = 1
         static let pieces: UInt8 = 2
@@ -82,7 +86,7 @@ struct ZnodeRecord: Equatable {
     }
 
     /// Owned by a session, and deleted with it.
-    var isEphemeral: Bool { owner != 0 && !isContainer && !Self.isTimeToLive(owner: owner) }
+    var isEphemeral: Bool { Self.isSession(owner: owner) }
 
     /// As clients see it. As in ZooKeeper's DataNode.copyStat, cversion counts deleted children
     /// too.

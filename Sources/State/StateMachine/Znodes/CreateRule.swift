@@ -8,6 +8,8 @@ extension ApplyTransaction {
     private struct Mode {
         var isSequential: Bool
         var owner: Int64
+        var version: Int32 = 0
+        var sequence: Int32 = 0
     }
 
     mutating func create(
@@ -53,7 +55,7 @@ extension ApplyTransaction {
             path.rawSpan,
             data: data,
             acl: list,
-            owner: mode.owner,
+            mode: mode,
             key: key.span
         )
         try count(child: parent, key: parentKey.span)
@@ -80,6 +82,7 @@ extension ApplyTransaction {
         _ request: CreateRequest,
         _ options: CreateOptions
     ) -> Result<Mode, ZnodeError> {
+        if case .revival(let revival) = request { return mode(of: revival, flags: flags) }
         let isSequential = flags == 2 || flags == 3 || flags == 6
         if isSequential, options.contains(.keepsExisting) { return .failure(.badArguments) }
         if flags == 5 || flags == 6 {
@@ -104,6 +107,16 @@ extension ApplyTransaction {
         return .success(Mode(isSequential: isSequential, owner: owner))
     }
 
+    private func mode(of revival: ZnodeRevival, flags: Int32) -> Result<Mode, ZnodeError> {
+        guard summary.level >= .seven else { return .failure(.unimplemented) }
+        guard flags == 0, !ZnodeRecord.isSession(owner: revival.owner) else {
+            return .failure(.badArguments)
+        }
+        var mode = Mode(isSequential: false, owner: revival.owner)
+        (mode.version, mode.sequence) = (revival.version, revival.sequence)
+        return .success(mode)
+    }
+
     /// The path; for a sequential znode followed by "%010d" of the parent's cversion.
     private static func path(_ requested: RawSpan, sequence: Int32?) -> [UInt8] {
         var path = requested.copiedBytes()
@@ -120,22 +133,23 @@ extension ApplyTransaction {
         _ path: RawSpan,
         data: RawSpan?,
         acl: ACLID,
-        owner: Int64,
+        mode: Mode,
         key: RawSpan
     ) throws(StateError) -> ZnodeRecord {
         let value = Self.orEmpty(data)
         var record = ZnodeRecord(
             createdAt: entry.index,
             timeMilliseconds: entry.timeMilliseconds,
-            owner: owner,
+            owner: mode.owner,
             acl: acl,
             dataIsNull: data == nil,
             pathBytes: NameKey.isShortened(path.byteCount) ? path.byteCount : 0,
             blob: .inline(start: 0, byteCount: 0)
         )
+        (record.version, record.cversion) = (mode.version, mode.sequence)
         try write(&record, path: path, data: value, key: key)
         assert(record.dataBytes == value.byteCount, "the record has the whole data")
-        if owner != 0 { try recordOwned(record, path: path) }
+        if mode.owner != 0 { try recordOwned(record, path: path) }
         summary.znodeCount &+= 1
         summary.znodeBytes &+= UInt64(path.byteCount + value.byteCount)
         if record.isEphemeral { summary.ephemeralCount &+= 1 }
