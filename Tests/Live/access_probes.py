@@ -37,6 +37,8 @@ TARGETS = {
     "/v1/roost/znode": ["?path=/planted", "?path=/closed"], "/v1/roost/znode/children": ["?path=/planted"],
     "/v1/roost/history": ["?prefix=", "?znode=/", "?service=planted"],
     "/v1/roost/changes": ["?prefix=&index=1", "?znode=/&index=1"],
+    "/v1/roost/rewind": ["?prefix=&to=1", "?znode=/&to=1"],
+    "/v1/roost/search": ["?q=mark&kind=key", "?q=mark&kind=znode", "?q=mark&kind=service"],
     "/v1/roost/sessions": ["", "?protocol=zookeeper"], "/v1/roost/locks": ["", "?protocol=zookeeper"],
     "/v1/roost/agents/events": ["?node=planted&after=0"], "/v1/agent/monitor": ["?loglevel=trace"],
     "/v1/session/info/": ["SESSION"], "/v1/roost/sessions/held": ["?id=SESSION"],

@@ -13,7 +13,7 @@ package import NIOCore
 ///
 /// Map: `RoostRoutes` (one row per endpoint), `Znodes` (reads and writes), `Browsing` (pages of
 /// keys, sessions and locks), `Catalog` (pages of services, nodes and checks), `Changes` (change
-/// streams and history).
+/// streams and history), `Undo` (undo and rewind), `Search`.
 package final class RoostLoop {
     /// For the `ConsulLoop` of the same event loop.
     package let api: APIExtension
@@ -31,6 +31,7 @@ package final class RoostLoop {
             sweep: streams.sweep,
             annotate: { audit, request, loop in
                 audit.describeZnode(of: request, settings: znodes, on: loop)
+                audit.describeReversal(of: request)
             }
         )
     }

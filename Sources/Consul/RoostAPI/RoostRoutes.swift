@@ -9,7 +9,23 @@ import WebConsole
 /// The routes of Roost's own API.
 enum RoostRoutes {
     static func all(settings: ZnodeSettings, handler: NIOLoopBound<ChangeHandler>) -> [Route] {
-        [changes(handler), znodes(settings), sessions(settings), others].flatMap { $0 }
+        [
+            changes(handler), reversals(settings), znodes(settings), sessions(settings),
+            SearchRoutes.all(settings: settings), others,
+        ].flatMap { $0 }
+    }
+
+    private static func reversals(_ settings: ZnodeSettings) -> [Route] {
+        let need = Need<ReversalRequest>.decoded { wanted, request, _ throws(StateError) in
+            wanted.requirement(of: request)
+        }
+        let handler = ReversalHandler(settings: settings)
+        return [
+            Route("/v1/roost/undo", needs: need, decode: ReversalRequest.undo,
+                handler: handler.handle),
+            Route("/v1/roost/rewind", needs: need, decode: ReversalRequest.rewind,
+                handler: handler.handle),
+        ]
     }
 
     private static func changes(_ handler: NIOLoopBound<ChangeHandler>) -> [Route] {

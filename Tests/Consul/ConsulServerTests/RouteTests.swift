@@ -99,7 +99,10 @@ private final class Calls: Sendable {
         return requests
     }
 
-    private static let ofHistory = ["/v1/roost/changes", "/v1/roost/history"]
+    private static let parameters = [
+        "/v1/roost/changes": "&key=x", "/v1/roost/history": "&key=x", "/v1/roost/undo": "&entry=1",
+        "/v1/roost/rewind": "&prefix=&to=1", "/v1/roost/search": "&q=private&kind=key",
+    ]
 
     /// They say that the mesh is off, or that no query has the ID.
     private static let ofNothing = [
@@ -125,7 +128,7 @@ private final class Calls: Sendable {
         for (method, path, body) in all {
             let target =
                 "\(path)?path=/&id=x&enable=true&member=n1&node=n1&level=debug&token=\(token)"
-                + (Self.ofHistory.contains(path) ? "&key=x" : "")
+                + (Self.parameters[path] ?? "")
             let response = try node.connect().ask(method, target, body)
             let isEmptyList = response.status == 200 && response.body.utf8.count < 32
             let isEmptyPage = response.body.hasPrefix(#"{"Items":[],"#)
@@ -146,7 +149,7 @@ private final class Calls: Sendable {
             let response = try node.connect().ask(method, "\(path)?path=/&enable=true", body)
             let others = [
                 "agents/", "keys", "sessions", "locks", "openapi", "changes", "history", "services",
-                "nodes", "instances", "checks",
+                "nodes", "instances", "checks", "undo", "rewind", "search",
             ]
             let isAdmin =
                 path.hasPrefix("/v1/roost/")

@@ -16,6 +16,7 @@ final class StreamChecker {
     private let dice: Dice
     private var clients: [StreamClient] = []
     private var writer: TransactionClient?
+    private var undoing: (client: UndoClient, checker: UndoChecker)?
     private var installs = 0
     private var entries: [CommittedEntry] = []
     private var transcripts: [StreamTranscript] = []
@@ -36,19 +37,23 @@ final class StreamChecker {
         for client in clients { client.begin() }
         if run.hasTransactions { writer = TransactionClient(run: run) }
         writer?.begin()
+        guard run.hasTransactions, run.mutant == nil else { return }
+        let checker = UndoChecker(run: run)
+        undoing = (UndoClient(checker: checker, run: run), checker)
+        undoing?.client.begin()
     }
 
     /// Called once for each entry, in order.
     func committed(_ entry: Entry) {
         guard !clients.isEmpty else { return }
-        entries.append(
-            CommittedEntry(
-                index: entry.index.rawValue,
-                term: entry.term.rawValue,
-                payload: entry.kind == .normal ? entry.payload : [],
-                hasResponse: false
-            )
+        let committed = CommittedEntry(
+            index: entry.index.rawValue,
+            term: entry.term.rawValue,
+            payload: entry.kind == .normal ? entry.payload : [],
+            hasResponse: false
         )
+        entries.append(committed)
+        undoing?.checker.committed(committed)
     }
 
     /// A node has performed a task. If that installed a snapshot, a client asks for what it
@@ -119,6 +124,7 @@ final class StreamChecker {
         do {
             let truth = try trueEvents()
             for transcript in transcripts { compare(transcript, with: truth) }
+            undoing?.checker.judge(by: truth)
         } catch {
             run.invariants.fail("the committed entries cannot be applied again: \(error)")
         }

@@ -47,6 +47,9 @@ package struct Tally: Sendable {
     /// Reads of history that a node lacked, and those of them that it was not fetching.
     package var streamsHeld = 0
     package var streamsTooOld = 0
+    /// Undos and rewinds that changed something, and those that met a later change.
+    package var reversals = 0
+    package var reversalsRefused = 0
     /// By kind, in the order of `FaultKind`.
     package var faults = [Int](repeating: 0, count: FaultKind.allCases.count)
 
@@ -73,6 +76,7 @@ package struct Tally: Sendable {
         if watchEvents == 0 { names.append("watch events") }
         if streamCuts == 0 { names.append("streams cut within an entry") }
         if streamsHeld == streamsTooOld { names.append("streams that wait for a fetch") }
+        if reversals == 0 { names.append("undos and rewinds") }
         if installed == 0 { names.append("snapshots installed") }
         if busySnapshots == 0 { names.append("snapshots during writes") }
         if moved == 0 { names.append("states moved") }
@@ -109,7 +113,8 @@ package struct Tally: Sendable {
             ("locks seen", \.locksSeen), ("writes of revoked tokens", \.lateWrites),
             ("stream events", \.streamEvents), ("streams resumed", \.streamResumes),
             ("streams cut in an entry", \.streamCuts), ("streams held up", \.streamsHeld),
-            ("streams too old", \.streamsTooOld),
+            ("streams too old", \.streamsTooOld), ("undos and rewinds", \.reversals),
+            ("undos and rewinds refused", \.reversalsRefused),
         ]
     }
 }

@@ -139,6 +139,8 @@ struct ConnectionPhase {
         case (.commands(_, .handleAgain(var request)), .applied(_, let outcome)):
             request.outcomes.append(outcome)
             state = .passed(.request(request, .stale), ledTerm: nil)
+        case (.commands(_, .entry(let respond)), .applied(let index, let outcome)):
+            state = .ready(respond(outcome, index), at: time)
         case (.commands(let left, let kind), .applied(_, let outcome)):
             let response = OutcomeResponse.respond(outcome, kind)
             guard left == 1 || response.head.status >= 400 else {
@@ -231,6 +233,8 @@ enum PendingRead {
     indirect case request(Request, Consistency)
     /// The same after its `LongBody` is decoded, which tells nothing of the leader.
     indirect case decoded(Request)
+    /// What follows a read on a worker.
+    case continued((ConsulLoop) -> HandlerAction)
 
     /// A query that has waited for all that its options ask.
     static func atOnce(_ query: StateQuery, _ options: ReadOptions) -> PendingRead {
@@ -244,7 +248,7 @@ enum PendingRead {
         case .held: .stale
         case .query(_, let options): options.consistency
         case .request(_, let consistency): consistency
-        case .decoded: .stale
+        case .decoded, .continued: .stale
         }
     }
 }

@@ -476,6 +476,7 @@ final class ConsulConnection: LoopClient, RequestReceiver {
         case .held(let incoming): dispatch(incoming)
         case .query(let query, let options): evaluate(query, options)
         case .decoded(let request): perform(Dispatch.step(request, on: loop))
+        case .continued(let next): perform(next(loop))
         case .request(var request, _):
             request.hasWaited = true
             audit?.identify(request, on: loop)

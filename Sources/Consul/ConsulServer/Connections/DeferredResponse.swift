@@ -1,4 +1,7 @@
 package import HTTP
+import LogCommands
+import LongReads
+package import StateMachine
 
 /// A request whose response is made over several turns of the loop.
 package struct DeferredResponse {
@@ -17,4 +20,23 @@ package struct DeferredResponse {
 
     /// Call it once, while `isWanted`.
     package func send(_ response: Response) { connection.end(with: response) }
+
+    /// In place of `send`: reads the newest snapshot on a worker, then goes on with what `next`
+    /// decides, in an open snapshot. The read stops if the client leaves.
+    package func read<Value: Sendable>(
+        _ body: @escaping @Sendable (borrowing StateView) throws(StateError) -> Value,
+        then next: @escaping (Value, ConsulLoop) -> HandlerAction
+    ) {
+        let (reads, client) = (connection.loop.evaluator.reads, connection.client.address.ip)
+        let read = LongRead(of: reads, for: client, body: body) { [weak connection] result, _ in
+            guard let connection, !connection.phase.isClosing else { return }
+            switch result {
+            case .failure(let error): connection.end(with: Response(error))
+            case .success(let value):
+                connection.phase.postpone(.continued { next(value, $0) })
+                connection.flush()
+            }
+        }
+        connection.work = .reading(read)
+    }
 }

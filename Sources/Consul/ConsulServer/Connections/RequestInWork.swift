@@ -11,6 +11,8 @@ enum RequestInWork {
     case survey(PendingSurvey)
     case login(PendingLogin)
     case decoding(WorkerJob)
+    /// A `LongRead` of any value.
+    case reading(AnyObject)
     case call(ServiceCall)
     case stream(any StreamSource)
 }

@@ -182,6 +182,8 @@ package enum ResponseKind {
     indirect case handleAgain(Request)
     /// What the function makes of the outcome of a znode's write.
     case znode(@Sendable (ZnodeOutcome) -> Response)
+    /// What the function makes of an outcome, and of the index of its entry.
+    case entry(@Sendable (Outcome, _ index: UInt64) -> Response)
     /// What the function makes of whether a stored object's condition held.
     case object(@Sendable (_ isDone: Bool) -> Response)
 }

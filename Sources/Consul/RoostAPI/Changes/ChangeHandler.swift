@@ -76,12 +76,16 @@ struct ChangeHandler {
             on: loop
         )
         do throws(StreamEnd) { try access.check(on: loop) } catch { throw error.response }
-        guard loop.replica.history.isOn else {
-            let advice = "set --history-megabytes and --history-seconds above 0"
-            throw Response.text(501, "this server keeps no history; \(advice)")
-        }
+        guard loop.replica.history.isOn else { throw Response.withoutHistory }
         return access
     }
+}
+
+extension Response {
+    static let withoutHistory = Response.text(
+        501,
+        "this server keeps no history; set --history-megabytes and --history-seconds above 0"
+    )
 }
 
 extension ConsulLoop {

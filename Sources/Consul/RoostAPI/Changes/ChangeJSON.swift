@@ -43,7 +43,7 @@ extension JSONWriter {
             guard let previous = version.previous else { return }
             name("Previous")
             beginObject()
-            value(ofZnode: previous.value)
+            member("Value", nullable: previous.value)
             endObject()
         case .service: return
         }
@@ -86,7 +86,7 @@ extension JSONWriter {
     private mutating func members(of version: ZnodeVersion, exists: Bool, showsValue: Bool) {
         member("Path", version.path)
         if exists {
-            if showsValue { value(ofZnode: version.data) }
+            if showsValue { member("Value", nullable: version.data) }
             name("Stat")
             stat(version.stat)
         }
@@ -94,8 +94,8 @@ extension JSONWriter {
     }
 
     /// ZooKeeper tells null from empty.
-    private mutating func value(ofZnode bytes: [UInt8]?) {
-        name("Value")
+    mutating func member(_ plain: String, nullable bytes: [UInt8]?) {
+        name(plain)
         guard let bytes else { return null() }
         if bytes.isEmpty { string("" as String) } else { data(bytes.rawSpan) }
     }

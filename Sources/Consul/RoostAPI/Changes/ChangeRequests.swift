@@ -33,11 +33,25 @@ struct ChangeSelection {
             try Self.check(path: name.bytes)
             selector = parameters.has("exact") ? .znode(name) : .subtree(name)
         }
+        showsValues = try Self.showsValues(in: parameters)
+    }
+
+    static func showsValues(in parameters: QueryParameters) throws(Response) -> Bool {
         let values = parameters.first("values")
         guard let shows = values.isEmpty ? true : try? Strconv.parseBool(values) else {
             throw Response.text(400, "invalid ?values=: must be true or false")
         }
-        showsValues = shows
+        return shows
+    }
+
+    static func itemsMax(in parameters: QueryParameters, limits: ConsulLimits) throws(Response)
+        -> Int
+    {
+        let limit = parameters.first("limit")
+        guard let count = limit.isEmpty ? limits.historyItemsDefault : Int(limit), count > 0 else {
+            throw Response.text(400, "invalid ?limit=: must be a whole number above 0")
+        }
+        return min(count, limits.historyItemsMax)
     }
 
     private static func check(path: [UInt8]) throws(Response) {
@@ -80,11 +94,7 @@ struct HistoryRequest {
         let (parameters, limits) = (request.parameters, loop.limits)
         selection = try ChangeSelection(parameters, limits: limits)
         consistency = try QueryRequest.decodeOptions(request, on: loop).consistency
-        let limit = parameters.first("limit")
-        guard let count = limit.isEmpty ? limits.historyItemsDefault : Int(limit), count > 0 else {
-            throw Response.text(400, "invalid ?limit=: must be a whole number above 0")
-        }
-        countMax = min(count, limits.historyItemsMax)
+        countMax = try ChangeSelection.itemsMax(in: parameters, limits: limits)
         let text = parameters.first("before")
         let position = StreamPosition(text)
         guard position != nil || text.isEmpty else {

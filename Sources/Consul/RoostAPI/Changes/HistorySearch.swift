@@ -10,7 +10,8 @@ import Replica
 import StateMachine
 
 /// One page of /v1/roost/history in the making. It reads the files backwards, a slice at a time.
-/// For one key it jumps from each version to the one before, and searches only behind a creation.
+/// For one key it jumps from each version to the one before, and searches only behind a creation or
+/// a restore, whose versions follow from none before it.
 final class HistorySearch {
     enum Next {
         case turn
@@ -28,10 +29,12 @@ final class HistorySearch {
     private var itemsLeft: Int
     private var json = JSONWriter()
     /// Entries that were passed, and whose changes were too many to be recorded.
-    private var notKept: [UInt64] = []
+    private var notKept: [(index: UInt64, isRestore: Bool)] = []
     /// The lowest index after which all is kept; nil until the search has got there.
     private var oldest: UInt64?
     private let applied: UInt64
+    /// The index of the last restore.
+    private let restored: UInt64
     /// Monotonic milliseconds.
     private let deadline: Int64
 
@@ -41,12 +44,15 @@ final class HistorySearch {
         itemsLeft = request.countMax
         deadline = loop.replica.clock.monotonic() + loop.limits.historySearchMillisecondsMax
         applied = try loop.appliedIndex()
+        restored = try loop.replica.read { view throws(StateError) in
+            try view.summary.restores.index
+        }
         var newest = applied
         if case .key(let key) = access.selection.selector {
             let modified = try loop.replica.read { view throws(StateError) in
                 try view.modifyIndex(ofKey: key.bytes)
             }
-            newest = min(applied, modified ?? applied)
+            newest = min(applied, max(modified ?? applied, restored))
         }
         let start = Self.following(newest)
         before = min(start, request.before ?? start)
@@ -138,7 +144,7 @@ final class HistorySearch {
             throw .unreadable(error)
         }
         if let error = access.failure { throw .unavailable("failed to read the state: \(error)") }
-        while let index = matches.notKept.last, index >= before.index {
+        while let lost = matches.notKept.last, lost.index >= before.index {
             notKept.append(matches.notKept.removeLast())
         }
         if !isDone { current = matches }
@@ -172,9 +178,9 @@ final class HistorySearch {
     /// The entry of the version before, if the selector can match nothing in between.
     private func versionBefore(_ event: ChangeEvent) -> UInt64? {
         guard case .key = access.selection.selector, case .key(let change) = event.subject,
-            change.previousIndex > 0
+            change.previousIndex > 0, event.index > restored
         else { return nil }
-        return min(change.previousIndex, event.index)
+        return min(max(change.previousIndex, restored), event.index)
     }
 
     private func append(_ event: ChangeEvent) {
@@ -193,7 +199,11 @@ final class HistorySearch {
         json.member("OldestIndex", max(oldest ?? 0, loop.replica.history.oldest))
         json.name("NotKept")
         json.beginArray()
-        for index in notKept { json.integer(index) }
+        for lost in notKept { json.integer(lost.index) }
+        json.endArray()
+        json.name("Restores")
+        json.beginArray()
+        for lost in notKept where lost.isRestore { json.integer(lost.index) }
         json.endArray()
         json.endObject()
         return .json(json.bytes, metadata: loop.metadata(index: applied))

@@ -17,7 +17,7 @@ struct SliceMatches {
     /// No match from here on is missing.
     private(set) var start: StreamPosition
     /// Entries that were not kept, and may have had a match; oldest first.
-    var notKept: [UInt64] = []
+    var notKept: [(index: UInt64, isRestore: Bool)] = []
     private var matches = Deque<Match>()
     private let records: [UInt8]
     private let selector: ChangeSelector
@@ -46,7 +46,9 @@ struct SliceMatches {
         while var entry = try reader.next(),
             StreamPosition(index: entry.index, ordinal: 0) < before
         {
-            if try entry.hasLostChanges(of: selector) { notKept.append(entry.index) }
+            if try entry.hasLostChanges(of: selector) {
+                notKept.append((entry.index, try entry.isRestore()))
+            }
             if let bookmark = bookmark.take() { entry.resume(at: bookmark) }
             var previous = entry
             while let change = try entry.next() {

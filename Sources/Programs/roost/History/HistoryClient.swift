@@ -57,7 +57,12 @@ struct HistoryClient {
             } catch { throw ZnodeClient.advised(error.needingHistory) }
             let page = try ConsulClient.decode(Page<ChangeRecord>.self, response, what: what)
             for index in page.notKept ?? [] {
-                Terminal.printError("warning: write \(index) was too large for the history")
+                let isRestore = page.restores?.contains(index) == true
+                Terminal.printError(
+                    isRestore
+                        ? "at index \(index) a snapshot was restored, which undid earlier changes"
+                        : "warning: write \(index) was too large for the history"
+                )
             }
             for change in page.items {
                 guard try body(change) else { return false }

@@ -12,7 +12,8 @@ struct HistoryCommand: AsyncParsableCommand {
 
             --restore writes the old value, and a key's flags, as a new version, unless somebody \
             else writes at the same moment. With --cas it also fails if the value has changed \
-            since you looked. A locked key keeps its lock and its flags.
+            since you looked. A locked key keeps its lock and its flags. To reverse a whole change, \
+            such as the deletion of a folder, see roost undo and roost rewind.
 
             Exit code 1: no such version, or condition not met.
 
@@ -43,7 +44,7 @@ struct HistoryCommand: AsyncParsableCommand {
         help: index("With --restore: only if ModifyIndex equals this; 0: if the key is deleted.")
     )
     var cas: UInt64?
-    @OptionGroup var options: ClientOptions
+    @OptionGroup var options: ReadOptions
 
     private static func index(_ help: String) -> ArgumentHelp {
         ArgumentHelp(help, valueName: "index")
@@ -178,6 +179,10 @@ struct HistoryCommand: AsyncParsableCommand {
         for (mark, version) in [("---", old), ("+++", new)] {
             Terminal.line("\(mark) " + (version.isAbsent ? "(absent)" : "version \(version.index)"))
         }
+        Self.print(difference: lines)
+    }
+
+    static func print(difference lines: [String], indent: String = "") {
         let paint = Paint.output
         let colours: [Unicode.Scalar: Paint.Colour] = ["-": .red, "+": .green]
         for line in lines {
@@ -185,7 +190,7 @@ struct HistoryCommand: AsyncParsableCommand {
             let parts = line.split(separator: "\t", omittingEmptySubsequences: false).map { part in
                 colour.map { paint($0, String(part)) } ?? PrintableText.escaping(String(part))
             }
-            Terminal.paintedLine(parts.joined(separator: "\t"))
+            Terminal.paintedLine(indent + parts.joined(separator: "\t"))
         }
     }
 
@@ -265,8 +270,8 @@ struct HistoryCommand: AsyncParsableCommand {
             _ = try await client.set(path, to: data, if: .init(modifyIndex: expected))
         } catch CommandFailure.absent {
             throw CommandFailure.conditionNotMet(
-                "znode \(path) is deleted; create it with roost znode create and the access list "
-                    + "that it should have, then restore"
+                "znode \(path) is deleted; bring it back with roost undo, or with "
+                    + "roost rewind --znode \(path) --to \(version.index)"
             )
         }
     }

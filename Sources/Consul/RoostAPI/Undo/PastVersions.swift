@@ -1,0 +1,274 @@
+import Bytes
+import ChangeRecords
+import ConsulProtocol
+import HTTP
+import LogCommands
+import StateMachine
+
+/// What a key or znode was at the moment to which a reversal returns.
+struct PastVersion {
+    /// Its ModifyIndex or mzxid; nil: it did not exist.
+    var index: UInt64?
+    /// Nil while it is still to be looked up.
+    var content: PreviousValue?
+    /// A session held the key, or owned the znode.
+    var isOfSession = false
+    /// The last change since.
+    var changedAt: UInt64
+    /// Of a znode that has been deleted since: what it is created with.
+    var revival: ZnodeRevival?
+    var accessList: [ACLEntry] = []
+    var hasAnotherList = false
+}
+
+/// The past versions of all that a reversal concerns, gathered from history.
+///
+/// A name's first change after the moment tells what was before: it carries the value, or the index
+/// of the change that wrote it.
+struct PastVersions {
+    private(set) var kind = ChangeKind.key
+    /// The index of the state to which the reversal returns.
+    private(set) var target: UInt64 = 0
+    private(set) var byName: [ByteString: PastVersion] = [:]
+    private var heldBytes = 0
+    private var user: ReversalRights.ZnodeUser?
+    private let walk: HistoryWalk
+    private let rights: ReversalRights
+    private let limits: ConsulLimits
+
+    init(
+        of scope: ReversalRequest.Scope,
+        from walk: HistoryWalk,
+        rights: ReversalRights,
+        limits: ConsulLimits,
+        in view: borrowing StateView
+    ) throws {
+        self.walk = walk
+        self.rights = rights
+        self.limits = limits
+        switch scope {
+        case .entry(let index): try gather(entry: index, in: view)
+        case .selection(let selector, let moment): try gather(selector, since: moment, in: view)
+        }
+        try lookUpContents(in: view)
+    }
+
+    // MARK: Scopes
+
+    private mutating func gather(
+        _ selector: ChangeSelector,
+        since moment: ReversalRequest.Moment,
+        in view: borrowing StateView
+    ) throws {
+        kind = selector.kind
+        if kind == .znode { user = try rights.znodeUser() }
+        switch moment {
+        case .index(let index): target = try Self.existing(index, in: view)
+        case .time(let time): target = try walk.index(at: time, in: view)
+        }
+        let (walk, end) = (self.walk, try view.summary.clientIndex)
+        try walk.forEachChange(after: target, through: end, concerning: selector, in: view) {
+            (change: borrowing ChangeView) in
+            if selector.matches(change) { try add(change) }
+        }
+        // As in history, the znodes above the selected one do not count.
+        try requireReadingToday(in: view) { path in
+            let bytes = path.bytes
+            return selector.matches(.znode, name: bytes.rawSpan)
+        }
+    }
+
+    private mutating func gather(entry index: UInt64, in view: borrowing StateView) throws {
+        target = try Self.existing(index, in: view) - 1
+        var (hasChanges, hasServices) = (false, false)
+        let walk = self.walk
+        try walk.forEachChange(after: target, through: index, concerning: nil, in: view) {
+            (change: borrowing ChangeView) in
+            if change.kind == .service { return hasServices = true }
+            (kind, hasChanges) = (change.kind, true)
+            if kind == .key { try rights.requireWriting(key: ByteString(copying: change.name)) }
+            if kind == .znode, user == nil { user = try rights.znodeUser() }
+            try add(change)
+        }
+        guard hasChanges else {
+            throw Response.text(404, "entry \(index) changed no key and no znode")
+        }
+        guard !hasServices else {
+            let advice = "which cannot be undone; rewind its keys"
+            throw Response.text(400, "entry \(index) also changed services, \(advice)")
+        }
+        try requireReadingToday(in: view) { _ in true }
+        try refuseChanges(after: index, in: view)
+    }
+
+    /// By the lists that the znodes and those above them have now, before any name is told.
+    private func requireReadingToday(
+        in view: borrowing StateView,
+        where counts: (ByteString) -> Bool
+    ) throws {
+        guard let user, !user.isManagement else { return }
+        var check = AccessCheck(identities: user.identities, client: user.address)
+        for path in ZnodePaths.ancestors(of: byName.keys).union(byName.keys) where counts(path) {
+            let bytes = path.bytes
+            guard let znode = try view.znode(bytes.rawSpan) else { continue }
+            guard try check.allows(.read, by: znode.acl, in: view) else {
+                throw ReversalRights.ZnodeUser.denial
+            }
+        }
+    }
+
+    private static func existing(_ index: UInt64, in view: borrowing StateView) throws -> UInt64 {
+        let newest = try view.summary.clientIndex
+        guard index > newest else { return index }
+        throw Response.text(400, "there is no entry \(index) yet; the newest is \(newest)")
+    }
+
+    /// An undo must not take back what others have done since.
+    private func refuseChanges(after index: UInt64, in view: borrowing StateView) throws {
+        let common = byName.keys.commonPrefix
+        let selector: ChangeSelector =
+            kind == .key
+            ? .prefix(ByteString(common)) : .subtree(ByteString(ZnodeWalk.parent(of: common)))
+        // A name is as secret as its parent's children, also if that parent is gone by now.
+        let above = user?.isManagement == false ? ZnodePaths.ancestors(of: byName.keys) : []
+        var changed: Set<ByteString> = []
+        let end = try view.summary.clientIndex
+        try walk.forEachChange(after: index, through: end, concerning: selector, in: view) {
+            (change: borrowing ChangeView) in
+            guard change.kind == kind else { return }
+            let name = ByteString(copying: change.name)
+            if above.contains(name) { try user?.requireReading(by: try change.accessList()) }
+            if byName[name] != nil { changed.insert(name) }
+        }
+        if changed.isEmpty { return }
+        throw Response.refusal(
+            409,
+            "changed again after entry \(index), so nothing was undone; "
+                + "a rewind to index \(target) would take those changes back too",
+            names: Array(changed)
+        )
+    }
+
+    // MARK: Changes
+
+    private mutating func add(_ change: borrowing ChangeView) throws {
+        let name = ByteString(copying: change.name)
+        if let user, !user.isManagement { try user.requireReading(by: try change.accessList()) }
+        var past = try byName[name] ?? version(before: change)
+        past.changedAt = change.index
+        if change.action == .acl { past.hasAnotherList = true }
+        guard change.action == .delete else { return byName[name] = past }
+        guard past.index != nil else {
+            // It came and went, as the znodes of locks do by the million.
+            heldBytes -= name.bytes.count + Self.bytesPerName
+            return byName[name] = nil
+        }
+        if kind == .znode, case .znode(let deleted) = try change.decoded().subject {
+            past.note(deleted)
+        }
+        byName[name] = past
+    }
+
+    private mutating func version(before change: borrowing ChangeView) throws -> PastVersion {
+        var past = PastVersion(changedAt: change.index)
+        switch try change.decoded().subject {
+        case .key(let key) where key.previousIndex != 0:
+            (past.index, past.content) = (key.previousIndex, key.previous)
+            past.isOfSession = change.wasLocked
+        case .znode(let znode) where change.action != .create:
+            (past.index, past.content) = (znode.previousIndex, znode.previous)
+            if change.action == .acl { past.content = PreviousValue(value: znode.data, flags: 0) }
+            past.isOfSession = znode.stat.isOfEphemeral
+        default: break
+        }
+        try hold(bytes: change.name.byteCount + Self.bytesPerName + past.byteCount)
+        return past
+    }
+
+    /// About what the table takes for a name, and later the plan.
+    private static let bytesPerName = 256
+
+    private mutating func hold(bytes: Int) throws(Response) {
+        heldBytes += bytes
+        if heldBytes > limits.reversalHeldBytesMax { throw Response.tooLargeForReversal }
+    }
+
+    // MARK: Older versions
+
+    /// Finds the values that no change has carried, in the changes that wrote them.
+    private mutating func lookUpContents(in view: borrowing StateView) throws {
+        // A snapshot's indexes may be those of another cluster.
+        let restored = try view.summary.restores.index
+        let indexes = Set(byName.values.compactMap { $0.lacksContent ? $0.index : nil })
+        let walk = self.walk
+        try walk.forEachChange(near: indexes.filter { $0 > restored }.sorted(), in: view) {
+            (change: borrowing ChangeView) in
+            guard change.kind == kind, change.action != .delete, change.index > restored,
+                indexes.contains(change.index)
+            else { return }
+            let name = ByteString(copying: change.name)
+            guard var past = byName[name], past.index == change.index else { return }
+            heldBytes -= past.byteCount
+            try user?.requireReading(by: try change.accessList())
+            past.adopt(try change.decoded().subject)
+            try hold(bytes: past.byteCount)
+            byName[name] = past
+        }
+        let missing = byName.filter { $0.value.lacksContent }.map(\.key)
+        if missing.isEmpty { return }
+        throw Response.refusal(
+            410,
+            "the history no longer has the old value, so nothing was changed; a backup may have it",
+            names: missing
+        )
+    }
+}
+
+extension PastVersion {
+    fileprivate var byteCount: Int { content?.value?.count ?? 0 }
+    fileprivate var lacksContent: Bool { index != nil && content == nil && !isOfSession }
+
+    /// An entry may write a name several times; the last one counts.
+    fileprivate mutating func adopt(_ subject: ChangeEvent.Subject) {
+        switch subject {
+        case .key(let change):
+            guard let version = change.version else { return }
+            content = PreviousValue(value: version.value, flags: version.flags)
+            isOfSession = !version.session.bytes.isEmpty
+        case .znode(let version): content = PreviousValue(value: version.data, flags: 0)
+        case .service: return
+        }
+    }
+
+    /// The first deletion is that of this version's znode. No counter may fall behind what a later
+    /// znode at the path had reached, and other data gets another version.
+    fileprivate mutating func note(_ deleted: ZnodeVersion) {
+        let stat = deleted.stat
+        let version = stat.mzxid == index ? stat.version : stat.version &+ 1
+        guard var known = revival else {
+            accessList = deleted.accessList
+            let owner = stat.ephemeralOwner
+            revival = ZnodeRevival(owner: owner, version: version, sequence: stat.nextSequence)
+            return
+        }
+        known.version = max(known.version, version)
+        known.sequence = max(known.sequence, stat.nextSequence)
+        revival = known
+    }
+}
+
+enum ZnodePaths {
+    static func parent(of path: ByteString) -> ByteString {
+        ByteString(ZnodeWalk.parent(of: path.bytes))
+    }
+
+    /// The paths above these, up to the root.
+    static func ancestors(of paths: some Sequence<ByteString>) -> Set<ByteString> {
+        var found: Set<ByteString> = []
+        for path in paths {
+            var above = parent(of: path)
+            while found.insert(above).inserted { above = parent(of: above) }
+        }
+        return found
+    }
+}

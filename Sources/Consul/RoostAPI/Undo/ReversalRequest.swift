@@ -1,0 +1,102 @@
+import Bytes
+import ChangeRecords
+import ConsulACL
+import ConsulAudit
+import ConsulProtocol
+import ConsulServer
+import GoFormats
+import HTTP
+import LogCommands
+
+/// A request for /v1/roost/undo or /v1/roost/rewind. Both are reversals: they bring keys or znodes
+/// back to what they were after some entry, by one new entry.
+struct ReversalRequest: Sendable {
+    enum Moment: Sendable {
+        case index(UInt64)
+        /// Milliseconds since 1970.
+        case time(Int64)
+    }
+
+    enum Scope: Sendable {
+        /// What this entry changed.
+        case entry(UInt64)
+        /// All that the selector matches.
+        case selection(ChangeSelector, to: Moment)
+    }
+
+    let scope: Scope
+    let isPreview: Bool
+    /// `?cas=`: the index of a preview, after which nothing that it reverses may have changed.
+    let previewIndex: UInt64?
+    let itemsMax: Int
+    let showsValues: Bool
+
+    static func undo(_ request: Request, on loop: ConsulLoop) throws(Response) -> Self {
+        for name in ["key", "prefix", "znode", "service", "to"] where request.parameters.has(name) {
+            throw Response.text(400, "an undo is of a whole entry, and takes no ?\(name)=")
+        }
+        guard let index = UInt64(request.parameters.first("entry")), index > 0 else {
+            throw Response.text(400, "invalid ?entry=: must be the Index of a change in history")
+        }
+        return try Self(.entry(index), request, limits: loop.limits)
+    }
+
+    static func rewind(_ request: Request, on loop: ConsulLoop) throws(Response) -> Self {
+        let selector = try ChangeSelection(request.parameters, limits: loop.limits).selector
+        guard selector.kind != .service else {
+            throw Response.text(400, "services cannot be rewound; give ?prefix=, ?key= or ?znode=")
+        }
+        let text = request.parameters.first("to")
+        let time = GoTime.milliseconds(parsing: Array(text.utf8))
+        guard let moment = UInt64(text).map(Moment.index) ?? time.map(Moment.time) else {
+            throw Response.text(400, "invalid ?to=: must be an index, or a time as in RFC 3339")
+        }
+        return try Self(.selection(selector, to: moment), request, limits: loop.limits)
+    }
+
+    private init(_ scope: Scope, _ request: Request, limits: ConsulLimits) throws(Response) {
+        let parameters = request.parameters
+        // A client that believes in it would change what it wanted to look at.
+        if request.method != .get, parameters.has("dry-run") {
+            throw Response.text(400, "there is no ?dry-run: GET shows what PUT would do")
+        }
+        self.scope = scope
+        isPreview = request.method == .get
+        previewIndex = UInt64(parameters.first("cas"))
+        guard previewIndex != nil || !parameters.has("cas") else {
+            throw Response.text(400, "invalid ?cas=: must be the Index of a preview")
+        }
+        itemsMax = try ChangeSelection.itemsMax(in: parameters, limits: limits)
+        showsValues = try ChangeSelection.showsValues(in: parameters)
+    }
+
+    /// A preview needs the same rights: it shows old values, and is as much work. What an undo
+    /// needs is known only from its entry, which `ReversalRights` decides on.
+    func requirement(of request: Request) -> Requirement {
+        guard let token = request.authorizer else { return .nothing }
+        let mayWriteZnodes = ReversalRights.mayWriteZnodes(token.rights)
+        switch scope {
+        case .entry:
+            let mayWrite = mayWriteZnodes || token.rights.allowsAny(.write, .key)
+            return mayWrite ? .nothing : .right(AccessRight(.key, .write))
+        case .selection(.key(let key), _): return .right(AccessRight(.key, .write, on: key))
+        case .selection(.prefix(let prefix), _):
+            return .right(AccessRight(.key, .write, below: prefix))
+        case .selection:
+            let text = ErrorTexts.denied(token.accessor, lacks: ReversalRights.ofZnodes)
+            return mayWriteZnodes ? .nothing : .denied(.text(403, text))
+        }
+    }
+}
+
+extension RequestAudit {
+    /// Adds what is reversed.
+    func describeReversal(of request: Request) {
+        guard ["/v1/roost/undo", "/v1/roost/rewind"].contains(request.endpoint.row.name) else {
+            return
+        }
+        for name in ["entry", "key", "prefix", "znode", "to"] where request.parameters.has(name) {
+            details[name] = request.parameters.first(name)
+        }
+    }
+}

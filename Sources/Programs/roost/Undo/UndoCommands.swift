@@ -1,0 +1,97 @@
+import ArgumentParser
+import Foundation
+
+struct UndoCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "undo",
+        abstract: "Reverse one change of keys or znodes, such as the deletion of a folder.",
+        discussion: """
+            Shows the difference, asks, and then writes it as one new change: all of it or \
+            nothing. That change can be undone in turn. roost history shows the index of each \
+            change.
+
+            It refuses if one of the keys or znodes has been changed again since. Locks and \
+            ephemeral znodes are left alone.
+
+            Exit code 1: refused, or not confirmed; nothing was changed.
+
+            EXAMPLES
+              roost history app/ --prefix
+              roost undo 42 --dry-run
+              roost undo 42
+            """
+    )
+
+    @Argument(help: "Index of the change.") var index: UInt64
+    @OptionGroup var confirmation: ConfirmationOptions
+    @OptionGroup var options: ClientOptions
+
+    func validate() throws {
+        if index == 0 { throw ValidationError("the index must be at least 1; see roost history") }
+    }
+
+    func run() async throws {
+        try await options.perform { client in
+            let reversal = Reversal(client: client, confirmation: confirmation, json: options.json)
+            try await reversal.undo(entry: index)
+        }
+    }
+}
+
+struct RewindCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "rewind",
+        abstract: "Bring a folder of keys or a subtree of znodes back to an earlier moment.",
+        discussion: """
+            Shows the difference, asks, and then writes it as one new change: all of it or \
+            nothing. What was created since is deleted. roost undo reverses a rewind.
+
+            It refuses if something in the difference changes before you confirm, or if the \
+            history does not reach back that far. Locks and ephemeral znodes are left alone.
+
+            Exit code 1: refused, or not confirmed; nothing was changed.
+
+            EXAMPLES
+              roost rewind --prefix app/ --to 10:42 --dry-run
+              roost rewind --prefix app/ --to 2026-12-30T10:42:00Z
+              roost rewind --znode /app --to 41      as it was after change 41
+            """
+    )
+
+    @Option(help: "All keys that begin with this.") var prefix: String?
+    @Option(help: ArgumentHelp("This znode and all below it.", valueName: "path"))
+    var znode: String?
+    @Option(
+        help: ArgumentHelp(
+            "An index; a time of day or a date and time in the local zone; or RFC 3339.",
+            valueName: "moment"
+        )
+    )
+    var to: String
+    @OptionGroup var confirmation: ConfirmationOptions
+    @OptionGroup var options: ClientOptions
+
+    func validate() throws {
+        guard (prefix == nil) != (znode == nil) else {
+            throw ValidationError("give either --prefix for keys, or --znode")
+        }
+        if let znode { try ZnodePath(argument: znode).validate() }
+        _ = try Moment(to)
+    }
+
+    func run() async throws {
+        let moment = try Moment(to)
+        // Without leading slashes, as for `kv get`.
+        let keys = Subject.prefix(String((prefix ?? "").drop { $0 == "/" }))
+        let subject = znode.map { Subject.subtree(ZnodePath(argument: $0).text) } ?? keys
+        try await options.perform { client in
+            let reversal = Reversal(client: client, confirmation: confirmation, json: options.json)
+            try await reversal.rewind(subject, to: moment)
+        }
+    }
+}
+
+struct ConfirmationOptions: ParsableArguments {
+    @Flag(help: "Only show the difference.") var dryRun = false
+    @Flag(name: [.short, .long], help: "Do not ask; needed without a terminal.") var yes = false
+}

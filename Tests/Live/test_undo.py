@@ -1,0 +1,209 @@
+"""Undo and rewind, by HTTP and by the command line."""
+
+import base64
+import json
+import os
+import pty
+import subprocess
+
+import pytest
+import requests
+from kazoo.security import make_digest_acl
+from test_agent_rights import ROOT, agent_of, server  # noqa: F401
+from test_browsing import call, kazoo, new_session  # noqa: F401
+
+pytestmark = pytest.mark.roost_only
+
+
+def put(process, key, value, **query):
+    reply = requests.put(f"{process.http}/v1/kv/{key}", data=value, params=query, headers={"X-Consul-Token": ROOT},
+                         timeout=60)
+    assert reply.json() is True
+
+
+def keys(process, prefix):
+    reply = call(process, "GET", f"kv/{prefix}", None, ROOT, recurse="")
+    found = reply.json() if reply.status_code != 404 else []
+    return {key["Key"]: (base64.b64decode(key["Value"] or "").decode(), key["Flags"]) for key in found}
+
+
+def delete(process, prefix):
+    assert call(process, "DELETE", f"kv/{prefix}", None, ROOT, recurse="").ok
+    return newest(process, prefix=prefix)["Index"]
+
+
+def newest(process, **selector):
+    return call(process, "GET", "roost/history", None, ROOT, limit=1, **selector).json()["Items"][0]
+
+
+def reverse(process, route, method="PUT", token=ROOT, headers=None, **query):
+    return requests.request(method, f"{process.http}/v1/roost/{route}", params=query, timeout=300,
+                            headers={"X-Consul-Token": token, **(headers or {})})
+
+
+def done(process, route, **query):
+    reply = reverse(process, route, **query)
+    assert reply.status_code == 200, reply.text
+    return reply.json()
+
+
+def refused(process, route, **query):
+    reply = reverse(process, route, **query)
+    return reply.status_code, reply.json()["Names"]
+
+
+def token_with(process, name, rules):
+    assert call(process, "PUT", "acl/policy", {"Name": name, "Rules": rules}, ROOT).ok
+    return call(process, "PUT", "acl/token", {"Policies": [{"Name": name}]}, ROOT).json()["SecretID"]
+
+
+def command(process, *words):
+    return [process.binary, *map(str, words), "--address", process.http, "--token", ROOT]
+
+
+def roost(process, *words):
+    return subprocess.run(command(process, *words), stdin=subprocess.DEVNULL, capture_output=True, text=True,
+                          timeout=120)
+
+
+def test_a_deleted_folder_comes_back_without_its_locks_and_the_undo_can_be_undone(server, agent_of):  # noqa: F811
+    put(server, "app/a", "1", flags=7)
+    put(server, "app/empty", "")
+    put(server, "app/b", "old")
+    put(server, "app/b", "new")
+    before = keys(server, "app/")
+    put(server, "app/leader", "n1", acquire=new_session(server, ROOT))
+    deletion = delete(server, "app/")
+
+    preview = done(server, "undo", method="GET", entry=deletion)
+    assert (preview["Creates"], preview["Skipped"]) == (
+        3, [{"Kind": "key", "Key": "app/leader", "Reason": "it was locked"}])
+    assert keys(server, "app/") == {}
+    undo = done(agent_of(server), "undo", entry=deletion, cas=preview["Index"])["Index"]
+    assert keys(server, "app/") == before
+    assert newest(server, prefix="app/")["Index"] == undo
+    assert refused(server, "undo", entry=deletion) == (409, sorted(before))
+    assert done(server, "undo", entry=undo)["Deletes"] == 3
+    assert keys(server, "app/") == {}
+
+
+def test_a_rewind_takes_back_all_but_a_held_lock_unless_its_preview_is_outdated(server):  # noqa: F811
+    for key in ("app/kept", "app/changed", "app/deleted"):
+        put(server, key, "then")
+    then, moment = keys(server, "app/"), newest(server, prefix="app/")
+    for key in ("app/changed", "app/new", "other"):
+        put(server, key, "now")
+    put(server, "app/lock", "held", acquire=new_session(server, ROOT))
+    delete(server, "app/deleted")
+
+    preview = done(server, "rewind", method="GET", prefix="app/", to=moment["Index"])
+    assert [(item["Action"], item["Key"]) for item in preview["Items"]] == [
+        ("set", "app/changed"), ("create", "app/deleted"), ("delete", "app/new")]
+    put(server, "app/kept", "after the preview")
+    assert refused(server, "rewind", prefix="app/", to=moment["Index"], cas=preview["Index"]) == (409, ["app/kept"])
+    assert keys(server, "app/new") == {"app/new": ("now", 0)}
+    done(server, "rewind", prefix="app/", to=moment["Time"])
+    assert keys(server, "") == {**then, "app/lock": ("held", 0), "other": ("now", 0)}
+    assert done(server, "rewind", prefix="app/", to=moment["Index"])["Index"] == 0
+
+
+def test_znodes_come_back_with_their_lists_and_counters_and_without_ephemerals(server, kazoo):  # noqa: F811
+    client = kazoo(server)
+    client.add_auth("digest", "owner:secret")
+    closed = [make_digest_acl("owner", "secret", all=True)]
+    client.create("/app/queue", b"q", makepath=True)
+    client.create("/app/secret", None, acl=closed)
+    client.set("/app", b"twice")
+    items = [client.create("/app/queue/item-", b"", sequence=True) for _ in range(5)]
+    for item in items[:-1]:
+        client.delete(item)
+    client.create("/app/alive", ephemeral=True)
+    moment = newest(server, znode="/app")["Index"]
+    client.delete("/app", recursive=True)
+
+    report = done(server, "rewind", znode="/app", to=moment)
+    assert [skip["Path"] for skip in report["Skipped"]] == ["/app/alive"]
+    assert sorted(client.get_children("/app")) == ["queue", "secret"]
+    data, stat = client.get("/app")
+    assert (data, stat.version) == (b"twice", 1)
+    assert client.get("/app/secret")[0] is None
+    assert client.get_acls("/app/secret")[0] == closed
+    assert client.create("/app/queue/item-", b"", sequence=True) > items[-1]
+    assert refused(server, "undo", entry=report["Index"]) == (409, ["/app", "/app/queue"])
+
+
+def test_it_has_the_rights_of_its_caller(server, kazoo):  # noqa: F811
+    writer = token_with(server, "w", 'key_prefix "app/open/" { policy = "write" } operator = "write"')
+    put(server, "app/open/a", "1")
+    put(server, "app/hidden", "1")
+    moment, deletion = newest(server, prefix="app/")["Index"], delete(server, "app/")
+    for method in ("GET", "PUT"):
+        for reply in (reverse(server, "undo", method, writer, entry=deletion),
+                      reverse(server, "rewind", method, writer, prefix="app/", to=moment),
+                      reverse(server, "undo", method, "", entry=deletion)):
+            assert reply.status_code == 403 and "hidden" not in reply.text
+    assert done(server, "rewind", token=writer, prefix="app/open/", to=moment)["Creates"] == 1
+
+    client = kazoo(server)
+    client.add_auth("digest", "owner:secret")
+    client.create("/closed", b"secret", acl=[make_digest_acl("owner", "secret", all=True)])
+    client.delete("/closed")
+    deletion = newest(server, znode="/closed")["Index"]
+    owner = {"X-Roost-Znode-Auth": "digest " + base64.b64encode(b"owner:secret").decode()}
+    keys_only = token_with(server, "k", 'key_prefix "" { policy = "write" }')
+    assert reverse(server, "undo", "GET", writer, entry=deletion).status_code == 403
+    assert reverse(server, "undo", "GET", keys_only, owner, entry=deletion).status_code == 403
+    assert done(server, "undo", token=writer, headers=owner, entry=deletion)["Creates"] == 1
+
+
+def test_a_restore_is_a_gap_and_shows_in_the_history_of_a_key(server, tmp_path):  # noqa: F811
+    put(server, "app/mode", "saved")
+    saved = newest(server, key="app/mode")["Index"]
+    assert roost(server, "snapshot", "save", tmp_path / "file").returncode == 0
+    put(server, "app/mode", "later")
+    assert roost(server, "snapshot", "restore", tmp_path / "file").returncode == 0
+    for values in (["later", "saved"], ["after", "later", "saved"]):
+        page = call(server, "GET", "roost/history", None, ROOT, key="app/mode").json()
+        assert [base64.b64decode(item["Value"]).decode() for item in page["Items"]] == values
+        assert len(page["NotKept"]) == 1 and page["Restores"] == page["NotKept"]
+        put(server, "app/mode", "after")
+    reply = reverse(server, "rewind", prefix="app/", to=saved)
+    assert reply.status_code == 410 and "restored a snapshot" in reply.text
+    done(server, "undo", entry=newest(server, key="app/mode")["Index"])
+    assert keys(server, "app/") == {"app/mode": ("saved", 0)}
+
+
+def test_many_keys_come_back_in_one_entry(server, is_long):  # noqa: F811
+    count = 100_000 if is_long else 6_400
+    for first in range(0, count, 50):
+        operations = [{"KV": {"Verb": "set", "Key": f"big/{number}", "Value": f"{number:0128}"}}
+                      for number in range(first, first + 50)]
+        assert call(server, "PUT", "txn", operations, ROOT).ok
+    before = call(server, "GET", "kv/big/", None, ROOT, recurse="").json()
+    assert done(server, "undo", entry=delete(server, "big/"))["Creates"] == count
+    after = call(server, "GET", "kv/big/", None, ROOT, recurse="").json()
+    assert [(key["Key"], key["Value"]) for key in after] == [(key["Key"], key["Value"]) for key in before]
+
+
+def test_the_command_shows_the_difference_and_asks(server):  # noqa: F811
+    put(server, "app/mode", "safe")
+    put(server, "app/mode", "fast")
+    index = newest(server, key="app/mode")["Index"]
+    shown = f"Undo change {index}: update 1\nupdate  app/mode\n  -fast\n  +safe\n"
+    looked, unasked = roost(server, "undo", index, "--dry-run"), roost(server, "undo", index)
+    assert (looked.returncode, looked.stdout) == (0, shown)
+    assert (unasked.returncode, unasked.stdout) == (1, shown) and "--yes" in unasked.stderr
+    for answer, code, value in ((b"n\n", 1, "fast"), (b"y\n", 0, "safe")):
+        ours, theirs = pty.openpty()
+        os.write(ours, answer)
+        asked = subprocess.run(command(server, "undo", index), stdin=theirs, stdout=theirs, timeout=120)
+        assert asked.returncode == code
+        os.close(ours)
+        os.close(theirs)
+        assert keys(server, "app/") == {"app/mode": (value, 0)}
+    again = roost(server, "undo", index, "--yes")
+    assert again.returncode == 1 and "'app/mode': changed again" in again.stderr
+    rewound = json.loads(roost(server, "rewind", "--prefix", "app/", "--to", index, "--yes", "--json").stdout)
+    assert (rewound["Updates"], keys(server, "app/")) == (1, {"app/mode": ("fast", 0)})
+    for moment in ("25:00", "2999-01-01 10:00", "soon"):
+        assert roost(server, "rewind", "--prefix", "app/", "--to", moment).returncode == 64

@@ -1,0 +1,74 @@
+/// Writes keys below `undo/` and znodes below `/undo`, and undoes and rewinds that, at any node.
+///
+/// Its ordinary writes are never transactions or multis, so `UndoChecker` can tell the entries of
+/// reversals from them, also where no response came.
+final class UndoClient: LinkOwner {
+    private unowned let run: SimulationRun
+    private let dice: Dice
+    private let checker: UndoChecker
+    /// Requests overlap, so that writes get between a plan and its entry.
+    private var open: [(link: ClientLink, exchange: HTTPExchange, reversal: Int?)] = []
+    private var serial = 0
+
+    private static let openMax = 3
+    private static let paths = ["/undo", "/undo/a", "/undo/b", "/undo/a/x", "/undo/a/y"]
+
+    init(checker: UndoChecker, run: SimulationRun) {
+        self.run = run
+        self.checker = checker
+        dice = Dice(seed: run.seed &* 31)
+    }
+
+    /// Goes on until the faults are over.
+    func begin() {
+        run.plan(at: run.now + dice.skewed(200...1_000_000), kind: 65) { [unowned self] in
+            while open.count >= (run.isCalm ? 1 : Self.openMax) { open.removeFirst().link.close() }
+            guard !run.isCalm else { return }
+            if let link = ClientLink(to: dice.pick(run.hosts), by: .consul, owner: self, in: run) {
+                send(on: link)
+            }
+            begin()
+        }
+    }
+
+    private func send(on link: ClientLink) {
+        guard dice.chance(350), !checker.recentChanges.isEmpty else {
+            open.append((link, HTTPExchange(), nil))
+            return link.send(write())
+        }
+        let index = dice.pick(checker.recentChanges)
+        let (scope, target): (UndoChecker.Scope, String) =
+            switch dice.number(0...2) {
+            case 0: (.entry(index), "undo?entry=\(index)")
+            case 1: (.keys(to: index), "rewind?prefix=undo/&to=\(index)")
+            default: (.znodes(to: index), "rewind?znode=/undo&to=\(index)")
+            }
+        open.append((link, HTTPExchange(), checker.asked(scope)))
+        link.send(HTTPExchange.request("PUT", "/v1/roost/\(target)"))
+    }
+
+    private func write() -> [UInt8] {
+        serial += 1
+        let path = dice.pick(Self.paths)
+        let (key, znode) = ("/v1/kv\(path)/key", "/v1/roost/znode?path=\(path)")
+        // Four digits are base64 too.
+        let data = #"{"Data":"\#(1_000 + serial % 9_000)"}"#
+        return switch dice.number(0...9) {
+        case 0...2: HTTPExchange.request("PUT", "\(key)?flags=\(serial % 3)", body: "\(serial)")
+        case 3: HTTPExchange.request("DELETE", "/v1/kv\(path)/?recurse")
+        case 4...6: HTTPExchange.request("POST", znode, body: data)
+        case 7: HTTPExchange.request("PUT", znode, body: data)
+        default: HTTPExchange.request("DELETE", znode)
+        }
+    }
+
+    func received(_ bytes: [UInt8], on link: ClientLink) {
+        guard let place = open.firstIndex(where: { $0.link === link }) else { return }
+        open[place].exchange.add(bytes)
+        guard let response = open[place].exchange.next() else { return }
+        if let number = open.remove(at: place).reversal { checker.answered(number, by: response) }
+        link.close()
+    }
+
+    func lost(_ link: ClientLink) { open.removeAll { $0.link === link } }
+}
