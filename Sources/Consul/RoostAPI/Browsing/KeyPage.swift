@@ -4,6 +4,7 @@ import ConsulProtocol
 import ConsulServer
 import HTTP
 import JSON
+import LogCommands
 import StateMachine
 
 /// /v1/roost/keys: the keys that begin with a prefix, cut behind the next slash.
@@ -13,12 +14,14 @@ struct KeyPage: PageQuery {
     private let isFlat: Bool
     /// Its position follows the prefix.
     private let range: PageRange
+    private let values: InlineValues
 
     static func decode(_ request: Request, on loop: ConsulLoop) throws(Response) -> QueryRequest {
         let page = KeyPage(
             prefix: ByteString(request.parameters.first("prefix")),
             isFlat: request.parameters.has("recurse"),
-            range: try PageRange(request.parameters)
+            range: try PageRange(request.parameters),
+            values: try InlineValues(request.parameters)
         )
         return try QueryRequest.decode(request, on: loop, page: page, prefix: page.prefix)
     }
@@ -61,6 +64,11 @@ struct KeyPage: PageQuery {
             page.json.member("Key", ByteString(name))
             page.json.member("Folder", slash != nil)
             if slash == nil { Self.describe(entry, to: &page.json) }
+            if slash == nil, values.includes(valueBytes: entry.valueBytes) {
+                let value = try view.record(of: entry).value
+                page.json.name("Value")
+                page.json.data(value.rawSpan)
+            }
             page.json.endObject()
             return step
         }

@@ -26,6 +26,21 @@ struct PageRange: Hashable {
     }
 }
 
+/// `?inline=`: the values that are short enough to be listed with their names.
+struct InlineValues: Hashable {
+    private var bytesMax = 0
+
+    init(_ parameters: QueryParameters) throws(Response) {
+        guard parameters.has("inline") else { return }
+        guard let bytes = Int(parameters.first("inline")), bytes >= 0 else {
+            throw Response.text(400, "invalid ?inline=: must be a whole number of bytes")
+        }
+        bytesMax = bytes
+    }
+
+    func includes(valueBytes: Int) -> Bool { valueBytes > 0 && valueBytes <= bytesMax }
+}
+
 /// A page that is being written. It is limited in items, in bytes, and in the rows that are read
 /// for it, so that it takes its event loop a short time whatever the state holds.
 struct Page {

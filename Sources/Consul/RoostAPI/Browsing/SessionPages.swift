@@ -14,7 +14,7 @@ struct SessionPages {
     private let range: PageRange
     /// `?id=`.
     private let id: ByteString?
-    /// Of the locks' paths.
+    /// Of the paths of locks, and of what is held.
     private let prefix: [UInt8]
     private let settings: ZnodeSettings
 
@@ -59,27 +59,42 @@ struct SessionPages {
 
     /// /v1/roost/sessions/held
     func held(for request: Request, on loop: ConsulLoop) throws(StateError) -> HandlerAction {
-        guard let id else { return .respond(.text(400, "missing ?id=: name the session")) }
+        guard id != nil || !prefix.isEmpty else {
+            return .respond(.text(400, "missing ?id=: name the session, or give ?prefix="))
+        }
         var page = Page(range)
-        if let session = zooKeeperID, isOfZooKeeper {
+        if isOfZooKeeper {
             return try request.readZnodes(consistency, settings: settings, on: loop) {
                 client,
                 view throws(StateError) in
-                let next = try view.scanEphemerals(of: session, from: range.start) {
+                let next = try view.scanEphemerals(of: zooKeeperID, from: range.start) {
                     path throws(StateError) in
-                    page.add(ByteString(path), isVisible: try client.mayFind(path, in: view))
+                    var isVisible = path.starts(with: prefix)
+                    if isVisible { isVisible = try client.mayFind(path, in: view) }
+                    return page.add(ByteString(path), isVisible: isVisible)
                 }
                 return page.finished(next: next)
             }
         }
         let keys = VisibleKeys(request, on: loop)
         return try request.read(consistency, on: loop) { view throws(StateError) in
-            guard let session = try view.consulSession(id), RowRights(keys.rights).mayRead(session)
-            else { return page.finished(next: nil) }
-            let next = try keys.scanHeld(by: session.definition.id, from: range.start, in: view) {
+            var owner: ByteString?
+            if let id {
+                guard let session = try view.consulSession(id),
+                    RowRights(keys.rights).mayRead(session)
+                else { return page.finished(next: nil) }
+                owner = session.definition.id
+            }
+            if keys.isEmpty { return page.finished(next: nil) }
+            let next = try keys.scanHeld(by: owner, from: range.start, in: view) {
                 key,
                 isVisible throws(StateError) in
-                page.add(key, isVisible: isVisible)
+                // A page may end at any key that the client may see, also outside the prefix.
+                if let step = page.step(isVisible: isVisible) { return step }
+                guard key.bytes.starts(with: prefix) else { return .next }
+                page.json.string(key)
+                page.itemCount += 1
+                return .next
             }
             return page.finished(next: next)
         }

@@ -14,6 +14,7 @@ struct ZnodeRead {
     /// Of the children's names.
     private let prefix: [UInt8]
     private let range: PageRange
+    private let values: InlineValues
     private let settings: ZnodeSettings
 
     init(_ request: Request, settings: ZnodeSettings, on loop: ConsulLoop) throws(Response) {
@@ -22,6 +23,7 @@ struct ZnodeRead {
         path = try ZnodeResponses.path(in: request)
         prefix = Array(request.parameters.first("prefix").utf8)
         range = try PageRange(request.parameters)
+        values = try InlineValues(request.parameters)
     }
 
     func znode(for request: Request, on loop: ConsulLoop) throws(StateError) -> HandlerAction {
@@ -71,6 +73,11 @@ struct ZnodeRead {
                 page.json.member("Path", ByteString(childPath))
                 page.json.name("Stat")
                 if isReadable { page.json.stat(child.stat) } else { page.json.null() }
+                if isReadable, values.includes(valueBytes: Int(child.stat.dataLength)) {
+                    let data = try view.data(of: child)
+                    page.json.name("Data")
+                    page.json.data(data.rawSpan)
+                }
                 page.json.endObject()
                 return .next
             }

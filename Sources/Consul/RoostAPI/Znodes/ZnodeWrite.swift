@@ -19,6 +19,8 @@ struct ZnodeWrite {
     private(set) var acl: [ACLEntry]?
     private let isSequential: Bool
     private let createsParents: Bool
+    /// `?recurse`: all below it is deleted too, in the same entry.
+    private let deletesTree: Bool
     private var version: Int32?
     /// `?cas=`.
     private var modifyIndex: UInt64?
@@ -34,6 +36,7 @@ struct ZnodeWrite {
         try Self.refuseOtherParameters(of: request)
         isSequential = parameters.has("sequential")
         createsParents = parameters.has("parents")
+        deletesTree = parameters.has("recurse")
         path = try ZnodeResponses.path(in: request, isSequential: isSequential)
         version = try Self.number("version", in: parameters)
         modifyIndex = try Self.number("cas", in: parameters)
@@ -51,9 +54,14 @@ struct ZnodeWrite {
 
     /// A condition or a mode that was ignored would do harm.
     private static func refuseOtherParameters(of request: Request) throws(Response) {
-        let others = request.method == .post ? ["version", "cas"] : ["parents", "sequential"]
-        for name in others + ["ephemeral", "recurse", "ttl"] where request.parameters.has(name) {
+        let parameters = request.parameters
+        var others = request.method == .post ? ["version", "cas"] : ["parents", "sequential"]
+        if request.method != .delete { others.append("recurse") }
+        for name in others + ["ephemeral", "ttl"] where parameters.has(name) {
             throw Response.text(400, "BadArguments: \(request.method.name) takes no ?\(name)")
+        }
+        for name in ["version", "cas"] where parameters.has("recurse") && parameters.has(name) {
+            throw Response.text(400, "BadArguments: ?recurse takes no ?\(name)")
         }
     }
 
@@ -72,6 +80,8 @@ struct ZnodeWrite {
 
     /// Of a creation whose parents other clients keep creating or deleting.
     private static let attemptsMax = 32
+    /// As for a recursive remove on ZooKeeper's port.
+    private static let treeCountMax: UInt64 = 100_000
 
     func action(for request: Request, on loop: ConsulLoop) throws(StateError) -> HandlerAction {
         let mayRepeat = request.outcomes.count < Self.attemptsMax
@@ -108,7 +118,14 @@ struct ZnodeWrite {
     }
 
     private var responseKind: ResponseKind {
-        .znode { [path] outcome in ZnodeResponses.respond(outcome, at: path) }
+        .znode { [path, deletesTree] outcome in
+            guard deletesTree, outcome.error == .notEmpty else {
+                return ZnodeResponses.respond(outcome, at: path)
+            }
+            let name = Strconv.quoted(name: path)
+            let advice = "delete its children one at a time"
+            return Response.text(409, "NotEmpty: \(name) has too many znodes below it; \(advice)")
+        }
     }
 
     private enum Plan {
@@ -129,6 +146,10 @@ struct ZnodeWrite {
     ) throws(StateError) -> Plan {
         let bytes = Self.fixedBytes + path.bytes.count + (data?.count ?? 0)
         guard bytes <= limits.znodeRequestBytesMax else { return .tooLarge(bytes: bytes) }
+        if deletesTree {
+            let operation = DeleteTreeOperation(path: path, countMax: Self.treeCountMax)
+            return .command(.deleteZnodeTree(operation, client.identities))
+        }
         var version = version ?? -1
         var conditions = isDelete ? WriteConditions() : settings.writes.conditions(at: level)
         if level >= .four {
