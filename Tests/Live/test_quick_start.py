@@ -43,9 +43,10 @@ def test_the_examples_of_keys_and_znodes(shell):
     assert '"TTLMilliseconds":60000' in shell.run("curl -s '127.0.0.1:8500/v1/roost/znode?path=/answer'")
 
 
-def test_the_examples_of_locks(shell):
+@pytest.mark.parametrize("page", ["Locks.md", "History.md"])
+def test_the_examples_of_a_page(shell, page):
     shell.start_server()
-    shell.follow((MANUAL / "Locks.md").read_text())
+    shell.follow((MANUAL / page).read_text())
 
 
 def test_the_second_candidate_of_kazoo_leads_when_the_first_is_killed(shell):
