@@ -4,6 +4,7 @@ The rules are in Tools/develop/reference_pages/route_rights.py. DNS is in test_a
 """
 
 import functools
+import itertools
 import re
 import sys
 
@@ -53,6 +54,7 @@ def routes_in(*files):
 def test_every_route_has_a_rule():
     paths = routes_in(*(f"ConsulProtocol/Endpoints/{part}Endpoints.swift" for part in ("Cluster", "ACL", "Roost")),
                       "AgentAPI/AgentRoute.swift")
+    paths.remove("/v1/agent/")
     assert len(paths) > 100
     assert paths - {row_of(path, paths) for _, (_, path, _) in requests_of(RULES + LOCAL)} == set()
 
@@ -62,12 +64,15 @@ def all_but(*rights):
     everything = [f'{kind}_prefix "" write' for kind in "agent event key node query service session".split()]
     less = [f"{resource} {name} {'read' if level == 'write' else 'deny'}"
             for resource, name, level in map(str.split, rights)]
-    return (*everything, "operator - write", "acl - write", *less)
+    # With acl:write, a token reads every prepared query.
+    acl = "read" if any(right.startswith("query ") and right.endswith(" read") for right in rights) else "write"
+    return (*everything, "operator - write", f"acl - {acl}", *less)
 
 
 @pytest.fixture
 def both(server, agent_of):  # noqa: F811
-    return server, agent_of(server)
+    own = token_with(server, ["node m1 write", 'service_prefix "" read', 'event_prefix "" read'])
+    return server, agent_of(server, token=own["SecretID"])
 
 
 @pytest.fixture
@@ -76,11 +81,13 @@ def walk(both):
     first = both[0]
     secret = functools.cache(lambda rights: token_with(first, rights)["SecretID"])
     created = {}
+    values = itertools.count()
 
     def fill():
         assert ask(first, "PUT", DEREGISTER, {"Node": "new"}, ROOT).ok
         assert ask(first, "PUT", REGISTER, {**HOST, "Service": WEB, "Checks": [PING, DISK]}, ROOT).ok
-        assert ask(first, "PUT", "kv/app/x", 1, ROOT).ok
+        assert ask(first, "PUT", "kv/app/x", next(values), ROOT).ok
+        created["ENTRY"] = str(ask(first, "GET", "kv/app/x", None, ROOT).json()[0]["ModifyIndex"])
         created["SESSION"] = ask(first, "PUT", "session/create", {"Node": "host", "Checks": []}, ROOT).json()["ID"]
 
     def fill_query():
@@ -105,7 +112,9 @@ def walk(both):
 
 
 def is_denied(reply):
-    return reply.status_code in (403, 409) and "lacks permission" in reply.text
+    # The read of a prepared query does not name the right.
+    text = "Permission denied" if "/v1/query/" in reply.url else "lacks permission"
+    return reply.status_code in (403, 409) and text in reply.text
 
 
 def test_each_route_needs_its_rights_and_no_others(walk):

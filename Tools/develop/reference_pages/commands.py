@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from . import settings
-from .common import blocks, codes, filled, link, paragraph, roost, table
+from .common import REPOSITORY, PageError, blocks, codes, filled, link, paragraph, roost, table
 
 Command = dict[str, Any]
 # An argument as its row: usage, meaning, default, environment variables.
@@ -118,15 +118,30 @@ def section(words: str, command: Command, shared: list[Option]) -> Iterator[str]
         yield paragraph(f"It takes these {link(SHARED.lower())}: {codes(taken)}.")
 
 
+def inspector() -> str:
+    """From its sources, so that only roost has to be built."""
+    sources = "".join(path.read_text() for path in (REPOSITORY / "Tools/roost-log").rglob("*.swift"))
+    found = re.findall(r'commandName: "([\w-]+)",\s+abstract:\s+"([^"]+)"', sources)
+    if len(found) != sources.count("CommandConfiguration("):
+        raise PageError("a command of roost-log lacks a commandName that is followed by an abstract of one line")
+    return table(("command", "purpose"), [(f"`{name}`", text) for name, text in sorted(found) if name != "roost-log"])
+
+
 def page() -> str:
     root: Command = json.loads(roost("--experimental-dump-help"))["command"]
     commands = list(walk(root, "roost"))
     leaves = [command for _, command in commands if not children(command)]
     counts = Counter(option(argument) for command in leaves for argument in own_arguments(command))
     shared = sorted(row for row, count in counts.items() if 2 * count > len(leaves))
-    exit_codes = re.findall(r"(?m)^  (\d+) +(.+)", root["discussion"].partition("EXIT CODES")[2])
+    _, *titled = re.split(r"(?m)^([A-Z][A-Z ]+)\n", root["discussion"])
+    topics = dict(zip(titled[::2], titled[1::2], strict=True))
+    del topics["EXAMPLES"]
+    exit_codes = re.findall(r"(?m)^  (\d+) +(.+)", topics.pop("EXIT CODES"))
     parts = {
         "overview": overview("roost", root),
+        "conventions": blocks(paragraph(f"**{title if title == 'JSON' else title.capitalize()}.** {prose(text)}")
+                              for title, text in topics.items()),
+        "inspector": inspector(),
         "shared": table(COLUMNS, shared),
         "exit codes": table(("code", "meaning"), exit_codes),
         "commands": blocks(part for words, command in commands for part in section(words, command, shared)),

@@ -9,7 +9,7 @@ from enum import Enum, auto
 
 UNKNOWN = "11111111-2222-4333-8444-555555555555"
 NODE_ID = "8c2f6a10-4d7e-4b35-a1c9-5e0b7d3f9a26"
-# SESSION and QUERY_ID are those that the test has created; SELF is the node of the process that is asked.
+# SESSION, ENTRY and QUERY_ID are those that the test has created; SELF is the node of the process that is asked.
 EXAMPLES = {"KEY": "app/x", "PREFIX": "app/", "NODE": "host", "NEW_NODE": "new", "ADDRESS": "192.0.2.7",
             "SERVICE": "web", "OTHER": "db", "QUERY": "q", "NEW_QUERY": "r", "EVENT": "deploy", "NAME": "x",
             "ID": UNKNOWN, "INDEX": "1", "PATH": "/x", "TEMPLATE": "builtin/dns", "STATE": "any"}
@@ -43,8 +43,8 @@ def needs(methods: str, paths: str, *rights: str, case: str = "", body: object =
     return Rule(methods, paths, rights, case, effect, body, query, "")
 
 
-def lists(paths: str, *rights: str, row: str, case: str = "") -> Rule:
-    return Rule("GET", paths, rights, case, Effect.HIDDEN, None, "", row)
+def lists(paths: str, *rights: str, row: str, case: str = "", query: str = "") -> Rule:
+    return Rule("GET", paths, rights, case, Effect.HIDDEN, None, query, row)
 
 
 def txn(family: str, verbs: str, *rights: str, case: str = "", row: str = "", **fields: object) -> list[Rule]:
@@ -140,6 +140,19 @@ HISTORY = [
     rule for selector, right in (("key=KEY", READ_KEY), ("service=SERVICE", READ_SERVICE), ("znode=PATH", READ_CLUSTER))
     for rule in (needs("GET", f"roost/history?{selector}", right),
                  needs("GET", f"roost/changes?{selector}", right, query=FUTURE))
+] + [
+    needs("GET PUT", "roost/undo?entry=ENTRY", WRITE_KEY, case="KEY is each key that the entry changed"),
+    needs("GET PUT", "roost/rewind?key=KEY", WRITE_KEY, query="to=ENTRY"),
+    needs("GET PUT", "roost/rewind?prefix=PREFIX", WRITE_PREFIX, WRITE_KEY, case="KEY is any name below PREFIX",
+          query="to=ENTRY"),
+    needs("GET PUT", "roost/rewind?znode=PATH", WRITE_CLUSTER, query="to=ENTRY"),
+]
+SEARCH = [
+    lists("roost/search?kind=key", READ_KEY, row="app/x", query="q=app"),
+    lists("roost/search?kind=node", READ_NODE, row="host", query="q=hos"),
+    lists("roost/search?kind=service", READ_NODE, READ_SERVICE, row="web", query="q=we"),
+    lists("roost/search?kind=instance", READ_NODE, READ_SERVICE, row="w1", query="q=w1"),
+    needs("GET", "roost/search?kind=znode", READ_CLUSTER, query="q=x"),
 ]
 ZNODES = [
     needs("GET", "roost/znode?path=PATH roost/znode/children?path=PATH roost/znodes roost/sessions?protocol=zookeeper "
@@ -203,7 +216,8 @@ CLUSTER = [
 ACL_OBJECTS = "acl/token/ID acl/policy/ID acl/role/ID acl/binding-rule/ID acl/auth-method/NAME"
 ACLS = [
     needs("PUT", "acl/bootstrap", case="Works once"),
-    needs("POST", "acl/login acl/logout"),
+    needs("POST", "acl/login"),
+    needs("POST", "acl/logout", case="Only for a token from a login"),
     needs("GET", "acl/replication"),
     needs("GET", "acl/token/self internal/acl/rights", case="About the caller's own token"),
     needs("POST", "internal/acl/authorize internal/acl/explain", case="About the caller's own token", body=[]),
@@ -253,4 +267,4 @@ LOCAL = [
 
 TABLES = {"keys": KEYS, "transactions": TRANSACTIONS, "catalog": CATALOG, "local": LOCAL, "history": HISTORY,
           "znodes": ZNODES, "queries": QUERIES, "mesh": MESH, "cluster": CLUSTER, "acls": ACLS,
-          "for agents": FOR_AGENTS}
+          "search": SEARCH, "for agents": FOR_AGENTS}

@@ -11,6 +11,7 @@ from .common import REPOSITORY, blocks, codes, filled, link, paragraph, table
 Node = dict[str, Any]
 
 SOURCE = REPOSITORY / "Sources/Consul/CWebConsole/openapi.json"
+JSON = "application/json"
 # A parameter that more routes take is described once.
 REPEATS_MAX = 5
 PARAMETER_COLUMNS = ("parameter", "type", "meaning", "default")
@@ -20,6 +21,10 @@ PRESENCE = " Counts if present, whatever its value."
 
 def name_of(node: Node) -> str:
     return str(node["$ref"]).rpartition("/")[2]
+
+
+def resolved(node: Node, named: dict[str, Node]) -> Node:
+    return named[name_of(node)] if "$ref" in node else node
 
 
 def kind(schema: Node) -> str:
@@ -56,7 +61,7 @@ def content(title: str, holder: Node) -> Iterator[str]:
         schema = body.get("schema", {})
         if events := body.get("x-events"):
             yield table(("event", "data"), [(f"`{name}`", kind(data)) for name, data in events.items()])
-        elif media == "application/json":
+        elif media == JSON:
             yield described(title, schema) or f"{title.capitalize()}: {kind(schema)}."
 
 
@@ -74,36 +79,33 @@ def operation(heading: str, node: Node, components: Node, shared: set[str]) -> I
     own: list[Node] = []
     common: list[str] = []
     for item in node.get("parameters", []):
-        resolved = components["parameters"][name_of(item)] if "$ref" in item else item
+        whole = resolved(item, components["parameters"])
         if "$ref" in item and name_of(item) in shared:
-            common.append(resolved["name"])
+            common.append(whole["name"])
         else:
-            own.append(resolved)
+            own.append(whole)
     if own:
         yield table(PARAMETER_COLUMNS, map(parameter, own))
     if common:
         yield paragraph(f"{link('Common parameters')}: {codes(common)}.")
     yield from content("request", node.get("requestBody", {}))
     errors = []
-    for status, response in node["responses"].items():
+    for status, reference in node["responses"].items():
+        response = resolved(reference, components["responses"])
         if status == "200":
             yield from content("response", response)
-            continue
-        errors.append(status)
-        if "application/json" in response.get("content", {}):
-            yield paragraph(f"Status {status}: {response['description']}")
-            yield from content("error", response)
+        elif body := response.get("content", {}).get(JSON):
+            yield paragraph(f"Status {status}: {response['description']} The body is a JSON {kind(body['schema'])}.")
+        else:
+            errors.append(status)
     yield f"{link('Errors')}: {', '.join(errors)}." if errors else ""
 
 
-def errors(operations: list[Node], components: Node) -> str:
+def plain_errors(operations: list[Node], responses: Node) -> str:
     used = sorted({(status, name_of(response)) for node in operations
-                   for status, response in node["responses"].items() if "$ref" in response and status != "200"})
-    responses = [(status, components["responses"][name]) for status, name in used]
-    return table(("status", "meaning", "JSON body"), [
-        (status, response["description"],
-         kind(body["schema"]) if (body := response.get("content", {}).get("application/json")) else "")
-        for status, response in responses])
+                   for status, response in node["responses"].items() if "$ref" in response})
+    return table(("status", "meaning"), [(status, responses[name]["description"]) for status, name in used
+                                         if JSON not in responses[name].get("content", {})])
 
 
 def types(components: Node) -> Iterator[str]:
@@ -128,7 +130,7 @@ def page() -> str:
         "overview": table(("route", "purpose"),
                           [(link(heading, f"`{heading}`"), node["summary"]) for heading, node in operations.items()]),
         "parameters": table(PARAMETER_COLUMNS, sorted(parameter(components["parameters"][name]) for name in shared)),
-        "errors": errors(list(operations.values()), components),
+        "errors": plain_errors(list(operations.values()), components["responses"]),
         "routes": blocks(part for heading, node in operations.items()
                          for part in operation(heading, node, components, shared)),
         "types": blocks(types(components)),
