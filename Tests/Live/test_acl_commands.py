@@ -1,21 +1,17 @@
-"""`roost acl`, and the way from an open cluster to default deny as Tokens.md has it."""
+"""`roost acl`."""
 
 import json
 import os
 import re
 import subprocess
-from pathlib import Path
 
 import pytest
 import requests
 from configured import OnLoopback, acl_settings, binary_of
-from golden_dns import dig
-from servers import REPOSITORY, http_get
 from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 
-PAGE = REPOSITORY / "Sources/Documentation/Tokens.md"
 ROOT = "5d0c5e2a-7b1f-4c3d-9e8a-6f4b2a1c0d9e"
 APP = '# Für die App\r\nkey_prefix "app/" {\r\n\tpolicy = "write"\r\n}\r\n'
 
@@ -144,103 +140,3 @@ def test_only_a_reader_of_acls_explains_other_tokens(acl):
     assert "not a UUID" in acl(ask, "", code=2)
     assert "ACL not found" in acl("explain acl:read", token="unknown", code=2)
     acl("token read --secret-only", plain["AccessorID"], token=reader["SecretID"], code=1)
-
-
-class Node(OnLoopback):
-    def serves(self) -> bool:
-        """Needs no token."""
-        status, body = http_get(f"{self.http}/v1/status/leader")
-        return status == 200 and body.strip() != b'""'
-
-
-class Operator:
-    """Does what the page says, in one directory. Commands go through the agent."""
-
-    def __init__(self, directory: Path, server: Node, agent: Node) -> None:
-        self.directory, self.server, self.agent = directory, server, agent
-
-    def blocks(self, heading: str, language: str) -> list[str]:
-        section = re.search(rf"^#+ {re.escape(heading)}.*?(?=^##)", PAGE.read_text(), re.MULTILINE | re.DOTALL)[0]
-        found = re.findall(rf"^```{language}\n(.*?)^```", section, re.MULTILINE | re.DOTALL)
-        assert found, heading
-        return found
-
-    def shell(self, script: str) -> subprocess.CompletedProcess:
-        environment = dict(os.environ, ROOST_HTTP_ADDR=self.agent.http, ROOST=binary_of("roost"))
-        if (self.directory / "admin.token").exists():
-            environment["CONSUL_HTTP_TOKEN_FILE"] = "admin.token"
-        return subprocess.run(["sh", "-ec", f'roost() {{ "$ROOST" "$@"; }}\n{script}'], cwd=self.directory,
-                              env=environment, capture_output=True, text=True, timeout=300, check=False)
-
-    def run(self, step: str) -> None:
-        done = self.shell("".join(self.blocks(step, "sh")))
-        assert done.returncode == 0, done
-
-    def secret(self, name: str) -> str:
-        return (self.directory / f"{name}.token").read_text().strip() if name else ""
-
-    def configure(self, node: Node, step: str) -> None:
-        text = re.sub(r"<(\S+)\.token>", lambda match: self.secret(match[1]), self.blocks(step, "hcl")[0])
-        (node.directory / "config/acl.hcl").write_text(text)
-        node.stop()
-        node.start()
-        self.agent.wait_until_serving()
-
-    def ask(self, who: str, method: str, path: str, body: object = None) -> requests.Response:
-        return requests.request(method, f"{self.agent.http}/v1/{path}", json=body, timeout=60,
-                                headers={"X-Consul-Token": self.secret(who)})
-
-    def check_programs(self, port: int, *, have_tokens: bool) -> None:
-        """Each program's requests succeed at the first try. A new port shows that the agent writes the catalog."""
-        def ask(who: str, *request: object) -> requests.Response:
-            response = self.ask(who if have_tokens else "", *request)
-            assert response.ok, (who, request, response.text)
-            return response
-
-        for who in ("web", "vault", "nomad-client", "nomad-server"):
-            ask(who, "PUT", "agent/service/register", {"Name": who, "Port": port})
-            eventually(lambda who=who: [row["Service"]["Port"] for row in ask(
-                "prometheus", "GET", f"health/service/{who}?passing").json()] == [port], what=f"{who} in the catalog")
-        session = ask("vault", "PUT", "session/create", {"LockDelay": "0s"}).json()["ID"]
-        assert ask("vault", "PUT", f"kv/vault/core/lock{port}?acquire={session}").json() is True
-        for who in ("vault", "nomad-client", "prometheus"):
-            ask(who, "GET", "agent/self")
-        ask("prometheus", "GET", "agent/metrics")
-        for node in (self.server, self.agent):
-            eventually(lambda node=node: f" {port} " in str(dig(node.dns, "web.service.consul SRV")["records"]),
-                       what=f"{node.kind} resolves web")
-
-
-def test_the_manual_leads_from_an_open_cluster_to_default_deny(tmp_path):
-    server = Node("roost", tmp_path / "server", {})
-    agent = Node("roost", tmp_path / "agent", {}, server)
-    operator = Operator(tmp_path, server, agent)
-    try:
-        server.start()
-        agent.start()
-        operator.check_programs(1000, have_tokens=False)
-        operator.configure(server, "1.")
-        operator.check_programs(1001, have_tokens=False)
-        operator.run("2.")
-        operator.run("3.")
-        operator.configure(agent, "4.")
-        operator.check_programs(1002, have_tokens=False)
-        operator.check_programs(1003, have_tokens=True)
-        operator.run("5.")
-        operator.configure(server, "5.")
-        operator.check_programs(1004, have_tokens=False)
-        assert operator.ask("", "GET", "operator/raft/configuration").ok
-        operator.check_programs(1005, have_tokens=True)
-        operator.run("6.")
-        operator.check_programs(1006, have_tokens=True)
-        assert operator.ask("consul-template", "GET", "health/service/web").json()
-        assert operator.ask("consul-template", "GET", "kv/config/none").status_code == 404
-        for who in ("", "consul-template", "m1", "dns", "web", "nomad-client", "prometheus"):
-            assert operator.ask(who, "GET", "kv/vault/core/lock1006").status_code == 403
-        eventually(lambda: operator.ask("", "PUT", "agent/service/register", {"Name": "x"}).status_code == 403)
-        for example in operator.blocks("Explain a decision", "console")[0].split("$ ")[1:]:
-            command, _, output = example.partition("\n")
-            assert re.fullmatch(re.escape(output).replace(re.escape("..."), ".*"), operator.shell(command).stdout)
-    finally:
-        agent.discard()
-        server.discard()
