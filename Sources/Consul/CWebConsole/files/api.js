@@ -147,18 +147,24 @@ export async function send(method, path, { query = {}, body, signal, token = sto
 }
 
 /**
- * The response's JSON. Flags have 64 bits, which a number would round, so they become strings.
- * @param {string} method
- * @param {string} path
- * @param {Options} [options]
+ * Its JSON. Flags have 64 bits, which a number would round, so they become strings.
+ * @param {Response} response
  * @returns {Promise<any>}
  */
-export async function call(method, path, options = {}) {
-  const response = await send(method, path, options);
+export async function decoded(response) {
   const text = await response.text().catch(() => {
     throw new RequestError(0, 'The response was cut off.');
   });
   return text ? JSON.parse(text.replace(/([{,]\s*"Flags":\s*)(\d+)/g, '$1"$2"')) : null;
+}
+
+/**
+ * @param {string} method
+ * @param {string} path
+ * @param {Options} [options]
+ */
+export async function call(method, path, options = {}) {
+  return decoded(await send(method, path, options));
 }
 
 /**
@@ -184,7 +190,9 @@ export async function getPage(path, query, signal, cursor = 'after') {
     const limit = Math.min(query.limit - page.Items.length, 1000);
     if (limit <= 0) break;
     const more = await get(path, { ...query, limit, [cursor]: page.Next }, signal);
-    for (const list of ['Items', 'NotKept']) if (more[list]) page[list].push(...more[list]);
+    for (const list of ['Items', 'NotKept', 'Restores']) {
+      if (more[list]) page[list] = [...(page[list] || []), ...more[list]];
+    }
     page.Next = more.Next;
   }
   return page;

@@ -23,10 +23,18 @@ export function isJSON(text) {
 /** `text` is null for binary data. */
 export const inspect = remembering((/** @type {string} */ base64) => {
   const bytes = fromBase64(base64);
-  const decoded = toText(bytes);
-  const text = decoded === null || /[^\t\n\r\P{Cc}]/u.test(decoded) ? null : decoded;
+  const text = textOf(bytes);
   return { bytes, text, isJSON: text !== null && isJSON(text) };
 });
+
+/**
+ * Null for binary data.
+ * @param {Uint8Array} bytes
+ */
+export function textOf(bytes) {
+  const decoded = toText(bytes);
+  return decoded === null || /[^\t\n\r\P{Cc}]/u.test(decoded) ? null : decoded;
+}
 
 /** Moves only white space: parsing would round numbers, and drop members that are repeated. */
 export const indented = remembering((/** @type {string} */ json) => {

@@ -1,12 +1,15 @@
-// Edits a key or a znode with check-and-set. A lost race shows both versions, and loses neither.
+// Edits a key or a znode with check-and-set. A lost race shows both versions, merged if they can be.
 
-import { fromHex } from './bytes.js';
-import { draftNotes, fromDraft, inspect, isJSON, toDraft } from './content.js';
+import { fromHex, fromText, remembering, toBase64 } from './bytes.js';
+import { draftNotes, fromDraft, indented, inspect, toDraft } from './content.js';
 import { announce, failureText } from './dialog.js';
 import { diffView } from './diff.js';
 import { focus, h, redraw } from './dom.js';
 import { number, visible } from './format.js';
 import { restart } from './live.js';
+import { merge } from './merge.js';
+import { faultIn, languageOf } from './syntax.js';
+import { checkedFlags } from './tree.js';
 import { valueView } from './value.js';
 import { button, empty, field, notice } from './widgets.js';
 
@@ -19,6 +22,8 @@ import { button, empty, field, notice } from './widgets.js';
  * @property {import('./content.js').Draft} draft
  * @property {string | undefined} flags
  * @property {boolean} hasLost `base` is the version that won a race.
+ * @property {string | null} unmerged The reader's own value, while the draft has the winner's changes too.
+ * @property {string} language What the draft is checked as.
  * @property {string | null} compared The draft's value, while its difference from `base` is shown.
  * @property {import('./value.js').ValueState} theirs
  * @property {import('./tree.js').Creation} creation
@@ -29,6 +34,14 @@ import { button, empty, field, notice } from './widgets.js';
 
 /** Characters. */
 const COMPARED_WHILE_TYPING_MAX = 50000;
+
+const LANGUAGES = ['Text', 'JSON', 'YAML'];
+
+/** Settles when the editor's style sheet is there, or has failed. */
+export const styled = new Promise((onload) => {
+  const sheet = { rel: 'stylesheet', href: 'editor.css', onload, onerror: onload };
+  document.head.append(Object.assign(document.createElement('link'), sheet));
+});
 
 /** By link. They outlast a visit to another view. @type {Map<string, Edit>} */
 const edits = new Map();
@@ -51,9 +64,12 @@ export function isEdited(tree, path) {
  * @param {Entry} base
  */
 export function beginEdit(tree, path, base) {
+  const draft = toDraft(base.value);
   edits.set(tree.link(path), {
     base,
-    draft: toDraft(base.value),
+    draft,
+    language: languageOf(path, draft.text),
+    unmerged: null,
     flags: base.flags,
     hasLost: false,
     compared: null,
@@ -65,11 +81,14 @@ export function beginEdit(tree, path, base) {
   });
 }
 
-/** @param {string | undefined} flags */
-export function checkedFlags(flags) {
-  if (flags === undefined) return flags;
-  if (/^\d+$/.test(flags) && BigInt(flags) < 2n ** 64n) return String(BigInt(flags));
-  throw new Error('Flags are a whole number from 0 to 18446744073709551615.');
+/**
+ * With the changes of both, or null. All are base64.
+ * @param {string[]} values The common ancestor, mine and theirs.
+ */
+function merged(...values) {
+  const [base, mine, theirs] = values.map((value) => inspect(value).text);
+  const text = base === null || mine === null || theirs === null ? null : merge(base, mine, theirs);
+  return text === null ? null : toBase64(fromText(text));
 }
 
 /**
@@ -88,7 +107,10 @@ async function write(tree, path, edit) {
   if (isMine(theirs)) return isSent ? 'Saved.' : 'Nothing has changed.';
   if (theirs && edit.base && edit.base.flags === mine.flags) edit.flags = theirs.flags;
   if (theirs) edit.creation = { earlier: theirs };
-  Object.assign(edit, { base: theirs, hasLost: true, compared: mine.value });
+  const both = theirs && edit.base && merged(edit.base.value, mine.value, theirs.value);
+  const unmerged = both && both !== mine.value ? mine.value : null;
+  if (both && unmerged !== null) edit.draft = toDraft(both, edit.draft.isHex);
+  Object.assign(edit, { base: theirs, hasLost: true, unmerged, compared: both || mine.value });
   return '';
 }
 
@@ -146,15 +168,16 @@ function formButton(edit) {
  * @param {Edit} edit
  * @param {Entry | null} current
  */
-function raceNotice(tree, { base, hasLost }, current) {
+function raceNotice(tree, { base, hasLost, unmerged }, current) {
   if (hasLost) {
     return h(
       'div',
       { key: `lost ${base && base.index}` },
       notice(
-        'critical',
+        unmerged === null ? 'critical' : 'warning',
         h('b', 'Not saved. '),
-        `Somebody ${base ? 'changed' : 'deleted'} this ${tree.noun} while you edited it. Choose a version.`,
+        `Somebody ${base ? 'changed' : 'deleted'} this ${tree.noun} while you edited it. `,
+        unmerged === null ? 'Choose a version.' : 'You changed different lines, so both are merged. Check the result.',
       ),
     );
   }
@@ -166,9 +189,112 @@ function raceNotice(tree, { base, hasLost }, current) {
 }
 
 /** @param {Edit} edit */
-function hints({ base, draft }) {
-  const isBroken = base && !draft.isHex && inspect(base.value).isJSON && !isJSON(draft.text);
-  return [isBroken && 'This is no longer valid JSON.', draftNotes(draft)].filter(Boolean).join(' ');
+function faultOf({ draft, language }) {
+  return draft.isHex ? null : faultIn(language, draft.text);
+}
+
+/** @param {import('./syntax.js').Fault} fault */
+function goTo({ offset, line }) {
+  const area = /** @type {HTMLTextAreaElement} */ (document.getElementById('source'));
+  // Browsers scroll to the caret when the focus comes.
+  area.blur();
+  area.setSelectionRange(offset, offset);
+  area.focus();
+  area.scrollTop = (line - 1) * parseFloat(getComputedStyle(area).lineHeight) - area.clientHeight / 2;
+}
+
+/** @param {Edit} edit */
+function faultNotice(edit) {
+  const fault = faultOf(edit);
+  const place = fault && button(`line ${fault.line}, column ${fault.column}`, () => goTo(fault), { class: 'quiet' });
+  return fault && h('div.fault', notice('warning', `Invalid ${edit.language} at `, place, `: ${fault.message}`));
+}
+
+/** One for each line, and two more for the height of a scroll bar. */
+const lineNumbers = remembering((/** @type {string} */ lineCount, /** @type {string} */ marked) => {
+  const numbers = `${Array.from({ length: Number(lineCount) }, (_, index) => index + 1).join('\n')}\n\n\n`;
+  const start = numbers.indexOf(`${marked}\n`);
+  return marked ? [numbers.slice(0, start), h('mark', marked), numbers.slice(start + marked.length)] : numbers;
+});
+
+/** @param {Edit} edit */
+function languageTools(edit) {
+  const { draft, language } = edit;
+  const format = () => {
+    draft.text = indented(draft.text) + (draft.text.endsWith('\n') ? '\n' : '');
+    noteInput(edit);
+  };
+  const choice = (/** @type {string} */ one) =>
+    button(one, () => Object.assign(edit, { language: one }), { 'aria-pressed': String(one === language) });
+  return [
+    language === 'JSON' && !faultOf(edit) && !edit.isBusy && button('Format', format, { class: 'quiet' }),
+    h('div.choice', { role: 'group', 'aria-label': 'Check as' }, LANGUAGES.map(choice)),
+  ];
+}
+
+/** @param {Edit} edit */
+function noteInput(edit) {
+  const { draft } = edit;
+  edit.isChanged = true;
+  if (edit.compared === null) return;
+  const isQuick = draft.text.length < COMPARED_WHILE_TYPING_MAX && (!draft.isHex || fromHex(draft.text));
+  edit.compared = isQuick ? fromDraft(draft) : null;
+  redraw();
+}
+
+/** @param {Edit} edit */
+function sourceView(edit) {
+  const { draft, hasLost } = edit;
+  const fault = faultOf(edit);
+  const numbers = lineNumbers(String(draft.text.split('\n').length), fault ? String(fault.line) : '');
+  const label = !hasLost ? 'Value' : edit.unmerged === null ? 'Your version' : 'Merged version';
+  const oninput = (/** @type {{target: HTMLTextAreaElement}} */ { target }) => {
+    draft.text = target.value;
+    redraw();
+  };
+  const onscroll = (/** @type {{target: HTMLTextAreaElement}} */ { target }) => {
+    if (target.previousElementSibling) target.previousElementSibling.scrollTop = target.scrollTop;
+  };
+  return h(
+    'div.field',
+    h(
+      'div.label',
+      h('label', { for: 'source' }, label, draft.isHex && ', in hexadecimal'),
+      !draft.isHex && languageTools(edit),
+    ),
+    h(
+      'div.source',
+      h('pre', { 'aria-hidden': 'true' }, numbers),
+      h('textarea', {
+        id: 'source',
+        rows: hasLost ? 12 : 16,
+        wrap: 'off',
+        spellcheck: 'false',
+        autocapitalize: 'off',
+        'aria-invalid': fault && 'true',
+        readonly: edit.isBusy,
+        value: draft.text,
+        mounted: focus,
+        oninput,
+        onscroll,
+      }),
+    ),
+  );
+}
+
+/** @param {Edit} edit */
+function saveLabel(edit) {
+  if (!edit.hasLost) return faultOf(edit) ? 'Save anyway' : 'Save';
+  if (!edit.base) return 'Create it again';
+  return edit.unmerged === null ? 'Replace theirs with mine' : 'Save merged version';
+}
+
+/** @param {Edit} edit */
+function unmergeButton(edit) {
+  const { unmerged, draft } = edit;
+  if (unmerged === null) return null;
+  const mine = () => ({ draft: toDraft(unmerged, draft.isHex), compared: unmerged, unmerged: null });
+  return button('Use only mine', () => Object.assign(edit, mine()));
 }
 
 /**
@@ -185,20 +311,15 @@ export function editorView(tree, path, current) {
   };
   const onkeydown = (/** @type {KeyboardEvent} */ event) => {
     // Not after a lost race, where a second press would replace a version unseen.
-    if (event.key === 'Enter' && (event.ctrlKey || event.metaKey) && !hasLost) onsubmit(event);
-  };
-  const oninput = () => {
-    edit.isChanged = true;
-    if (edit.compared === null) return;
-    const isQuick = draft.text.length < COMPARED_WHILE_TYPING_MAX && (!draft.isHex || fromHex(draft.text));
-    edit.compared = isQuick ? fromDraft(draft) : null;
-    redraw();
+    if (event.key !== 'Enter' || !(event.ctrlKey || event.metaKey) || hasLost) return;
+    const fault = faultOf(edit);
+    if (fault) goTo(fault);
+    else onsubmit(event);
   };
   const compare = () => withValue(edit, (compared) => Object.assign(edit, { compared }));
-  const label = (hasLost ? 'Your version' : 'Value') + (draft.isHex ? ', in hexadecimal' : '');
   return h(
     'form.editor',
-    { onsubmit, onkeydown, oninput },
+    { onsubmit, onkeydown, oninput: () => noteInput(edit) },
     raceNotice(tree, edit, current),
     h(
       'div',
@@ -209,15 +330,16 @@ export function editorView(tree, path, current) {
           h('h3', base ? `Their version, index ${number(base.index)}` : 'Their version'),
           base ? valueView(base.value, edit.theirs, path) : empty('Deleted'),
         ),
-      field(label, draft, 'text', { rows: hasLost ? 12 : 16, mounted: focus, readonly: edit.isBusy }),
+      sourceView(edit),
     ),
+    faultNotice(edit),
     edit.compared !== null &&
       h(
         'div',
         h('h3', hasLost ? 'From theirs to yours' : 'Your changes'),
         diffView(base ? base.value : '', edit.compared),
       ),
-    h('p.muted', { 'aria-live': 'polite' }, hints(edit)),
+    h('p.muted', draftNotes(draft)),
     edit.flags !== undefined &&
       field('Flags', edit, 'flags', { inputmode: 'numeric', class: 'short', readonly: edit.isBusy }),
     base ? tree.caution(base) : tree.creationFields(edit.creation),
@@ -227,8 +349,9 @@ export function editorView(tree, path, current) {
       h(
         'button.primary',
         { key: `save ${hasLost && base && base.index}`, 'aria-busy': String(edit.isBusy) },
-        !hasLost ? 'Save' : base ? 'Replace theirs with mine' : 'Create it again',
+        saveLabel(edit),
       ),
+      unmergeButton(edit),
       button(hasLost ? 'Discard mine' : 'Cancel', () => edits.delete(tree.link(path))),
       h('span.grow'),
       button('Show my changes', compare, { class: 'quiet' }),

@@ -110,6 +110,19 @@ export function name(text) {
 }
 
 /**
+ * A sorted copy, in which 2 comes before 10.
+ * @template Item
+ * @param {Item[]} items
+ * @param {(item: Item) => string} nameOf
+ */
+export function inOrder(items, nameOf) {
+  return items
+    .map((item) => ({ item, rank: nameOf(item).replace(/\d+/g, (digits) => digits.padStart(20, '0')) }))
+    .sort((one, other) => Number(one.rank > other.rank) - Number(one.rank < other.rank))
+    .map(({ item }) => item);
+}
+
+/**
  * For a command that the reader may copy.
  * @param {string} word
  */

@@ -1,37 +1,41 @@
 // Consul's keys.
 
 import { emptyList, may } from './account.js';
-import { RequestError, address, call, get, getPage, hasStatus, ifFound, server } from './api.js';
+import { RequestError, address, call, get, hasStatus, ifFound, server } from './api.js';
 import { fromBase64, isUTF8, percentEncoded } from './bytes.js';
 import { ask } from './dialog.js';
 import { h } from './dom.js';
-import { count, name, number, plain, shellWord, size } from './format.js';
-import { changesView } from './history.js';
+import { name, number, plain, shellWord } from './format.js';
 import { icon } from './icons.js';
-import { use, usePage } from './live.js';
-import { go, link, linkWith, replace } from './route.js';
+import { link, linkWith, replace } from './route.js';
 import { follow } from './stream.js';
-import { breadcrumbs, createButton, entryPanel, listPanel, listRows } from './tree.js';
+import {
+  breadcrumbs,
+  createButton,
+  deletionMessage,
+  entryPanel,
+  listPanel,
+  listRows,
+  shortValue,
+  useListing,
+  withHistory,
+  workButton,
+} from './tree.js';
 import { button, checkbox, facts, heading, loaded, notice, pager, panel, search } from './widgets.js';
 
 /** @typedef {import('./tree.js').Entry} Entry */
-
-const KEYS_PER_PAGE = 100;
-/** Before a folder is deleted. */
-const KEYS_COUNTED = 1000;
-const KEYS_NAMED = 8;
 
 /**
  * Browsers and proxies resolve `.`, `..` and `//` in a path, and the server refuses unprintable
  * characters there, so such keys go in a body.
  * @param {string} key
  */
-function needsTransaction(key) {
+export function needsTransaction(key) {
   return isUTF8(key) && /(^|\/)\.\.?(\/|$)|^[/ ]| $|\/\/|\p{C}|[^\P{Z} ]/u.test(key);
 }
 
 /** @param {string} key */
-function pathOfKey(key) {
+export function pathOfKey(key) {
   return `kv/${isUTF8(key) ? percentEncoded(key) : percentEncoded(key).replace(/\//g, '%2F')}`;
 }
 
@@ -40,7 +44,7 @@ function pathOfKey(key) {
  * @param {Record<string, unknown>[]} operations
  * @param {import('./api.js').Options} [options]
  */
-async function transact(operations, options) {
+export async function transact(operations, options) {
   const body = JSON.stringify(operations.map((KV) => ({ KV }))).replace(/([{,]"Flags":)"(\d+)"/g, '$1$2');
   try {
     return (await call('PUT', 'txn', { ...options, body })).Results || [];
@@ -93,10 +97,10 @@ async function write(Key, { value: Value, flags: Flags = '0' }, base) {
 function askToDelete(Key, entry) {
   ask({
     title: ['Delete ', name(Key), '?'],
-    body: () => [
-      h('p', 'Its value stays in the history for a while, and can be restored from there.'),
-      entry.raw.Session && notice('warning', 'A session holds this key, and will lose its lock.'),
-    ],
+    body: () =>
+      entry.raw.Session
+        ? notice('warning', 'A session holds this key. It loses its lock, and no undo gives that back.')
+        : h('p', 'You can undo this for as long as the history is kept.'),
     verb: 'Delete',
     isDangerous: true,
     act: async () => {
@@ -104,7 +108,7 @@ function askToDelete(Key, entry) {
         ? await transact([{ Verb: 'delete-cas', Key, Index: entry.index }])
         : await call('DELETE', pathOfKey(Key), { query: { cas: entry.index } });
       if (!isDone) throw new Error('Not deleted: somebody has just changed this key. Look at it again.');
-      return `Deleted ${plain(Key)}.`;
+      return entry.raw.Session ? `Deleted ${plain(Key)}.` : deletionMessage(Key, { key: Key }, entry.index);
     },
   });
 }
@@ -134,35 +138,19 @@ const keys = {
 };
 
 /** @param {string} folder */
-function askToDeleteFolder(folder) {
-  const below = () =>
-    use(`below ${folder}`, (signal) =>
-      getPage('roost/keys', { prefix: folder, recurse: true, limit: KEYS_COUNTED }, signal),
-    );
-  ask({
-    title: ['Delete all keys in ', name(folder), '?'],
-    body: () =>
-      loaded(below(), ({ Items, Next }) => [
-        h('p', `This deletes ${Next ? 'more than ' : ''}${count(Items.length, 'key')}:`),
-        h(
-          'ul.names',
-          Items.slice(0, KEYS_NAMED).map((item) => h('li', name(item.Key))),
-          Items.length > KEYS_NAMED && h('li', '…'),
-        ),
-      ]),
-    verb: 'Delete all',
-    isDangerous: true,
-    act: async () => {
-      if (!needsTransaction(folder)) await call('DELETE', pathOfKey(folder), { query: { recurse: true } });
-      else if (!(await transact([{ Verb: 'delete-tree', Key: folder }]))) throw new Error('The server refused.');
-      go(link('keys', folderOf(folder.slice(0, -1))));
-      return `Deleted ${plain(folder)}.`;
-    },
-  });
+function folderButtons(folder) {
+  const folders = () => import('./folders.js');
+  const mayDelete = folder && may('key', 'write-prefix', folder);
+  return [
+    workButton('Export', async () => (await folders()).exportFolder(folder)),
+    folder && workButton('Copy', async () => (await folders()).askToCopyFolder(folder, false)),
+    mayDelete && workButton('Rename', async () => (await folders()).askToCopyFolder(folder, true)),
+    mayDelete && workButton('Delete folder', async () => (await folders()).askToDeleteFolder(folder)),
+  ];
 }
 
 /** @param {string} key */
-function folderOf(key) {
+export function folderOf(key) {
   return key.slice(0, key.lastIndexOf('/') + 1);
 }
 
@@ -172,11 +160,8 @@ function folderOf(key) {
  * @param {import('./route.js').Route['query']} query
  */
 function list(folder, chosen, { q = '', after, flat, tab }) {
-  const page = usePage(
-    'roost/keys',
-    { prefix: folder + q, recurse: Boolean(flat), after, limit: KEYS_PER_PAGE },
-    `keys ${folder}`,
-  );
+  const page = useListing('roost/keys', { prefix: folder + q, recurse: Boolean(flat) }, `keys ${folder}`);
+  const lock = [icon('locks'), h('span.unseen', 'locked, ')];
   const row = (/** @type {any} */ item) => {
     const path = item.Key;
     // The search belongs to this folder, and stays only while the list does.
@@ -187,7 +172,7 @@ function list(folder, chosen, { q = '', after, flat, tab }) {
       isFolder: item.Folder,
       isCurrent: !item.Folder && path === chosen,
       href: item.Folder ? link('keys', path) : keys.link(path, kept),
-      note: !item.Folder && [item.Session && [icon('locks'), h('span.unseen', 'locked, ')], size(item.Size)],
+      note: !item.Folder && [item.Session && lock, shortValue(item.Value, item.Size)],
     };
   };
   const none = q
@@ -216,22 +201,20 @@ export function keysView({ name: path, query }) {
   /** @type {[string, string][]} */
   const ancestors = parts.map((part, index) => [part, link('keys', `${parts.slice(0, index + 1).join('/')}/`)]);
   const title = path === folder ? path && `${parts[parts.length - 1]}/` : path.slice(folder.length);
+  const changes = () => withHistory(({ changesView }) => changesView(keys, { prefix: folder }));
   follow({ prefix: folder });
   return [
     heading(
       path ? name(title) : 'Keys',
       path && breadcrumbs('Keys', link('keys'), isKey ? ancestors : ancestors.slice(0, -1)),
-      folder &&
-        !isKey &&
-        may('key', 'write-prefix', folder) &&
-        button('Delete folder', () => askToDeleteFolder(folder)),
+      !isKey && folderButtons(folder),
       createButton(keys, folder),
     ),
     h(
       'div.split',
       { class: isKey && 'chosen' },
       list(folder, isKey ? path : null, query),
-      isKey ? entryPanel(keys, path) : panel('Recent changes', null, changesView(keys, { prefix: folder })),
+      isKey ? entryPanel(keys, path) : panel('Recent changes', null, changes()),
     ),
   ];
 }

@@ -1,16 +1,16 @@
 // What the views of keys and of znodes share: a list beside the chosen entry.
 
-import { fromText, toBase64 } from './bytes.js';
-import { ask } from './dialog.js';
-import { h } from './dom.js';
-import { beginEdit, checkedFlags, editorView, isEdited } from './editor.js';
-import { name, plain } from './format.js';
-import { changesView, historyView } from './history.js';
+import { getPage } from './api.js';
+import { fromBase64, fromText, toBase64 } from './bytes.js';
+import { textOf } from './content.js';
+import { announce, ask } from './dialog.js';
+import { h, redraw } from './dom.js';
+import { inOrder, name, plain, size } from './format.js';
 import { icon } from './icons.js';
 import { use } from './live.js';
 import { currentRoute, go, linkWith } from './route.js';
 import { valueView } from './value.js';
-import { button, empty, field, loaded, tabs } from './widgets.js';
+import { button, empty, field, lazy, loaded, tabs } from './widgets.js';
 
 /** @typedef {import('./dom.js').Child} Child */
 /** @typedef {{value: string, flags?: string, isNull?: boolean}} Content `value` is base64. */
@@ -36,8 +36,85 @@ import { button, empty, field, loaded, tabs } from './widgets.js';
  * @property {(creation: Creation) => Child} creationFields
  */
 
+const ROWS_PER_PAGE = 100;
+/** The server lists by bytes. A list of up to so many names is read whole, to sort its numbers. */
+const SORTED_MAX = 1000;
+const SHORT_VALUE_BYTES = 40;
+
 /** @type {import('./value.js').ValueState & {link?: string}} */
 let shown = {};
+/** @type {typeof import('./editor.js') | null} Once something has been edited. */
+let editor = null;
+
+export const withHistory = lazy(() => import('./history.js'));
+
+/**
+ * A button whose work begins by loading something.
+ * @param {Child} label
+ * @param {() => Promise<unknown>} work
+ * @param {import('./dom.js').Props} [props]
+ */
+export function workButton(label, work, props) {
+  return button(label, () => work().then(redraw, (error) => announce(error.message)), props);
+}
+
+/**
+ * @param {string} path
+ * @param {import('./api.js').Query} selector Of one name that was deleted.
+ * @param {number} version That name's last index.
+ */
+export function deletionMessage(path, selector, version) {
+  const undo = async () => (await import('./undo.js')).askToUndoDeletion(selector, version);
+  return [`Deleted ${plain(path)}.`, workButton('Undo', undo)];
+}
+
+/**
+ * Without leading slashes, which clients drop too, so that they would not find the key.
+ * @param {string} typed
+ */
+export function keyName(typed) {
+  if (/^\/*$/.test(typed)) throw new Error('Give it a name.');
+  return typed.replace(/^\/+/, '');
+}
+
+/** @param {string | undefined} flags */
+export function checkedFlags(flags) {
+  if (flags === undefined) return flags;
+  if (/^\d+$/.test(flags) && BigInt(flags) < 2n ** 64n) return String(BigInt(flags));
+  throw new Error('Flags are a whole number from 0 to 18446744073709551615.');
+}
+
+/**
+ * A page of keys or children. The view's `after` is the server's, a dot, and the rows to skip.
+ * @param {string} path
+ * @param {import('./api.js').Query} selection
+ * @param {string} place
+ * @returns {import('./live.js').Resource<import('./api.js').Page<any>>}
+ */
+export function useListing(path, selection, place) {
+  const [after, skipped] = (currentRoute().query.after || '').split('.');
+  const query = { ...selection, after: after || null, inline: SHORT_VALUE_BYTES, limit: SORTED_MAX };
+  const load = async (/** @type {AbortSignal} */ signal) => {
+    const { Items, Next } = await getPage(path, query, signal);
+    return { Items: after || Next ? Items : inOrder(Items, (item) => item.Key || item.Name), Next };
+  };
+  const { value, error } = use(JSON.stringify([path, query]), load, place);
+  const start = Number(skipped) || 0;
+  const end = start + ROWS_PER_PAGE;
+  if (!value) return { value, error };
+  const Next = end < value.Items.length ? `${after}.${end}` : value.Next;
+  return { value: { Items: value.Items.slice(start, end), Next }, error };
+}
+
+/**
+ * For a list: the value if it is short text, and else its size.
+ * @param {string | undefined} base64
+ * @param {number} bytes
+ */
+export function shortValue(base64, bytes) {
+  const text = base64 && textOf(fromBase64(base64));
+  return text ? [h('span.unseen', ' has the value '), h('code', name(text.replace(/(?<=.)\n$/, '')))] : size(bytes);
+}
 
 /**
  * @param {string} root
@@ -129,10 +206,11 @@ export function createButton(tree, start) {
         verb: 'Create',
         act: async () => {
           const content = { value: toBase64(fromText(state.text)), flags: checkedFlags(state.flags) };
-          if (!(await tree.write(state.path, content, null, creation)))
+          const path = tree.noun === 'key' ? keyName(state.path) : state.path;
+          if (!(await tree.write(path, content, null, creation)))
             throw new Error(`This ${tree.noun} exists already. Choose another name, or edit it.`);
-          go(tree.link(state.path));
-          return `Created ${plain(state.path)}.`;
+          go(tree.link(path));
+          return `Created ${plain(path)}.`;
         },
       }),
     { class: 'primary' },
@@ -177,12 +255,21 @@ export function entryPanel(tree, path, below) {
   const entry = resource.value || null;
   const tab = currentRoute().query.tab || '';
   const mayWrite = tree.mayWrite(path, entry);
-  const isEditing = isEdited(tree, path);
+  const editing = editor && editor.isEdited(tree, path) ? editor : null;
+  const edit = async () => {
+    editor = await import('./editor.js');
+    await editor.styled;
+    if (entry) editor.beginEdit(tree, path, entry);
+  };
   const choices = [['Value', ''], ['History', 'history'], ...(below ? [['Changes below', 'below']] : [])];
   const content = () => {
-    if (tab === 'history') return loaded(resource, () => historyView(tree, path, entry, Boolean(mayWrite)));
-    if (tab === 'below' && below) return changesView(tree, below);
-    return loaded(resource, () => (isEditing ? editorView(tree, path, entry) : valueTab(tree, path, entry)));
+    if (tab === 'history') {
+      return withHistory(({ historyView }) =>
+        loaded(resource, () => historyView(tree, path, entry, Boolean(mayWrite))),
+      );
+    }
+    if (tab === 'below' && below) return withHistory(({ changesView }) => changesView(tree, below));
+    return loaded(resource, () => (editing ? editing.editorView(tree, path, entry) : valueTab(tree, path, entry)));
   };
   return h(
     'section.panel.entry',
@@ -196,11 +283,11 @@ export function entryPanel(tree, path, below) {
       ),
       entry &&
         !tab &&
-        !isEditing &&
+        !editing &&
         h(
           'div.tools',
           mayWrite
-            ? button('Edit', () => beginEdit(tree, path, entry))
+            ? workButton('Edit', edit)
             : mayWrite === false && h('span.muted', 'Read only'),
           tree.deleteButton(path, entry),
         ),

@@ -2,7 +2,7 @@
 
 import { hasStatus } from './api.js';
 import { h, redraw } from './dom.js';
-import { name, visible } from './format.js';
+import { name, number, visible } from './format.js';
 import { icon } from './icons.js';
 import { currentRoute, linkWith, replace } from './route.js';
 
@@ -10,6 +10,7 @@ import { currentRoute, linkWith, replace } from './route.js';
 /** @typedef {'passing' | 'warning' | 'critical' | 'maintenance' | 'unknown'} Status */
 
 export const PAGE_SIZE = 50;
+const NAMES_LISTED = 8;
 
 /**
  * @param {Child} title
@@ -79,6 +80,16 @@ export function notice(kind, ...content) {
  */
 export function empty(title, advice, command) {
   return h('div.empty', h('strong', title), advice && h('p', advice), command && h('code', command));
+}
+
+/**
+ * The first few.
+ * @param {Child[]} names
+ * @param {number} [total]
+ */
+export function nameList(names, total = names.length) {
+  const rows = names.slice(0, NAMES_LISTED).map((one) => h('li', one));
+  return h('ul.names', rows, total > rows.length && h('li', `and ${number(total - rows.length)} more`));
 }
 
 /**
@@ -253,6 +264,29 @@ export function failure(error) {
     return empty('The znode’s access list does not let you read this', 'Add a ZooKeeper identity that it names.');
   }
   return empty('You may not see this', ['Sign in with a token that may. ', h('span.reason', text)]);
+}
+
+/**
+ * Draws with a module that the first page does not wait for.
+ * @template Module
+ * @param {() => Promise<Module>} load
+ * @returns {(content: (module: Module) => Child) => Child}
+ */
+export function lazy(load) {
+  /** @type {Module | null | undefined} */
+  let module;
+  let isAsked = false;
+  return (content) => {
+    if (!isAsked) {
+      load()
+        .catch(() => null)
+        .then((found) => (module = found))
+        .then(redraw);
+    }
+    isAsked = true;
+    if (module) return content(module);
+    return module === null ? empty('This could not be loaded', 'Reload the page.') : h('p.loading', 'Loading…');
+  };
 }
 
 /**

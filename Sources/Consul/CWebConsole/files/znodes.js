@@ -1,25 +1,28 @@
 // ZooKeeper's znodes.
 
 import { identityButton, may, znodeUser } from './account.js';
-import { call, get, getPage, hasStatus, ifFound } from './api.js';
-import { ask } from './dialog.js';
+import { call, get, hasStatus, ifFound } from './api.js';
 import { h } from './dom.js';
-import { count, duration, name, number, plain, size, time } from './format.js';
+import { count, duration, name, number, plain, time } from './format.js';
 import { icon } from './icons.js';
-import { usePage } from './live.js';
 import { quotaFacts } from './quota.js';
-import { go, link } from './route.js';
+import { link } from './route.js';
 import { follow } from './stream.js';
-import { breadcrumbs, createButton, entryPanel, listPanel, listRows, useEntry } from './tree.js';
-import { button, checkbox, empty, facts, heading, loaded, notice, pager, search } from './widgets.js';
+import {
+  breadcrumbs,
+  createButton,
+  entryPanel,
+  listPanel,
+  listRows,
+  shortValue,
+  useEntry,
+  useListing,
+  workButton,
+} from './tree.js';
+import { checkbox, empty, facts, heading, loaded, notice, pager, search } from './widgets.js';
 
 /** @typedef {import('./tree.js').Entry} Entry */
-/** @typedef {{path: string, index: number}} Doomed */
 
-const CHILDREN_PER_PAGE = 100;
-/** They are deleted one by one, which a closed tab would end halfway. */
-const DELETIONS_MAX = 500;
-const ZNODES_NAMED = 8;
 /** @type {Record<string, string>} */
 const PERMISSIONS = { c: 'create', d: 'delete', r: 'read', w: 'write', a: 'admin' };
 
@@ -81,80 +84,13 @@ async function write(path, { value, isNull }, base, creation) {
   }
 }
 
-/**
- * The znode and all below it, parents first.
- * @param {string} path
- * @param {Entry} entry
- */
-async function subtree(path, entry) {
-  const found = [{ path, index: entry.index, children: entry.raw.Stat.Children }];
-  for (const parent of found) {
-    if (!parent.children) continue;
-    const { Items, Next } = await getPage('roost/znode/children', { path: parent.path, limit: DELETIONS_MAX });
-    if (Next || found.length + Items.length > DELETIONS_MAX) {
-      throw new Error(`It has more than ${DELETIONS_MAX} znodes below it. Delete them with roost znode delete.`);
-    }
-    for (const { Path, Stat } of Items) {
-      if (!Stat) throw new Error(`You may not read ${plain(Path)}.`);
-      found.push({ path: Path, index: Stat.ModifyIndex, children: Stat.Children });
-    }
-  }
-  return found;
-}
-
-/** @param {Doomed[]} doomed Loses those that are deleted, so that a second try goes on. */
-async function deleteAll(doomed) {
-  while (doomed.length) {
-    const { path, index } = doomed[doomed.length - 1];
-    await ifFound(call('DELETE', 'roost/znode', { query: { path, cas: index } })).catch((error) => {
-      if (!hasStatus(error, 409)) throw error;
-      throw new Error(`Stopped at ${plain(path)}: somebody has just changed it. Look at it again.`);
-    });
-    doomed.pop();
-  }
-}
-
-/**
- * @param {string} path
- * @param {Entry} entry
- */
-async function askToDelete(path, entry) {
-  const doomed = await subtree(path, entry).catch((/** @type {Error} */ error) => error);
-  ask({
-    title: ['Delete ', name(path), '?'],
-    body: () =>
-      doomed instanceof Error
-        ? notice('warning', doomed.message)
-        : [
-            doomed.length > 1 && [
-              h('p', `This deletes ${count(doomed.length, 'znode')}, one by one:`),
-              h(
-                'ul.names',
-                doomed.slice(0, ZNODES_NAMED).map((one) => h('li', name(one.path))),
-                doomed.length > ZNODES_NAMED && h('li', '…'),
-              ),
-            ],
-            h('p', 'The data stays in the history for a while, and can be restored from there.'),
-            entry.raw.Stat.EphemeralOwner &&
-              notice('warning', 'It is ephemeral. Its owner may go on as if it still held a lock or led.'),
-          ],
-    verb: 'Delete',
-    isDangerous: true,
-    act: async () => {
-      if (doomed instanceof Error) throw new Error('Nothing was deleted.');
-      await deleteAll(doomed);
-      go(znodes.link(parentOf(path)));
-      return `Deleted ${plain(path)}.`;
-    },
-  });
-}
-
 /** @param {Entry} entry */
 function details({ raw: { Path, Stat, ACL, TTLMilliseconds: ttl } }) {
   const owner = Stat.EphemeralOwner;
   return facts([
-    ['Changed', time(Stat.ModifyTime)],
-    ['Created', time(Stat.CreateTime)],
+    // The znodes that a cluster begins with have the time 0.
+    ['Changed', Date.parse(Stat.ModifyTime) > 0 && time(Stat.ModifyTime)],
+    ['Created', Date.parse(Stat.CreateTime) > 0 && time(Stat.CreateTime)],
     ['Version', number(Stat.Version)],
     ['Changed at index', number(Stat.ModifyIndex)],
     ['Children', number(Stat.Children)],
@@ -191,7 +127,9 @@ const znodes = {
   write,
   mayWrite: (path, entry) => may('operator', 'write') && (!entry || entry.raw.Allowed.includes('w')),
   deleteButton: (path, entry) =>
-    path !== '/' && may('operator', 'write') && button('Delete', () => askToDelete(path, entry)),
+    path !== '/' &&
+    may('operator', 'write') &&
+    workButton('Delete', async () => (await import('./folders.js')).askToDeleteZnode(path, entry, parentOf(path))),
   details,
   caution: ({ raw }) =>
     raw.Stat.EphemeralOwner && notice('warning', 'It is ephemeral. Its owner may not expect other data.'),
@@ -204,18 +142,14 @@ const znodes = {
  * @param {import('./route.js').Route['query']} query
  */
 function list(parent, chosen, { q, after, tab }) {
-  const page = usePage(
-    'roost/znode/children',
-    { path: parent, prefix: q, after, limit: CHILDREN_PER_PAGE },
-    `znodes ${parent}`,
-  );
-  const row = (/** @type {any} */ { Name, Path, Stat }) => {
+  const page = useListing('roost/znode/children', { path: parent, prefix: q }, `znodes ${parent}`);
+  const row = (/** @type {any} */ { Name, Path, Stat, Data }) => {
     const isFolder = Boolean(Stat && Stat.Children);
     const note = !Stat
       ? 'no access'
       : isFolder
         ? count(Stat.Children, 'child', 'children')
-        : [Stat.EphemeralOwner && [icon('sessions'), h('span.unseen', 'ephemeral, ')], size(Stat.Size)];
+        : [Stat.EphemeralOwner && [icon('sessions'), h('span.unseen', 'ephemeral, ')], shortValue(Data, Stat.Size)];
     const href = znodes.link(Path, isFolder ? {} : { in: 'parent', q, after, tab });
     return { path: Path, label: Name, isFolder, isCurrent: Path === chosen, href, note };
   };
