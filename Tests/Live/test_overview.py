@@ -70,6 +70,7 @@ def test_pages_have_failing_rows_first_and_each_row_once(launch, more):
     assert services == [("db", "critical"), ("web", "warning"), ("consul", "passing"), ("queue", "passing"),
                         *[("zoo", "passing")] * bool(more)]
     web = read(at, "roost/services?search=bLUE")
+    assert web["Items"][0].pop("Since")
     assert web["Items"] == [{"Name": "web", "Health": "warning", "Tags": ["Blue", "v1", "v2"],
                              "Instances": counts(warning=1, maintenance=1, passing=1)}]
     assert (web["Counts"], web["Instances"]) == (counts(warning=1), web["Items"][0]["Instances"])
@@ -79,6 +80,7 @@ def test_pages_have_failing_rows_first_and_each_row_once(launch, more):
     assert nodes[2]["Instances"] == counts(critical=1, passing=2 + more)
     instances = walk(at, "roost/instances?service=WEB&limit=2")
     assert [row.pop("Health") for row in instances] == ["warning", "maintenance", "passing"]
+    assert [bool(row.pop("Since")) for row in instances] == [True, True, False]
     assert sorted(instances, key=lambda row: row["Node"]["Node"]) == read(at, "health/service/web")
     assert [row["Service"]["ID"] for row in walk(at, "roost/instances?node=a&limit=70")] \
         == ["d1", "q1", "w1", *(f"z{number:03}" for number in range(more))]

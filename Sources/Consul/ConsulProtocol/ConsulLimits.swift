@@ -81,6 +81,16 @@ public struct ConsulLimits: Sendable {
     public static let pageItemsMax = 1_000
     public static let pageBytesMax = 256 << 10
     public static let pageRowsMax = 2_000
+    /// The text that a search looks for.
+    public static let searchBytesMax = 256
+    /// One turn of a search among keys or znodes, in the steps of a `ReadBudget`: some thousand
+    /// names. The walk of znodes copies each path several times, which counts too.
+    public static let searchTurnSteps = 1_000_000
+    /// A turn that needs more to get from one name to the next is given up.
+    public static let searchStepsMax = 20_000_000
+    public static let searchStepsPerPathByte = 4
+    /// Nodes or services that are named with a cause of failures.
+    public static let causeNamesMax = 32
     /// Keys or znodes that are listed with their session.
     public static let heldSampleMax = 10
     /// Of a lock with more contenders the holders are not sought.
@@ -117,6 +127,10 @@ public struct ConsulLimits: Sendable {
     public var historySearchMillisecondsMax: Int64 = 2_000
     /// Searches at a time per event loop.
     public var historySearchesMax = 128
+    /// The memory for the names and old values of one undo or rewind.
+    public var reversalHeldBytesMax = 128 << 20
+    /// The names that the refusal of an undo or rewind lists.
+    public static let reversalNamesMax = 100
     /// How often a reader asks for history that is being fetched from peers.
     public static let historyFetchMilliseconds: Int64 = 100
 

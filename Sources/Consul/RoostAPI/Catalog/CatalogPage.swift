@@ -31,8 +31,11 @@ struct CatalogPage: PageQuery {
     /// Nil: all.
     let service: ByteString?
     let node: ByteString?
-    /// In lower case.
-    private let search: [UInt8]
+    /// `?order=availability`, of services.
+    let isByAvailability: Bool
+    /// `?group=cause`, of checks.
+    let isByCause: Bool
+    private let search: SearchText
 
     init(_ rows: Rows, _ parameters: QueryParameters) throws(Response) {
         func name(_ parameter: String) -> ByteString? {
@@ -41,7 +44,9 @@ struct CatalogPage: PageQuery {
         }
         self.rows = rows
         (service, node) = (name("service"), name("node"))
-        search = ByteString(parameters.first("search")).lowercased.bytes
+        search = SearchText(parameters.first("search"))
+        isByAvailability = try Self.has("order", "availability", in: parameters)
+        isByCause = try Self.has("group", "cause", in: parameters)
         limit = try Self.limit(parameters.first("limit"))
         after = try Self.cursor(parameters.first("after"))
         healths = try Self.healths(parameters.all("health"))
@@ -53,16 +58,24 @@ struct CatalogPage: PageQuery {
         try PageEvaluation(self, rights: RowRights(rights)).result(in: view)
     }
 
+    var hasSearch: Bool { search.byteCount > 0 }
+
     func isOf(service name: ByteString) -> Bool { service?.equalsIgnoringCase(name) ?? true }
 
     /// Whether any of a row's texts has what is searched for.
     func finds(in texts: @autoclosure () -> [ByteString]) -> Bool {
-        if search.isEmpty { return true }
-        for text in texts() {
-            let bytes = text.lowercased.bytes
-            if bytes.rawSpan.contains(search.rawSpan) { return true }
+        !hasSearch || texts().contains(where: search.isIn)
+    }
+
+    /// Whether a parameter that has only one value is given.
+    private static func has(_ name: String, _ value: String, in parameters: QueryParameters)
+        throws(Response) -> Bool
+    {
+        let given = parameters.first(name)
+        guard given.isEmpty || given == value else {
+            throw Response.text(400, "invalid ?\(name)=: expected \(value)")
         }
-        return false
+        return given == value
     }
 
     private static func limit(_ text: String) throws(Response) -> Int {

@@ -1,5 +1,6 @@
 import Bytes
 import ConsulProtocol
+import HTTP
 import JSON
 import LogCommands
 import StateMachine
@@ -9,12 +10,25 @@ enum Health: Int, CaseIterable, Comparable, Sendable {
     case critical, warning, maintenance, passing
 
     /// Consul accepts any status; an unknown one is not passing, but keeps its place in DNS.
-    init(_ check: CheckOutline) {
-        switch check.status {
+    init(status: CheckStatus, checkID: ByteString) {
+        switch status {
         case .passing: self = .passing
-        case .critical: self = Maintenance.isCheckID(check.id) ? .maintenance : .critical
+        case .critical: self = Maintenance.isCheckID(checkID) ? .maintenance : .critical
         default: self = .warning
         }
+    }
+
+    init(_ check: CheckOutline) { self.init(status: check.status, checkID: check.id) }
+
+    /// Whether DNS returns an instance of this health.
+    var isAvailable: Bool { self == .passing || self == .warning }
+
+    /// The time from which on the oldest of the checks of this health has had its status.
+    func since(among checks: [CheckRecord]) -> Int64? {
+        if self == .passing { return nil }
+        return checks.filter {
+            Health(status: $0.definition.status, checkID: $0.definition.id) == self
+        }.map(\.statusSinceMilliseconds).min()
     }
 
     var word: String { ["critical", "warning", "maintenance", "passing"][rawValue] }
@@ -38,6 +52,19 @@ struct HealthCounts {
 
     var worst: Health { Health.allCases.first { self[$0] > 0 } ?? .passing }
 
+    /// Of a service's instances: some fail, and none is available.
+    var isDown: Bool { self[.critical] > 0 && self[.passing] + self[.warning] == 0 }
+
+    /// Sorts by the share that is available, and then by the share that passes; the lowest first.
+    var rank: [UInt8] {
+        let total = max(1, counts.reduce(0, +))
+        var writer = ByteWriter()
+        for count in [self[.passing] + self[.warning], self[.passing]] {
+            writer.integer(UInt32(UInt64(count) * UInt64(UInt32.max) / UInt64(total)))
+        }
+        return writer.bytes
+    }
+
     func write(as name: String, to json: inout JSONWriter) {
         json.name(name)
         json.beginObject()
@@ -53,16 +80,32 @@ struct HealthCounts {
 struct FailingChecks {
     /// By node and by the service's ID, both in lower case; the empty ID is the node itself.
     private var nodes: [ByteString: [ByteString: Health]] = [:]
+    /// The checks themselves, by the same keys.
+    private var outlines: [ByteString: [ByteString: [CheckOutline]]] = [:]
 
     /// - Parameter node: nil: all.
     init(on node: ByteString?, in view: borrowing StateView) throws(StateError) {
         var nodes: [ByteString: [ByteString: Health]] = [:]
+        var checks: [ByteString: [ByteString: [CheckOutline]]] = [:]
         try view.forEachCheck(on: node, skippingPassing: true) { check in
             let (node, id) = (check.node.lowercased, check.serviceID.lowercased)
             let before = nodes[node]?[id] ?? .passing
             nodes[node, default: [:]][id] = before.joined(with: Health(check))
+            checks[node, default: [:]][id, default: []].append(check)
         }
         self.nodes = nodes
+        outlines = checks
+    }
+
+    /// In the order of their positions.
+    var all: [CheckOutline] {
+        outlines.values.flatMap { $0.values.joined() }.sorted { $0.position < $1.position }
+    }
+
+    /// Its own and its node's.
+    func checks(of instance: InstanceOutline) -> [CheckOutline] {
+        guard let failing = outlines[instance.node.lowercased] else { return [] }
+        return (failing[""] ?? []) + (failing[instance.id.lowercased] ?? [])
     }
 
     func health(ofNode name: ByteString) -> Health { nodes[name.lowercased]?[""] ?? .passing }
@@ -70,5 +113,14 @@ struct FailingChecks {
     func health(of instance: InstanceOutline) -> Health {
         guard let failing = nodes[instance.node.lowercased] else { return .passing }
         return (failing[""] ?? .passing).joined(with: failing[instance.id.lowercased] ?? .passing)
+    }
+}
+
+extension JSONWriter {
+    /// Null if there is no such time, or it is not known.
+    mutating func since(_ milliseconds: Int64?) {
+        name("Since")
+        guard let milliseconds, milliseconds > 0 else { return null() }
+        string(HTTPDate.jsonText(milliseconds: milliseconds))
     }
 }

@@ -1,0 +1,136 @@
+import Bytes
+import ConsulACL
+import ConsulProtocol
+import ConsulServer
+import HTTP
+import JSON
+import LogCommands
+import StateMachine
+
+/// One turn of a search among keys or znodes, on an event loop. It ends when its page is full or
+/// its steps are spent, whether or not it has found anything.
+final class NameSearch {
+    private let turn: SearchTurn
+    private var page: Page
+    /// A turn ends between two rows as a rule, long before this is spent. The rest is for names
+    /// with a long common beginning, of which the state finds the next only by reading them all.
+    private let budget = ReadBudget(steps: ConsulLimits.searchStepsMax)
+    /// Where to go on if it is spent.
+    private var reached: [UInt8]?
+
+    init(_ turn: SearchTurn) {
+        self.turn = turn
+        page = Page(turn.range)
+    }
+
+    private var isOver: Bool {
+        page.isFull
+            || ConsulLimits.searchStepsMax - budget.stepsLeft >= ConsulLimits.searchTurnSteps
+    }
+
+    func keys(_ visible: VisibleKeys, in view: borrowing StateView) throws(StateError) -> Response {
+        let next = try view.read(within: budget) { counted throws(StateError) -> [UInt8]? in
+            try scanKeys(visible, in: counted)
+        }
+        return finish(at: next)
+    }
+
+    func znodes(for client: ZnodeClient, in view: borrowing StateView) throws(StateError)
+        -> Response
+    {
+        let next = try view.read(within: budget) { counted throws(StateError) -> [UInt8]? in
+            try walkZnodes(for: client, in: counted)
+        }
+        return finish(at: next)
+    }
+
+    /// - Parameter next: nil if the budget is spent.
+    private func finish(at next: [UInt8]??) -> Response {
+        if let next { return turn.finish(&page, at: next) }
+        if let reached { return turn.finish(&page, at: reached) }
+        return .text(500, "too many names begin with the same hundreds of bytes to be searched")
+    }
+
+    /// A run of hidden keys costs one seek, so a turn never has to end within one.
+    /// - Returns: the shortest position that lies behind the last key that was looked at.
+    private func scanKeys(_ visible: VisibleKeys, in view: borrowing StateView) throws(StateError)
+        -> [UInt8]?
+    {
+        let all: [UInt8] = []
+        var start: [UInt8]? = turn.position
+        var borders: ArraySlice<ByteString>?
+        var last: ByteString?
+        var next: [UInt8]?
+        while let first = start.take() {
+            try view.forEachKey(prefix: all.rawSpan, from: first) { entry throws(StateError) in
+                let key = ByteString(copying: entry.key)
+                guard visible.contains(key) else {
+                    let ahead = borders ?? StateView.borders(of: visible.rights, below: all)
+                    borders = ahead.drop { $0 <= key }
+                    start = borders?.first?.bytes
+                    return .stop
+                }
+                if let last, isOver {
+                    let shared = zip(last.bytes, key.bytes).prefix { $0.0 == $0.1 }.count
+                    next = Array(key.bytes.prefix(shared + 1))
+                    return .stop
+                }
+                (last, reached) = (key, key.bytes + [0])
+                if turn.text.isIn(key) { turn.add(to: &page) { $0.member("Key", key) } }
+                return .next
+            }
+        }
+        return next
+    }
+
+    /// Finds what the client could by listing children from the root.
+    /// - Returns: the last path that was looked at.
+    private func walkZnodes(for client: ZnodeClient, in view: borrowing StateView)
+        throws(StateError) -> [UInt8]?
+    {
+        let walk = ZnodeWalk(root: [UInt8(ascii: "/")], depthMax: .max)
+        let start = turn.position.isEmpty ? walk.root : turn.position
+        var next = try successor(ofNamed: start, walk: walk, for: client, in: view)
+        while let path = next {
+            let name = ByteString(path)
+            if turn.text.isIn(name) { turn.add(to: &page) { $0.member("Path", name) } }
+            reached = path
+            try view.spend(steps: ConsulLimits.searchStepsPerPathByte * path.count)
+            let descends = try hasVisibleChildren(path, for: client, in: view)
+            next = try walk.next(after: path, descends: descends, in: view)
+            if next != nil, isOver { return path }
+        }
+        return nil
+    }
+
+    /// A position comes from the client, and may lie below a znode that it cannot list. The walk
+    /// then goes on behind that znode.
+    private func successor(
+        ofNamed path: [UInt8],
+        walk: ZnodeWalk,
+        for client: ZnodeClient,
+        in view: borrowing StateView
+    ) throws(StateError) -> [UInt8]? {
+        var end = walk.root.count
+        while true {
+            try view.spend(steps: end)
+            let ancestor = Array(path[..<end])
+            let descends = try hasVisibleChildren(ancestor, for: client, in: view)
+            if !descends || end == path.count {
+                return try walk.next(after: ancestor, descends: descends, in: view)
+            }
+            end = path[(end + 1)...].firstIndex(of: UInt8(ascii: "/")) ?? path.count
+        }
+    }
+
+    private func hasVisibleChildren(
+        _ path: [UInt8],
+        for client: ZnodeClient,
+        in view: borrowing StateView
+    ) throws(StateError) -> Bool {
+        guard let znode = try view.znode(path.rawSpan), znode.stat.childCount > 0 else {
+            return false
+        }
+        return try client.allows(.read, by: znode.acl, in: view)
+    }
+}

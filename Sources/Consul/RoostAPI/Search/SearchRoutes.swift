@@ -1,0 +1,80 @@
+import ConsulACL
+import ConsulProtocol
+import ConsulServer
+import HTTP
+import StateMachine
+
+/// /v1/roost/search: finds any part of a name, a tag, an address or metadata.
+enum SearchRoutes {
+    static func all(settings: ZnodeSettings) -> [Route] {
+        let need = Need<SearchRequest>.decoded { search, request, _ throws(StateError) in
+            search.requirement(of: request)
+        }
+        let decode: Route.Decoder<SearchRequest> = { request, loop throws(Response) in
+            try SearchRequest(request, settings: settings, on: loop)
+        }
+        let route = Route(
+            "/v1/roost/search",
+            needs: need,
+            decode: decode,
+            handler: { search, request, loop throws(StateError) in
+                try search.action(for: request, on: loop)
+            }
+        )
+        return [route]
+    }
+}
+
+/// A request for one turn of a search.
+struct SearchRequest {
+    private let turn: SearchTurn
+    private let consistency: Consistency
+    private let settings: ZnodeSettings
+
+    init(_ request: Request, settings: ZnodeSettings, on loop: ConsulLoop) throws(Response) {
+        self.settings = settings
+        consistency = try QueryRequest.decodeOptions(request, on: loop).consistency
+        turn = try SearchTurn(request.parameters)
+    }
+
+    func requirement(of request: Request) -> Requirement {
+        switch turn.kind {
+        case .service, .instance: .rows(of: .service)
+        case .node: .rows(of: .node)
+        case .key: .rows(of: .key)
+        case .znode: ZnodeClient.requirement(of: request)
+        }
+    }
+
+    func action(for request: Request, on loop: ConsulLoop) throws(StateError) -> HandlerAction {
+        switch turn.kind {
+        case .service, .node, .instance:
+            let survey: SurveyRequest
+            do throws(Response) {
+                survey = try SurveyRequest.page(CatalogSearch(turn: turn), for: request, on: loop)
+            } catch {
+                return .respond(error)
+            }
+            return try SurveyRequest.handle(survey, for: request, on: loop)
+        case .key:
+            let keys = VisibleKeys(request, on: loop)
+            let turn = mayReadZnodes(request, on: loop) ? self.turn : self.turn.withoutLaterKinds
+            return try request.read(consistency, on: loop) { view throws(StateError) in
+                try NameSearch(turn).keys(keys, in: view)
+            }
+        case .znode:
+            return try request.readZnodes(consistency, settings: settings, on: loop) {
+                client,
+                view throws(StateError) in
+                try NameSearch(turn).znodes(for: client, in: view)
+            }
+        }
+    }
+
+    private func mayReadZnodes(_ request: Request, on loop: ConsulLoop) -> Bool {
+        guard case .right(let right) = ZnodeClient.requirement(of: request),
+            request.authorizer?.rights.allows(right) ?? true
+        else { return false }
+        return (try? ZnodeClient(request, settings: settings, on: loop)) != nil
+    }
+}
