@@ -103,12 +103,19 @@ def stored(server, key):
 
 
 def test_the_console_is_small_and_preloads_its_modules():
-    later = [FILES / f"{name}.js" for name in ("cluster", "events", "log", "objects")]
-    assert sum(path.stat().st_size for path in later) < 30_000
-    sources = [path for path in FILES.iterdir() if path.suffix != ".json" and path not in later]
-    assert sum(path.stat().st_size for path in sources) < 200_000
-    named = re.findall(r'(?:href|src)="(.*?)"', (FILES / "index.html").read_text())
-    assert sorted([*named, "index.html"]) == sorted(path.name for path in sources)
+    def imported(name, found):
+        found.add(name)
+        for other in set(re.findall(r"from '\./(.*?)';", (FILES / name).read_text())) - found:
+            imported(other, found)
+        return found
+
+    def size(names):
+        return sum((FILES / name).stat().st_size for name in names)
+    first = {"index.html", *re.findall(r'(?:href|src)="(.*?)"', (FILES / "index.html").read_text())}
+    assert {name for name in first if name.endswith(".js")} == imported("main.js", set())
+    assert size(first) < 200_000
+    for later in {path.name for path in FILES.iterdir()} - first:
+        assert size(imported(later, set()) - first) < 40_000, later
 
 
 def test_each_view_shows_its_data_without_findings_of_axe(scene, reader):
@@ -306,7 +313,8 @@ def test_keys_with_odd_names_are_told_apart(scene, reader):
     for number, (key, label) in enumerate(names.items()):
         page = reader.open(scene.server, "keys/odd/?flat=1")
         expect(page.get_by_role("heading", name="Recent changes")).to_be_visible()
-        page.locator(".list li a").filter(has_text=re.compile(re.escape(label).replace("/", r"\/") + r"\W?3 B")).click()
+        row = re.compile(re.escape(label).replace("/", r"\/") + r"\W*has the value old")
+        page.locator(".list li a").filter(has_text=row).click()
         reader.button("Edit").click()
         editor(reader).fill(f"value {number}")
         confirm(reader, "Save")
@@ -673,7 +681,7 @@ def test_open_pages_survive_the_loss_of_the_leader_and_of_the_majority(scene, re
     expect(pages[0].get_by_role("alert")).to_contain_text("This server does not answer")
     expect(pages[0].locator("pre")).to_have_text("before")
     expect(reader.page.locator(".verdict li").first).to_be_visible()
-    expect(reader.page.get_by_role("row").filter(has_text=leader.peer)).to_contain_text("silent")
+    expect(reader.page.get_by_role("row").filter(has_text=leader.peer)).to_contain_text("unreachable")
 
     other.kill()
     reader.sees("The cluster has no leader")

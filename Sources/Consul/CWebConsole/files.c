@@ -57,6 +57,9 @@ static const unsigned char folders_js[] = {
 static const unsigned char format_js[] = {
 #embed "files/format.js"
 };
+static const unsigned char health_js[] = {
+#embed "files/health.js"
+};
 static const unsigned char history_js[] = {
 #embed "files/history.js"
 };
@@ -105,6 +108,9 @@ static const unsigned char quota_js[] = {
 static const unsigned char route_js[] = {
 #embed "files/route.js"
 };
+static const unsigned char search_js[] = {
+#embed "files/search.js"
+};
 static const unsigned char sessions_js[] = {
 #embed "files/sessions.js"
 };
@@ -113,6 +119,9 @@ static const unsigned char stream_js[] = {
 };
 static const unsigned char syntax_js[] = {
 #embed "files/syntax.js"
+};
+static const unsigned char timeline_js[] = {
+#embed "files/timeline.js"
 };
 static const unsigned char tree_js[] = {
 #embed "files/tree.js"
@@ -157,6 +166,7 @@ const struct console_file console_files[] = {
     ROW("explain.js", explain_js),
     ROW("folders.js", folders_js),
     ROW("format.js", format_js),
+    ROW("health.js", health_js),
     ROW("history.js", history_js),
     ROW("icon.svg", icon_svg),
     ROW("icons.js", icons_js),
@@ -173,9 +183,11 @@ const struct console_file console_files[] = {
     ROW("page.css", page_css),
     ROW("quota.js", quota_js),
     ROW("route.js", route_js),
+    ROW("search.js", search_js),
     ROW("sessions.js", sessions_js),
     ROW("stream.js", stream_js),
     ROW("syntax.js", syntax_js),
+    ROW("timeline.js", timeline_js),
     ROW("tree.js", tree_js),
     ROW("undo.js", undo_js),
     ROW("value.js", value_js),

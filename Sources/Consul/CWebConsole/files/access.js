@@ -41,6 +41,10 @@ const KINDS = [
 ];
 const BUILT_IN = /^00000000-0000-0000-0000-00000000000[12]$/;
 const EXAMPLE_RULES = 'key_prefix "app/" {\n  policy = "read"\n}\n';
+const RESOURCES = /^((agent|event|key|node|query|service|session)(_prefix)?|acl|keyring|mesh|operator|peering)$/;
+/** A string, a comment, a brace, or the word that begins a rule. */
+const RULE_TOKEN = /"(?:[^"\\\n]|\\.)*"|(?:#|\/\/).*|\/\*[^]*?\*\/|[{}]|[\w-]+(?=\s*["{=])/g;
+const LIFETIMES = { '': 'never', '1h': 'in an hour', '8h': 'in 8 hours', '24h': 'in a day', '720h': 'in 30 days' };
 
 /** The secret of the token that was just created, until the reader leaves its view. */
 let fresh = { accessor: '', secret: '' };
@@ -112,6 +116,69 @@ function linkChoices(item, member) {
 }
 
 /**
+ * As in Consul, the server stores rules for a resource that it does not know, and ignores them.
+ * @param {string} rules In HCL; those in JSON have no bare words.
+ */
+function typoNotice(rules) {
+  let depth = 0;
+  const unknown = new Set();
+  for (const [word] of rules.matchAll(RULE_TOKEN)) {
+    if (word === '{') depth++;
+    else if (word === '}') depth--;
+    else if (depth === 0 && /^\w/.test(word) && !RESOURCES.test(word.toLowerCase())) unknown.add(word);
+  }
+  return unknown.size > 0 && notice('warning', `Unknown, and so without effect: ${[...unknown].join(', ')}.`);
+}
+
+/**
+ * The fields for the identities of a token or a role, and what they make of them. An identity that
+ * stays keeps its datacenters.
+ * @param {any} item
+ */
+function identityForm(item) {
+  /** @type {any[][]} */
+  const [services, nodes] = [item.ServiceIdentities || [], item.NodeIdentities || []];
+  const state = {
+    services: [...new Set(services.map((one) => one.ServiceName))].join(', '),
+    nodes: [...new Set(nodes.map((one) => one.NodeName))].join(', '),
+  };
+  /**
+   * @param {string} text
+   * @param {any[]} old
+   * @param {string} member
+   * @param {object} [rest] Of a new one.
+   */
+  const listed = (text, old, member, rest) =>
+    [...new Set(text.split(/[\s,]+/).filter(Boolean))].flatMap((word) => {
+      const kept = old.filter((one) => one[member] === word);
+      return kept.length ? kept : [{ [member]: word, ...rest }];
+    });
+  return {
+    fields: () => [
+      field('Service identities', state, 'services', { placeholder: 'web, api' }),
+      field('Node identities', state, 'nodes', { placeholder: 'app-1' }),
+      h('small', 'An identity lets that service, or the agent of that node, register itself and discover others.'),
+    ],
+    members: () => ({
+      ServiceIdentities: listed(state.services, services, 'ServiceName'),
+      NodeIdentities: listed(state.nodes, nodes, 'NodeName', { Datacenter: host.Datacenter }),
+    }),
+  };
+}
+
+/**
+ * Only a new token can be given one.
+ * @param {any} token
+ */
+function expiryField(token) {
+  const oninput = (/** @type {{target: HTMLSelectElement}} */ { target }) => {
+    token.ExpirationTTL = target.value || undefined;
+  };
+  const options = Object.entries(LIFETIMES).map(([value, label]) => h('option', { value }, label));
+  return h('label.field', h('span', 'Expires'), h('select', { oninput }, options));
+}
+
+/**
  * What the form does not show is sent back as it was read.
  * @param {Kind} kind
  * @param {any} [old]
@@ -125,6 +192,7 @@ function askToWrite({ list, noun }, old) {
   };
   const path = old ? `acl/${noun}/${idOf(old)}` : `acl/${noun}`;
   if (old) delete item.SecretID;
+  const identities = noun !== 'policy' && identityForm(item);
   ask({
     title: `${old ? 'Edit' : 'New'} ${noun}`,
     isWide: noun === 'policy',
@@ -132,7 +200,10 @@ function askToWrite({ list, noun }, old) {
       noun !== 'token' && field('Name', item, 'Name', { required: true }),
       field('Description', item, 'Description'),
       noun === 'policy' ? field('Rules', item, 'Rules', { rows: 12 }) : linkChoices(item, 'Policies'),
+      noun === 'policy' && typoNotice(item.Rules),
       noun === 'token' && linkChoices(item, 'Roles'),
+      identities && identities.fields(),
+      noun === 'token' && !old && expiryField(item),
     ],
     verb: old ? 'Save' : 'Create',
     act: async () => {
@@ -140,7 +211,8 @@ function askToWrite({ list, noun }, old) {
       if (old && (await get(path)).ModifyIndex !== old.ModifyIndex) {
         throw new Error(`Not saved: somebody has changed this ${noun} meanwhile. Cancel, and look at it again.`);
       }
-      const saved = await call('PUT', path, { body: JSON.stringify(item) });
+      const body = JSON.stringify({ ...item, ...(identities && identities.members()) });
+      const saved = await call('PUT', path, { body });
       if (old) return 'Saved.';
       if (noun === 'token') fresh = { accessor: saved.AccessorID, secret: saved.SecretID };
       go(link('access', `${list}/${idOf(saved)}`));
@@ -279,8 +351,11 @@ export function accessView({ name: path, query }) {
         'section.panel',
         empty(
           'ACLs are off: every client may do everything',
-          'To require tokens, add this to each server’s configuration. “Tokens” in the manual has all steps.',
-          'acl { enabled = true }',
+          [
+            'To require tokens, add this to each server’s roost.json, or start it with --acl-enabled true. ',
+            'Clients without a token keep working until you deny by default. “Tokens” in the manual has all steps.',
+          ],
+          '{"aclEnabled": true, "aclDefaultPolicy": "allow"}',
         ),
       ),
     ];

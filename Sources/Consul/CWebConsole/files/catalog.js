@@ -7,6 +7,7 @@ import { ask } from './dialog.js';
 import { tripsPanel } from './distances.js';
 import { h } from './dom.js';
 import { count, name, number, plain, visible } from './format.js';
+import { causeList, excerpt, linkTo, serviceStatus, since } from './health.js';
 import { usePage } from './live.js';
 import { link, linkWith } from './route.js';
 import { follow } from './stream.js';
@@ -18,6 +19,7 @@ import {
   facts,
   field,
   heading,
+  lazy,
   loaded,
   pager,
   panel,
@@ -28,6 +30,8 @@ import {
   tags,
 } from './widgets.js';
 
+export { linkTo };
+
 /** @typedef {import('./route.js').Route} Route */
 /** @typedef {import('./dom.js').Child} Child */
 /** @typedef {Record<string, number>} Counts */
@@ -37,6 +41,13 @@ const HEALTHS = ['Critical', 'Warning', 'Maintenance', 'Passing'];
 const MAINTENANCE = /^_(node_maintenance$|service_maintenance:)/;
 /** How often a load balancer is given the chance to choose the right node. */
 const MAINTENANCE_TRIES = 40;
+const TAGS_SHOWN = 3;
+const TAG_CHARACTERS_SHOWN = 20;
+
+const withTimeline = lazy(() => import('./timeline.js'));
+
+/** What the reader has opened or closed, and how each instance first appeared. @type {Map<string, boolean>} */
+const unfolded = new Map();
 
 /** @param {Counts} counts */
 export function total(counts) {
@@ -64,25 +75,50 @@ function instanceCounts(counts) {
 }
 
 /**
- * @param {string} section
- * @param {string} target
+ * A few short tags in one line; the others, and long ones, when the reader asks for them.
+ * @param {string} owner Whose they are.
+ * @param {string} key
+ * @param {string[] | null} all
  */
-export function linkTo(section, target) {
-  return h('a', { href: link(section, target) }, name(target));
+function foldedTags(owner, key, all) {
+  const names = all || [];
+  const short = names.filter((one) => one.length <= TAG_CHARACTERS_SHOWN).slice(0, TAGS_SHOWN);
+  if (short.length === names.length) return tags(names);
+  const isOpen = Boolean(unfolded.get(`tags ${key}`));
+  const label = isOpen ? 'fewer' : `+${count(names.length - short.length, 'tag')}`;
+  return h(
+    'span.tags',
+    (isOpen ? names : short).map((one) => h('span.tag', name(one))),
+    button(label, () => unfolded.set(`tags ${key}`, !isOpen), {
+      class: 'quiet',
+      'aria-expanded': String(isOpen),
+      'aria-label': `${label}: ${plain(owner)}`,
+    }),
+  );
 }
 
-/** @param {{Health: any, Check: Check}[]} items */
-export function checksTable(items) {
+/**
+ * Consul accepts any status; an unknown one counts as a warning.
+ * @param {Check} check
+ * @returns {import('./widgets.js').Status}
+ */
+export function checkHealth({ CheckID, Status }) {
+  if (Status === 'critical') return MAINTENANCE.test(CheckID) ? 'maintenance' : 'critical';
+  return Status === 'passing' ? 'passing' : 'warning';
+}
+
+/** @param {{Health: any, Since: string | null, Check: Check}[]} items */
+function checksTable(items) {
   return table(
     ['Check', 'Health', 'Service', 'Node', 'Output'],
-    items.map(({ Health, Check }) => ({
+    items.map(({ Health, Since, Check }) => ({
       key: `${Check.Node}/${Check.CheckID}`,
       cells: [
         h('b', name(Check.Name || Check.CheckID)),
-        status(Health),
+        [status(Health), since(Health, Since)],
         Check.ServiceName && linkTo('services', Check.ServiceName),
         linkTo('nodes', Check.Node),
-        h('code.excerpt', visible((Check.Output || Check.Notes).slice(0, 200))),
+        excerpt(Check),
       ],
     })),
   );
@@ -166,7 +202,7 @@ function maintenanceButton(node, checks, service) {
  * A page of the catalog, with its search and its filter by health.
  * @param {string} kind
  * @param {Route} route
- * @param {{service?: string, node?: string}} scope
+ * @param {{service?: string, node?: string, order?: string, group?: string}} scope
  * @param {(items: any[]) => Child} content
  * @param {Child} none
  */
@@ -178,13 +214,15 @@ function catalogList(kind, { query }, scope, content, none) {
     JSON.stringify([kind, scope]),
   );
   const counts = page.value && page.value.Counts;
+  const title = (/** @type {string} */ one) =>
+    kind === 'services' && one === 'Critical' ? 'Down or degraded' : one || 'All';
   /** @type {[string, string, boolean][]} */
   const filters = !counts
     ? []
     : ['', ...HEALTHS]
         .filter((one) => !one || counts[one] || health === one.toLowerCase())
         .map((one) => [
-          `${one || 'All'} ${number(one ? counts[one] : total(counts))}`,
+          `${title(one)} ${number(one ? counts[one] : total(counts))}`,
           linkWith({ health: one.toLowerCase(), after: '' }),
           (health || '') === one.toLowerCase(),
         ]);
@@ -213,14 +251,11 @@ export function endpoint(node, { Address, Port }) {
   return h('code', name(Port ? `${machine.includes(':') ? `[${machine}]` : machine}:${Port}` : machine));
 }
 
-/** What the reader has opened or closed, and how each instance first appeared. @type {Map<string, boolean>} */
-const unfolded = new Map();
-
 /**
  * @param {any} item
  * @param {boolean} isOfNode
  */
-function instance({ Health, Node, Service, Checks }, isOfNode) {
+function instance({ Health, Since, Node, Service, Checks }, isOfNode) {
   const key = `${Node.Node}/${Service.ID}`;
   if (!unfolded.has(key)) unfolded.set(key, Health !== 'passing');
   const isOpen = unfolded.get(key);
@@ -231,10 +266,10 @@ function instance({ Health, Node, Service, Checks }, isOfNode) {
     h(
       'div.line',
       button(name(Service.ID), () => unfolded.set(key, !isOpen), { class: 'fold', 'aria-expanded': String(isOpen) }),
-      status(Health),
+      h('span', status(Health), since(Health, Since)),
       isOfNode ? linkTo('services', Service.Service) : linkTo('nodes', Node.Node),
       endpoint(Node, Service),
-      tags(Service.Tags),
+      foldedTags(Service.ID, key, Service.Tags),
       h('span.muted.right', `${passing} of ${count(Checks.length, 'check')}`),
     ),
     isOpen &&
@@ -250,8 +285,18 @@ function instance({ Health, Node, Service, Checks }, isOfNode) {
 /** @param {Route} route */
 function serviceView(route) {
   follow({ service: route.name });
+  const isHistory = route.query.tab === 'history';
+  const head = heading(
+    name(route.name),
+    h('a', { href: link('services') }, 'Services'),
+    tabs('Part', [
+      ['Instances', link('services', route.name), !isHistory],
+      ['History', link('services', route.name, { tab: 'history' }), isHistory],
+    ]),
+  );
+  if (isHistory) return [head, withTimeline(({ timelineView }) => timelineView(route))];
   return [
-    heading(name(route.name), h('a', { href: link('services') }, 'Services')),
+    head,
     catalogList(
       'instances',
       route,
@@ -269,52 +314,57 @@ function serviceView(route) {
   ];
 }
 
+/** @param {any[]} items */
+function servicesTable(items) {
+  return table(
+    ['Service', 'Health', 'Instances', 'Tags'],
+    items.map(({ Name, Health, Since, Instances, Tags }) => ({
+      key: Name,
+      cells: [
+        h('b', linkTo('services', Name)),
+        [serviceStatus(Health, Instances), since(Health, Since)],
+        instanceCounts(Instances),
+        foldedTags(Name, Name, Tags),
+      ],
+    })),
+  );
+}
+
+/** @type {[show: string, title: string, list: (route: Route) => Child][]} */
+const LISTS = [
+  [
+    '',
+    'Services',
+    (route) => {
+      const command = `curl -X PUT -d '{"Name": "web", "Port": 80}' ${address('agent/service/register')}`;
+      const none = emptyList('No services to show', 'Register one, and it appears here.', command);
+      return catalogList('services', route, { order: 'availability' }, servicesTable, none);
+    },
+  ],
+  [
+    'causes',
+    'Failures by cause',
+    (route) => catalogList('checks', route, { group: 'cause' }, causeList, emptyList('No check is failing', '')),
+  ],
+  [
+    'checks',
+    'Checks',
+    (route) => {
+      const none = emptyList('No checks', 'Give a service a check when you register it.');
+      return catalogList('checks', route, {}, checksTable, none);
+    },
+  ],
+];
+
 /** @param {Route} route */
 export function servicesView(route) {
   if (route.name) return serviceView(route);
-  const isChecks = route.query.show === 'checks';
-  const none = emptyList(
-    'No services to show',
-    'Register one, and it appears here.',
-    `curl -X PUT -d '{"Name": "web", "Port": 80}' ${address('agent/service/register')}`,
+  const [shown, , list] = LISTS.find(([show]) => show === route.query.show) || LISTS[0];
+  const choices = tabs(
+    'List',
+    LISTS.map(([show, title]) => [title, link('services', '', { show }), show === shown]),
   );
-  return [
-    heading(
-      'Services',
-      null,
-      tabs('List', [
-        ['Services', link('services'), !isChecks],
-        ['Checks', link('services', '', { show: 'checks' }), isChecks],
-      ]),
-    ),
-    isChecks
-      ? catalogList(
-          'checks',
-          route,
-          {},
-          checksTable,
-          emptyList('No checks', 'Give a service a check when you register it.'),
-        )
-      : catalogList(
-          'services',
-          route,
-          {},
-          (items) =>
-            table(
-              ['Service', 'Health', 'Instances', 'Tags'],
-              items.map((item) => ({
-                key: item.Name,
-                cells: [
-                  h('b', linkTo('services', item.Name)),
-                  status(item.Health),
-                  instanceCounts(item.Instances),
-                  tags(item.Tags),
-                ],
-              })),
-            ),
-          none,
-        ),
-  ];
+  return [heading('Services', null, choices), list(route)];
 }
 
 /** @param {Route} route */
@@ -333,7 +383,7 @@ function nodeView(route) {
         : [
             panel(
               'Node',
-              status(node.Health),
+              [since(node.Health, node.Since), status(node.Health)],
               facts([['Address', h('code', name(node.Address))], ['ID', node.Node.ID], ...metaFacts(node.Node.Meta)]),
               h('div.padded', checkList(node.Checks)),
             ),
@@ -370,7 +420,7 @@ export function nodesView(route) {
             key: item.Name,
             cells: [
               h('b', linkTo('nodes', item.Name)),
-              status(item.Health),
+              [status(item.Health), since(item.Health, item.Since)],
               h('code', name(item.Address)),
               instanceCounts(item.Instances),
             ],

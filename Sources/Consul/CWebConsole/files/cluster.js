@@ -28,10 +28,10 @@ import {
 /** @typedef {import('./dom.js').Child} Child */
 
 const RULES_PATH = 'operator/autopilot/configuration';
-const CLEANUP = 'Release dead servers';
+const CLEANUP = 'Remove dead servers';
 const RULES = Object.entries({
   MinQuorum: 'Fewest voters',
-  LastContactThreshold: 'Longest silence',
+  LastContactThreshold: 'Longest time without contact',
   MaxTrailingLogs: 'Most entries behind',
   ServerStabilizationTime: 'Healthy before it votes',
 });
@@ -51,7 +51,7 @@ function askForRules(old) {
       RULES.map(([one, label]) => {
         return field(label, rules, one, { required: true, ...(counts.includes(one) && { type: 'number', min: 0 }) });
       }),
-      h('p.muted', 'Saved rules hold for all members, in place of the servers’ settings.'),
+      h('p.muted', 'Saved rules apply to all members, in place of the servers’ settings.'),
     ],
     verb: 'Save',
     act: async () => {
@@ -75,10 +75,12 @@ function healthTable({ Servers, FailureTolerance }) {
         time(StableSince),
         h('span', { class: Status === 'leader' && 'tag accent' }, Status),
         LastContact,
-        number(LastIndex),
+        LastIndex ? number(LastIndex) : '–',
       ],
     }));
-  const outlook = FailureTolerance ? `survives the loss of ${count(FailureTolerance, 'voter')}` : 'can spare no voter';
+  const outlook = FailureTolerance
+    ? `survives the loss of ${count(FailureTolerance, 'voter')}`
+    : 'loses its quorum if a voter fails';
   return [
     table(['Server', 'Health', 'Since', 'Role', 'Last contact#', 'Index#'], rows),
     h('p.bar.muted', `The cluster ${outlook}.`),
@@ -91,7 +93,7 @@ function ensembleTable({ Data }) {
     key: id,
     cells: [h('b', `server.${id}`), role, h('code', name(peers)), clients ? h('code', name(clients)) : 'not listed'],
   }));
-  if (!rows.length) return empty('No servers are listed', 'This is a server alone, or a cluster below level 4.');
+  if (!rows.length) return empty('No servers are listed', 'This is a single server, or an upgrade is unfinished.');
   return table(['Server', 'Role', 'For peers', 'For clients'], rows);
 }
 
@@ -199,8 +201,8 @@ function snapshotPanels() {
 
 const KEY_CHANGES = {
   POST: ['Install', 'Installed.', 'Nodes accept it beside the others. Use it once all of them have it.'],
-  PUT: ['Use', 'It is the primary key.', 'Nodes prove themselves with it. The others stay accepted.'],
-  DELETE: ['Remove', 'Removed.', 'A node that has only this key is no longer let in.'],
+  PUT: ['Use', 'It is the primary key.', 'Nodes authenticate with it. The others stay accepted.'],
+  DELETE: ['Remove', 'Removed.', 'A node that has only this key can no longer connect.'],
 };
 
 /** @param {string} key */
@@ -271,9 +273,9 @@ function keyringPanel() {
     const advice = 'Its connection to the servers has neither a key nor TLS. Open the console of a server.';
     return h('section.panel', empty('This agent gets no keyring', advice));
   }
-  const none = empty('The cluster has no key', '“Security” in the manual says how to give it one.');
+  const none = empty('The cluster has no key', '“TLS” in the manual says how to give it one.');
   return panel(
-    'Keys by which nodes know each other',
+    'Peer keys',
     ring.value && may('keyring', 'write') && button('Install a key', () => askToChangeKey('POST')),
     loaded(ring, (pools) => (pools ? keyTable(pools) : none)),
   );

@@ -13,25 +13,34 @@ import { button, notice } from './widgets.js';
  * @property {Child} title
  * @property {() => Child} body
  * @property {string} verb What the button says.
- * @property {(signal: AbortSignal) => Promise<string | void>} act Returns what to announce. Cancel aborts the signal.
+ * @property {(signal: AbortSignal) => Promise<Child | void>} act Returns what to announce. Cancel aborts the signal.
+ * @property {() => boolean} [isRefused] While it is true, the question can only be closed.
  * @property {boolean} [isDangerous]
  * @property {boolean} [isWide]
  */
 
-/** @type {(Question & {id: number, error: string, isBusy: boolean, work: AbortController}) | null} */
+const MESSAGE_MILLISECONDS = 5000;
+const OFFER_MILLISECONDS = 30000;
+/** As in Consul, status 500 is also that of invalid input. These texts say that a change's outcome is unknown. */
+const IN_DOUBT = /cluster leader|leadership changed|rpc error|timed out|did not|shutting down|^unexpected| \d+ s\b/;
+
+/** @typedef {{id: number, error: string, isBusy: boolean, isEdited: boolean, isWarned: boolean}} Progress */
+/** @type {(Question & Progress & {work: AbortController}) | null} */
 let open = null;
 let opened = 0;
+/** @type {Child} */
 let announcement = '';
 let timer = 0;
 
 /**
  * For the eye and for screen readers.
- * @param {string} text
+ * @param {Child} message What is more than a text has a button, and stays longer.
  */
-export function announce(text) {
-  announcement = text;
+export function announce(message) {
+  announcement = message;
   clearTimeout(timer);
-  if (text) timer = setTimeout(() => announce(''), 5000);
+  const milliseconds = typeof message === 'string' ? MESSAGE_MILLISECONDS : OFFER_MILLISECONDS;
+  if (message) timer = setTimeout(() => announce(''), milliseconds);
   redraw();
 }
 
@@ -41,13 +50,14 @@ export function announce(text) {
  */
 export function failureText(error) {
   const text = error instanceof Error ? error.message : String(error);
-  const isUnsure = hasStatus(error, 0, 500, 502, 503, 504);
+  const isUnsure = hasStatus(error, 0, 502, 503, 504) || (hasStatus(error, 500) && IN_DOUBT.test(text));
   return isUnsure ? `${text.replace(/\.?$/, '.')} Check whether the change was made before you repeat it.` : text;
 }
 
 /** @param {Question} question */
 export function ask(question) {
-  open = { ...question, id: ++opened, error: '', isBusy: false, work: new AbortController() };
+  const progress = { id: ++opened, error: '', isBusy: false, isEdited: false, isWarned: false };
+  open = { ...question, ...progress, work: new AbortController() };
   redraw();
 }
 
@@ -60,11 +70,14 @@ export function closeDialog() {
   redraw();
 }
 
+/** @param {Question} question */
+const isRefused = (question) => Boolean(question.isRefused && question.isRefused());
+
 /** @param {Event} event */
 async function submit(event) {
   event.preventDefault();
   const question = open;
-  if (!question || question.isBusy) return;
+  if (!question || question.isBusy || isRefused(question)) return;
   question.isBusy = true;
   question.error = '';
   redraw();
@@ -89,23 +102,32 @@ function dialog(question) {
     if (first instanceof HTMLElement) focus(first);
   };
   const onclose = () => open === question && closeDialog();
+  const oninput = () => Object.assign(question, { isEdited: true, isWarned: false });
+  const oncancel = (/** @type {Event} */ event) => {
+    if (!question.isEdited || question.isWarned) return;
+    event.preventDefault();
+    question.isWarned = true;
+    redraw();
+  };
   return h(
     'dialog',
-    { key: question.id, class: question.isWide && 'wide', 'aria-labelledby': 'question', mounted, onclose },
+    { key: question.id, class: question.isWide && 'wide', 'aria-labelledby': 'question', mounted, onclose, oncancel },
     h(
       'form',
-      { onsubmit: submit },
+      { onsubmit: submit, oninput },
       h('h2', { id: 'question' }, question.title),
       question.body(),
       question.error && notice('critical', visible(question.error)),
+      question.isWarned && notice('warning', 'Press Escape again to discard what you typed.'),
       h(
         'div.tools',
-        button('Cancel', closeDialog, { class: 'cancel' }),
-        h(
-          'button',
-          { class: question.isDangerous ? 'danger' : 'primary', 'aria-busy': String(question.isBusy) },
-          question.verb,
-        ),
+        button(isRefused(question) ? 'Close' : 'Cancel', closeDialog, { class: 'cancel' }),
+        !isRefused(question) &&
+          h(
+            'button',
+            { class: question.isDangerous ? 'danger' : 'primary', 'aria-busy': String(question.isBusy) },
+            question.verb,
+          ),
       ),
     ),
   );

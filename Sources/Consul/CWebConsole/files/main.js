@@ -2,11 +2,11 @@
 // and loads nothing from elsewhere.
 //
 // Map: dom, route, api, live and stream are the machinery; bytes, content and format convert;
-// widgets, icons, dialog, chart, value, diff, editor, history, tree, quota and distances are parts of
-// views; overview, members, catalog, keys, znodes, sessions, access, explain and account are the
-// views; objects, events, cluster and log are views that are loaded when they are opened.
+// widgets, icons, dialog, chart, value, tree, quota, health and distances are parts of views;
+// overview, members, catalog, keys, znodes, sessions and account are the views. Loaded when they are
+// needed: the views search, timeline, access, explain, objects, events, cluster and log; and for keys
+// and znodes editor, syntax, merge, diff, history, undo and folders.
 
-import { accessView } from './access.js';
 import { accountView, host, readHost, signInView } from './account.js';
 import { address, call, hasStatus, server, store, stored } from './api.js';
 import { nodesView, servicesView } from './catalog.js';
@@ -17,7 +17,7 @@ import { bird, icon } from './icons.js';
 import { keysView } from './keys.js';
 import { dropUnused, restart, use } from './live.js';
 import { overviewView } from './overview.js';
-import { currentRoute, link } from './route.js';
+import { currentRoute, go, link } from './route.js';
 import { locksView, sessionsView } from './sessions.js';
 import { settleStream } from './stream.js';
 import { button, empty, heading, notice, status } from './widgets.js';
@@ -46,6 +46,7 @@ function onDemand(load) {
 
 /** @type {[import('./icons.js').IconName, string, View][]} */
 const SECTIONS = [
+  ['search', 'Search', onDemand(async () => (await import('./search.js')).searchView)],
   ['overview', 'Overview', overviewView],
   ['services', 'Services', servicesView],
   ['nodes', 'Nodes', nodesView],
@@ -56,7 +57,7 @@ const SECTIONS = [
   ['queries', 'Queries', onDemand(async () => (await import('./objects.js')).queriesView)],
   ['config', 'Config', onDemand(async () => (await import('./objects.js')).configView)],
   ['events', 'Events', onDemand(async () => (await import('./events.js')).eventsView)],
-  ['access', 'Access', accessView],
+  ['access', 'Access', onDemand(async () => (await import('./access.js')).accessView)],
   ['cluster', 'Cluster', onDemand(async () => (await import('./cluster.js')).clusterView)],
 ];
 const THEMES = ['', 'light', 'dark'];
@@ -188,7 +189,8 @@ function shortcut(event) {
   const { target } = event;
   if (event.key !== '/' || !(target instanceof Element) || target.closest('input, textarea, select, dialog')) return;
   event.preventDefault();
-  focusOn('input[type=search]');
+  if (root.querySelector('input[type=search]')) focusOn('input[type=search]');
+  else go(link('search'));
 }
 
 async function start() {

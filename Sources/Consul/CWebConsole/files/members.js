@@ -39,7 +39,7 @@ const CHANGES = {
     path: 'members/promote',
     question: ['Make ', ' a voter?'],
     done: 'is a voter',
-    effect: 'It will count for the majority, and may become the leader.',
+    effect: 'It will count towards the quorum, and may become the leader.',
   },
   demote: {
     verb: 'Demote',
@@ -58,7 +58,7 @@ const CHANGES = {
 };
 
 /**
- * What the voters that remain can bear.
+ * How many failures the remaining voters tolerate.
  * @param {Member[]} voters
  */
 function outlook(voters) {
@@ -67,7 +67,7 @@ function outlook(voters) {
   if (spare > 0) return h('p', `${text}, and survive the loss of ${spare}.`);
   return notice(
     'warning',
-    spare ? `${text}, and too few of them respond.` : `${text}, and stop if any other one fails.`,
+    spare ? `${text}, and too few of them are reachable.` : `${text}, and stop if any other one fails.`,
   );
 }
 
@@ -147,6 +147,15 @@ export function perch(members) {
 /** @param {Member} member */
 const roleOf = ({ Role, Reachable }) => (Role === 'follower' && !Reachable ? 'voter' : Role);
 
+/** @param {Member} member */
+const healthOf = ({ Health, Reachable }) => (!Reachable ? 'unreachable' : Health === 'passing' ? 'healthy' : Health);
+
+/**
+ * A new leader counts its whole log as the lag of a member that has not responded yet.
+ * @param {Member} member
+ */
+const lagOf = ({ Lag, Reachable, Figures }) => (Lag === null || !Reachable || !Figures ? '–' : number(Lag));
+
 /** @param {{Members: Member[], Level: number, Term: number, CommitIndex: number}} cluster */
 export function membersPanel({ Members, Level, Term, CommitIndex }) {
   const mayChange = host.Kind === 'server' && may('operator', 'write');
@@ -155,10 +164,10 @@ export function membersPanel({ Members, Level, Term, CommitIndex }) {
     key: String(member.ID),
     cells: [
       h('b', name(member.Name)),
-      status(member.Health, member.Reachable ? member.Health : 'silent'),
+      status(member.Health, healthOf(member)),
       h('span', { class: member.Role === 'leader' && 'tag accent' }, roleOf(member)),
       h('code', name(member.Address)),
-      member.Lag === null || !member.Reachable ? '–' : number(member.Lag),
+      lagOf(member),
       member.Figures ? disk(member.Figures) : '–',
       member.LevelMax ? `${member.LevelMin} to ${member.LevelMax}` : '–',
       member.Figures ? duration(member.Figures.UpMilliseconds) : '–',

@@ -1,10 +1,11 @@
-// Is the cluster well, and if not, what is wrong and what to do.
+// Is the cluster healthy, and if not, what is wrong and what to do.
 
 import { get, hasStatus } from './api.js';
-import { checksTable, healthBar, total } from './catalog.js';
+import { healthBar, total } from './catalog.js';
 import { chart } from './chart.js';
 import { h } from './dom.js';
 import { count, duration, number, visible } from './format.js';
+import { causeList } from './health.js';
 import { icon } from './icons.js';
 import { use, useJSON } from './live.js';
 import { membersPanel, perch } from './members.js';
@@ -16,14 +17,14 @@ import { heading, loaded, notice, panel } from './widgets.js';
 /** @typedef {{rate: number, count: number, microseconds: number}} Traffic */
 
 const CHART_MILLISECONDS = 180000;
-const FAILING_CHECKS_SHOWN = 6;
+const CAUSES_SHOWN = 5;
 /** @type {Kind[]} */
 const KINDS = ['Reads', 'Writes'];
 /** @type {Record<string, string>} */
 const VERDICTS = {
-  passing: 'The cluster is well',
+  passing: 'The cluster is healthy',
   warning: 'The cluster needs attention',
-  critical: 'The cluster is in trouble',
+  critical: 'The cluster is unhealthy',
 };
 
 /** @type {({time: number} & Record<Kind, Traffic>)[]} */
@@ -136,10 +137,11 @@ function tile(section, title, value, detail) {
   );
 }
 
-/** @param {import('./catalog.js').Counts} counts */
-function healthWords({ Critical, Warning, Maintenance, Passing }) {
-  const failing = [Critical && `${number(Critical)} critical`, Warning && `${number(Warning)} warning`].filter(Boolean);
-  if (failing.length) return failing.join(', ');
+/** @param {{Counts: import('./catalog.js').Counts, Down?: number}} page Only services can be down. */
+function healthWords({ Counts: { Critical, Warning, Maintenance, Passing }, Down }) {
+  const critical = Down === undefined ? { critical: Critical } : { down: Down, degraded: Critical - Down };
+  const failing = Object.entries({ ...critical, warning: Warning }).filter(([, sum]) => sum > 0);
+  if (failing.length) return failing.map(([word, sum]) => `${number(sum)} ${word}`).join(', ');
   if (Maintenance) return `${number(Maintenance)} in maintenance`;
   return Passing ? 'all passing' : 'none';
 }
@@ -151,7 +153,7 @@ function tiles(counts) {
     ['nodes', 'Nodes'],
   ]).map(([section, title]) => {
     const { value } = useJSON(`roost/${section}`, { limit: 0 });
-    return value && tile(section, title, total(value.Counts), [healthBar(value.Counts), healthWords(value.Counts)]);
+    return value && tile(section, title, total(value.Counts), [healthBar(value.Counts), healthWords(value)]);
   });
   return h(
     'div.tiles',
@@ -169,14 +171,14 @@ function tiles(counts) {
   );
 }
 
-function failingChecks() {
-  const { value } = useJSON('roost/checks', { health: 'critical,warning', limit: FAILING_CHECKS_SHOWN });
+function failures() {
+  const { value } = useJSON('roost/checks', { group: 'cause', health: 'critical,warning', limit: CAUSES_SHOWN });
   if (!value || !value.Items.length) return null;
   const all = value.Counts.Critical + value.Counts.Warning;
   return panel(
-    'Failing checks',
-    h('a', { href: link('services', '', { show: 'checks' }) }, `See ${count(all, 'check')}`),
-    checksTable(value.Items),
+    'Failures by cause',
+    h('a', { href: link('services', '', { show: 'causes' }) }, `See ${count(all, 'cause')}`),
+    causeList(value.Items),
   );
 }
 
@@ -190,7 +192,7 @@ export function overviewView() {
       : loaded(cluster, verdict),
     value && openPorts(value),
     tiles(value && value.Counts),
+    failures(),
     value && value.Members.length > 0 && [charts(), membersPanel(value)],
-    failingChecks(),
   ];
 }
