@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 import requests
-from kazoo.security import make_digest_acl
+from kazoo.security import OPEN_ACL_UNSAFE, make_acl, make_digest_acl
 from test_agent_rights import ROOT, agent_of, server  # noqa: F401
 from test_browsing import call, kazoo, new_session  # noqa: F401
 
@@ -130,6 +130,46 @@ def test_znodes_come_back_with_their_lists_and_counters_and_without_ephemerals(s
     assert client.get_acls("/app/secret")[0] == closed
     assert client.create("/app/queue/item-", b"", sequence=True) > items[-1]
     assert refused(server, "undo", entry=report["Index"]) == (409, ["/app", "/app/queue"])
+
+
+def test_old_data_returns_only_under_its_old_access_list(server, kazoo):  # noqa: F811
+    client, closed = kazoo(server, "owner:secret"), [make_digest_acl("owner", "secret", all=True)]
+    client.create("/a", b"secret", acl=closed)
+    moment = newest(server, znode="/a")["Index"]
+    client.set_acls("/a", OPEN_ACL_UNSAFE)
+    client.set("/a", b"public")
+    assert refused(server, "rewind", znode="/a", to=moment) == (409, ["/a"])
+    client.delete("/a")
+    client.create("/a", b"of somebody else")
+    assert refused(server, "rewind", znode="/a", to=moment) == (409, ["/a"])
+    client.delete("/a")
+    done(server, "rewind", znode="/a", to=moment)
+    assert (client.get("/a")[0], client.get_acls("/a")[0]) == (b"secret", closed)
+
+
+def test_children_return_below_a_list_that_allows_no_more(server, kazoo):  # noqa: F811
+    client = kazoo(server)
+    client.create("/full/child", makepath=True)
+    client.set_acls("/full", [make_acl("world", "anyone", read=True, delete=True)])
+    assert call(server, "DELETE", "roost/znode", None, ROOT, path="/full", recurse="false").status_code == 400
+    assert call(server, "DELETE", "roost/znode", None, ROOT, path="/full", recurse="").ok
+    operator = token_with(server, "o", 'operator = "write"')
+    done(server, "undo", token=operator, entry=newest(server, znode="/full")["Index"])
+    assert client.get_children("/full") == ["child"]
+
+
+def test_a_rewind_deletes_nothing_that_its_preview_kept_and_frees_no_semaphore(server, kazoo):  # noqa: F811
+    put(server, "jobs/.lock", '{"Limit":1,"Holders":{}}', flags=0xE0F69A2BAA414DE0)
+    moment = newest(server, prefix="jobs/")["Index"]
+    put(server, "jobs/.lock", '{"Limit":1,"Holders":{"a":true}}', flags=0xE0F69A2BAA414DE0)
+    assert done(server, "rewind", prefix="jobs/", to=moment)["Index"] == 0
+
+    client = kazoo(server)
+    client.create("/group/member", ephemeral=True, makepath=True)
+    preview = done(server, "rewind", method="GET", znode="/group", to=moment)
+    assert (preview["Deletes"], preview["Skips"]) == (0, 2)
+    client.delete("/group/member")
+    assert refused(server, "rewind", znode="/group", to=moment, cas=preview["Index"]) == (409, ["/group"])
 
 
 def test_it_has_the_rights_of_its_caller(server, kazoo):  # noqa: F811

@@ -9,7 +9,7 @@ import StateMachine
 
 /// Metrics under Consul's names, for its dashboards; times in milliseconds. A name that a later
 /// version replaced stays beside the new one. Those without a counterpart are omitted (see
-/// Monitoring.md).
+/// Metrics.md).
 enum ConsulFamilies {
     static func metrics(_ collected: CollectedMetrics) -> [Metric] {
         gauges(collected) + state(collected) + counters(collected) + raft(collected)

@@ -8,6 +8,9 @@ package struct WritePolicy: Equatable, Sendable {
     /// `enforceQuota`.
     package var enforcesQuota = false
 
+    /// Znodes that one recursive deletion takes, by either protocol.
+    package static let treeCountMax: UInt64 = 100_000
+
     package init() {}
 
     /// - Parameter flags: ZooKeeper's CreateMode; those above 4 have a TTL.

@@ -1,5 +1,6 @@
 import Listeners
 package import LongReads
+import ZnodeAccess
 
 /// Limits of the ZooKeeper front end, with the real server's defaults where it has them.
 package struct ZooKeeperLimits: Sendable {
@@ -84,7 +85,7 @@ package struct ZooKeeperLimits: Sendable {
         return limits
     }()
     /// Znodes that one recursive remove deletes, whatever limit its client gives.
-    package var removedTreeCountMax: UInt64 = 100_000
+    package var removedTreeCountMax = WritePolicy.treeCountMax
     /// Encoded lists of children that an event loop keeps.
     package var childListBytesMax = 16 << 20
     /// Send buffers that an event loop keeps for reuse, and their maximum size.

@@ -2,6 +2,7 @@ import Bytes
 import ChangeRecords
 import ConsulProtocol
 import HTTP
+import HistoryStore
 import LogCommands
 import StateMachine
 
@@ -17,8 +18,10 @@ struct PastVersion {
     var changedAt: UInt64
     /// Of a znode that has been deleted since: what it is created with.
     var revival: ZnodeRevival?
-    var accessList: [ACLEntry] = []
-    var hasAnotherList = false
+    /// Of a znode; nil while it is not known.
+    var accessList: [ACLEntry]?
+    /// The last deletion of a child, which may have made it deletable.
+    var childDeletedAt: UInt64 = 0
 }
 
 /// The past versions of all that a reversal concerns, gathered from history.
@@ -51,6 +54,7 @@ struct PastVersions {
         case .selection(let selector, let moment): try gather(selector, since: moment, in: view)
         }
         try lookUpContents(in: view)
+        if kind == .znode { try lookUpLists(in: view) }
     }
 
     // MARK: Scopes
@@ -125,10 +129,7 @@ struct PastVersions {
 
     /// An undo must not take back what others have done since.
     private func refuseChanges(after index: UInt64, in view: borrowing StateView) throws {
-        let common = byName.keys.commonPrefix
-        let selector: ChangeSelector =
-            kind == .key
-            ? .prefix(ByteString(common)) : .subtree(ByteString(ZnodeWalk.parent(of: common)))
+        let selector = Self.selector(covering: byName.keys, of: kind)
         // A name is as secret as its parent's children, also if that parent is gone by now.
         let above = user?.isManagement == false ? ZnodePaths.ancestors(of: byName.keys) : []
         var changed: Set<ByteString> = []
@@ -156,8 +157,8 @@ struct PastVersions {
         if let user, !user.isManagement { try user.requireReading(by: try change.accessList()) }
         var past = try byName[name] ?? version(before: change)
         past.changedAt = change.index
-        if change.action == .acl { past.hasAnotherList = true }
         guard change.action == .delete else { return byName[name] = past }
+        if kind == .znode { byName[ZnodePaths.parent(of: name)]?.childDeletedAt = change.index }
         guard past.index != nil else {
             // It came and went, as the znodes of locks do by the million.
             heldBytes -= name.bytes.count + Self.bytesPerName
@@ -177,7 +178,11 @@ struct PastVersions {
             past.isOfSession = change.wasLocked
         case .znode(let znode) where change.action != .create:
             (past.index, past.content) = (znode.previousIndex, znode.previous)
-            if change.action == .acl { past.content = PreviousValue(value: znode.data, flags: 0) }
+            if change.action == .acl {
+                past.content = PreviousValue(value: znode.data, flags: 0)
+            } else {
+                past.accessList = znode.accessList
+            }
             past.isOfSession = znode.stat.isOfEphemeral
         default: break
         }
@@ -222,10 +227,40 @@ struct PastVersions {
             names: missing
         )
     }
+
+    /// The record of a new access list lacks the old one, which any earlier change has.
+    private mutating func lookUpLists(in view: borrowing StateView) throws {
+        let unknown = Set(byName.filter { $1.index != nil && $1.accessList == nil }.keys)
+        if unknown.isEmpty { return }
+        let start = max(walk.history.oldest, try view.summary.restores.znodesIndex)
+        let (walk, selector) = (self.walk, Self.selector(covering: unknown, of: kind))
+        try walk.forEachChange(after: start, through: target, concerning: selector, in: view) {
+            (change: borrowing ChangeView) in
+            guard selector.matches(change) else { return }
+            let name = ByteString(copying: change.name)
+            guard unknown.contains(name) else { return }
+            let list = try change.accessList()
+            byName[name]?.accessList = list
+        }
+        // Its data is shown by that list, and not by the one that replaced it.
+        for name in unknown {
+            if let list = byName[name]?.accessList { try user?.requireReading(by: list) }
+        }
+    }
+
+    private static func selector(covering names: some Collection<ByteString>, of kind: ChangeKind)
+        -> ChangeSelector
+    {
+        let common = ByteString(names.commonPrefix)
+        return kind == .key ? .prefix(common) : .subtree(ZnodePaths.parent(of: common))
+    }
 }
 
 extension PastVersion {
-    fileprivate var byteCount: Int { content?.value?.count ?? 0 }
+    fileprivate var byteCount: Int {
+        (accessList ?? []).reduce(content?.value?.count ?? 0) { $0 + $1.identity.id.bytes.count }
+    }
+
     fileprivate var lacksContent: Bool { index != nil && content == nil && !isOfSession }
 
     /// An entry may write a name several times; the last one counts.
@@ -246,7 +281,6 @@ extension PastVersion {
         let stat = deleted.stat
         let version = stat.mzxid == index ? stat.version : stat.version &+ 1
         guard var known = revival else {
-            accessList = deleted.accessList
             let owner = stat.ephemeralOwner
             revival = ZnodeRevival(owner: owner, version: version, sequence: stat.nextSequence)
             return

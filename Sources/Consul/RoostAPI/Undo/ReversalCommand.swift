@@ -54,7 +54,7 @@ struct ReversalCommand: Sendable {
                 CreateOperation(
                     path: path,
                     data: data,
-                    acl: step.past.accessList,
+                    acl: step.past.accessList ?? [],
                     request: step.past.revival.map(CreateRequest.revival) ?? .plain,
                     options: policy.createOptions(flags: 0, at: .seven)
                 )

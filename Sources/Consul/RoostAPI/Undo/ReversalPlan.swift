@@ -1,5 +1,6 @@
 import Bytes
 import ChangeRecords
+import ConsulProtocol
 import HTTP
 import LogCommands
 import StateMachine
@@ -14,6 +15,9 @@ struct ReversalPlan {
         let past: PastVersion
         /// Of the version that it replaces; 0: there is none.
         let modifyIndex: UInt64
+
+        /// The last change that bears on it.
+        var decidedAt: UInt64 { max(past.changedAt, action == .delete ? past.childDeletedAt : 0) }
     }
 
     /// What differs from its past, and stays as it is.
@@ -28,6 +32,7 @@ struct ReversalPlan {
         var modifyIndex: UInt64
         var isOfSession: Bool
         var stat: Stat?
+        var accessList: [ACLEntry]?
     }
 
     let kind: ChangeKind
@@ -49,10 +54,11 @@ struct ReversalPlan {
             add(name, from: try present(name, in: view), to: past)
         }
         if kind == .znode {
+            try requireOldLists(in: view)
             try keepOccupiedParents(for: request.scope, in: view)
             try requireParents(in: view)
         }
-        let changed = steps.filter { $0.past.changedAt > request.previewIndex ?? .max }
+        let changed = steps.filter { $0.decidedAt > request.previewIndex ?? .max }
         guard changed.isEmpty else {
             let message = "changed since the preview, so nothing was changed; look at it again"
             throw Response.refusal(409, message, names: changed.map(\.name))
@@ -76,7 +82,8 @@ struct ReversalPlan {
             content: PreviousValue(value: znode.dataIsNull ? nil : data, flags: 0),
             modifyIndex: stat.mzxid,
             isOfSession: stat.isOfEphemeral,
-            stat: stat
+            stat: stat,
+            accessList: try view.aclEntries(znode.acl)
         )
     }
 
@@ -85,8 +92,14 @@ struct ReversalPlan {
         if !isSame, let reason = reasonToLeave(name, present, past) {
             return skips.append(Skip(name: name, reason: reason))
         }
-        if past.hasAnotherList, past.index != nil, present != nil {
-            skips.append(Skip(name: name, reason: "its access list stays as it is"))
+        if past.index != nil, !past.isOfSession, let present, let stat = present.stat {
+            if present.accessList != past.accessList {
+                skips.append(Skip(name: name, reason: "its access list stays as it is"))
+            } else if let old = past.revival,
+                stat.version < old.version || stat.nextSequence < old.sequence
+            {
+                skips.append(Skip(name: name, reason: "it was created anew; its counters stay"))
+            }
         }
         if isSame { return }
         let action: ChangeAction = present == nil ? .create : past.index == nil ? .delete : .set
@@ -102,12 +115,46 @@ struct ReversalPlan {
     {
         if present?.isOfSession == true { return kind == .key ? "it is locked" : "it is ephemeral" }
         if past.isOfSession { return kind == .key ? "it was locked" : "it was ephemeral" }
+        // The key that lists a semaphore's holders has no session.
+        if [present?.content.flags, past.content?.flags].contains(LockFlags.semaphore) {
+            return "it belongs to a semaphore"
+        }
         let bytes = name.bytes
         let isOfServers = ChangeSelector.subtree("/zookeeper").matches(kind, name: bytes.rawSpan)
         return isOfServers ? "the servers keep /zookeeper" : nil
     }
 
     // MARK: The tree of znodes
+
+    /// Old data returns only under the access list that it had, unless that let everybody read.
+    private func requireOldLists(in view: borrowing StateView) throws {
+        var (unknown, others): ([ByteString], [ByteString]) = ([], [])
+        for step in steps where step.action != .delete {
+            guard let list = step.past.accessList else {
+                unknown.append(step.name)
+                continue
+            }
+            let isPublic = list.contains {
+                $0.identity == .anyone && $0.permissions.contains(.read)
+            }
+            if step.action == .set, !isPublic, try present(step.name, in: view)?.accessList != list
+            {
+                others.append(step.name)
+            }
+        }
+        guard unknown.isEmpty else {
+            let message =
+                "the history no longer has the old access list, so nothing was changed; "
+                + "choose a moment after that list was replaced"
+            throw Response.refusal(410, message, names: unknown)
+        }
+        guard others.isEmpty else {
+            let message =
+                "has another access list than its old data had, so nothing was changed; "
+                + "set the list back or delete the znode, and rewind again"
+            throw Response.refusal(409, message, names: others)
+        }
+    }
 
     /// A znode cannot go while a child stays. In a rewind, which has all changes below it, that is
     /// for the sake of an ephemeral one; in an undo somebody may have created the child since.

@@ -60,6 +60,9 @@ struct ZnodeWrite {
         for name in others + ["ephemeral", "ttl"] where parameters.has(name) {
             throw Response.text(400, "BadArguments: \(request.method.name) takes no ?\(name)")
         }
+        guard ["", "true"].contains(parameters.first("recurse")) else {
+            throw Response.text(400, "BadArguments: ?recurse takes no value but true")
+        }
         for name in ["version", "cas"] where parameters.has("recurse") && parameters.has(name) {
             throw Response.text(400, "BadArguments: ?recurse takes no ?\(name)")
         }
@@ -80,8 +83,6 @@ struct ZnodeWrite {
 
     /// Of a creation whose parents other clients keep creating or deleting.
     private static let attemptsMax = 32
-    /// As for a recursive remove on ZooKeeper's port.
-    private static let treeCountMax: UInt64 = 100_000
 
     func action(for request: Request, on loop: ConsulLoop) throws(StateError) -> HandlerAction {
         let mayRepeat = request.outcomes.count < Self.attemptsMax
@@ -147,7 +148,7 @@ struct ZnodeWrite {
         let bytes = Self.fixedBytes + path.bytes.count + (data?.count ?? 0)
         guard bytes <= limits.znodeRequestBytesMax else { return .tooLarge(bytes: bytes) }
         if deletesTree {
-            let operation = DeleteTreeOperation(path: path, countMax: Self.treeCountMax)
+            let operation = DeleteTreeOperation(path: path, countMax: WritePolicy.treeCountMax)
             return .command(.deleteZnodeTree(operation, client.identities))
         }
         var version = version ?? -1

@@ -81,6 +81,10 @@ extension StateView {
         var cursor = try cursor(in: tables.znodes)
         var isPlaced = try Self.seek(&cursor, atOrAfter: start.span)
         while isPlaced, cursor.key.hasPrefix(shared) {
+            // Paths that share their first 479 bytes are all passed, and copied.
+            if NameKey.isShortened(key: cursor.key) {
+                try spend(rowBytes: try Self.znodeRecord(cursor.value).pathBytes)
+            }
             if !cursor.key.hasSameBytes(as: start.span),
                 let child = try childPath(cursor.key, cursor.value, prefix)
             {

@@ -8,6 +8,7 @@ extension ApplyTransaction {
     private struct Mode {
         var isSequential: Bool
         var owner: Int64
+        var isRevival = false
         var version: Int32 = 0
         var sequence: Int32 = 0
     }
@@ -32,7 +33,11 @@ extension ApplyTransaction {
         var parentKey = KeyBuffer()
         appendKey(parent(of: requested, slash), to: &parentKey)
         guard let parent = try znodeRecord(parentKey.span) else { return .failed(.noNode) }
-        guard try allows(.create, parent.acl, identities) else { return .failed(.noAuth) }
+        // Who creates the parent could as well give it its list after its children.
+        let isParentsCreator = mode.isRevival && parent.czxid == entry.index
+        if !isParentsCreator, try !allows(.create, parent.acl, identities) {
+            return .failed(.noAuth)
+        }
 
         let path = Self.path(requested, sequence: mode.isSequential ? parent.cversion : nil)
         guard PathRule.isValid(path.rawSpan) else { return .failed(.badArguments) }
@@ -112,7 +117,7 @@ extension ApplyTransaction {
         guard flags == 0, !ZnodeRecord.isSession(owner: revival.owner) else {
             return .failure(.badArguments)
         }
-        var mode = Mode(isSequential: false, owner: revival.owner)
+        var mode = Mode(isSequential: false, owner: revival.owner, isRevival: true)
         (mode.version, mode.sequence) = (revival.version, revival.sequence)
         return .success(mode)
     }
