@@ -154,9 +154,9 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         """,
         "DNSProtocol": "Bytes IPAddresses",
         "DNSServer": """
-        Bytes ConsulACL ConsulProtocol DNSProtocol DequeModule Discovery IPAddresses LogCommands
-        Logging LongReads MetricTypes NIOCore NIOPosix Platform Replica Settings StateMachine
-        Watches Workers
+        Bytes ConsulACL ConsulProtocol DNSProtocol DequeModule Discovery IPAddresses Listeners
+        LogCommands Logging LongReads MetricTypes NIOCore NIOPosix Platform Replica Settings
+        StateMachine Watches Workers
         """,
         "Discovery": """
         Bytes ConsulACL ConsulProtocol GoFormats IPAddresses LogCommands StateMachine
@@ -278,10 +278,10 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "roost": """
         AgentState ArgumentParser AsyncHTTPClient Audit Backup ByteStreams Bytes ClientFormats
         ConfiguredWatches ConsulACL ConsulConfiguration ConsulProtocol ConsulSnapshot CoreMetrics
-        Crypto GoFormats HCL HTTP IPAddresses Import JSON LocalAgent LogCommands Logging Membership
-        NIOCore NIOHTTP1 NIOPosix NIOSSL NodeRuntime Platform ProcessConfiguration ProcessOutputs
-        Raft RaftStore RequestTracing Retries RoostServer ServerMetrics Settings SwiftASN1
-        TransportSecurity X509 Zlib ZooKeeperFiles ZooKeeperProtocol
+        Crypto GoFormats HCL HTTP IPAddresses Import JSON Listeners LocalAgent LogCommands Logging
+        Membership NIOCore NIOHTTP1 NIOPosix NIOSSL NodeRuntime Platform ProcessConfiguration
+        ProcessOutputs Raft RaftStore RequestTracing Retries RoostServer ServerMetrics Settings
+        SwiftASN1 TransportSecurity X509 Zlib ZooKeeperFiles ZooKeeperProtocol
         """,
         "CatalogChecksTests": "VirtualReplica",
         "ClientFormatsTests": "",

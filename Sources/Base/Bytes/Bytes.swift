@@ -8,7 +8,7 @@
 /// `XXH64` is the checksum of records and chunks, `ByteString` is a hashable byte string for paths
 /// and keys, `Hexadecimal` prints, `HostPort` parses network addresses, `PrintableText` escapes
 /// untrusted text.
-public enum BytesError: Error, Equatable, Sendable {
+public enum BytesError: Error, CustomStringConvertible, Equatable, Sendable {
     /// The input ended: `wanted` bytes were expected at `offset`, `left` are there.
     case truncated(offset: Int, wanted: Int, left: Int)
     /// A length field is negative or exceeds `bound`.
@@ -17,6 +17,17 @@ public enum BytesError: Error, Equatable, Sendable {
     case badTag(offset: Int, tag: UInt64)
     /// A varint does not end within ten bytes.
     case badVarint(offset: Int)
+
+    public var description: String {
+        switch self {
+        case .truncated(let offset, let wanted, let left):
+            "truncated at offset \(offset): \(wanted) bytes expected, \(left) left"
+        case .badLength(let offset, let length, let bound):
+            "invalid length \(length) at offset \(offset); the limit is \(bound)"
+        case .badTag(let offset, let tag): "unknown tag \(tag) at offset \(offset)"
+        case .badVarint(let offset): "invalid number at offset \(offset)"
+        }
+    }
 }
 
 /// A byte string that can be a dictionary key: a znode's path, a KV key, a service's name.

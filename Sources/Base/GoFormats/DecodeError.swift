@@ -5,10 +5,12 @@
 /// `Base64`, `UUIDText`.
 ///
 /// `DecodeError` is the error of an invalid body or parameter, in the words of Go or Consul.
-public struct DecodeError: Error, Equatable, Sendable {
+public struct DecodeError: Error, CustomStringConvertible, Equatable, Sendable {
     public let text: String
 
     public init(_ text: String) {
         self.text = text
     }
+
+    public var description: String { text }
 }

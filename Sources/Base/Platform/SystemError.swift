@@ -8,7 +8,7 @@ internal import Glibc
 /// lookups, interfaces, sends outside an event loop).
 ///
 /// `SystemError` is the error of a call that concerns no file.
-package struct SystemError: Error, Sendable {
+package struct SystemError: Error, CustomStringConvertible, Sendable {
     package let code: Int32
 
     /// - Parameter code: as in `errno`.
@@ -19,4 +19,6 @@ package struct SystemError: Error, Sendable {
     package var isMissing: Bool { code == ENOENT }
 
     package var text: String { unsafe String(cString: strerror(code)) }
+
+    package var description: String { text }
 }

@@ -174,7 +174,7 @@ extension PeerLinks {
     func listen(_ settings: ClusterSettings) async throws(ClusterError) -> Int {
         let (host, port) = (settings.bindHost, settings.peerPort)
         do { return try await listen(host: host, port: port) } catch {
-            throw .listen(host: host, port: port, cause: error)
+            throw .listen(host: host, port: port, reason: DialError.text(error))
         }
     }
 }

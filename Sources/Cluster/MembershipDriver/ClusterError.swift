@@ -4,6 +4,6 @@ package import RaftStore
 package enum ClusterError: Error {
     case storage(StoreError)
     /// The peer port cannot be opened.
-    case listen(host: String, port: Int, cause: any Error)
+    case listen(host: String, port: Int, reason: String)
     case joinRefused(reason: String)
 }

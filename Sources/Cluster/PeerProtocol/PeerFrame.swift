@@ -180,12 +180,23 @@ package enum PeerFrame: Sendable {
 }
 
 /// Why a peer's bytes are invalid. The connection is closed; the peer reconnects.
-package enum PeerError: Error, Equatable, Sendable {
+package enum PeerError: Error, CustomStringConvertible, Equatable, Sendable {
     case versionUnknown(UInt8)
     case tooLong(bytes: Int, bytesMax: Int)
     case checksumDiffers(kind: UInt8, bytes: Int)
     case unknownKind(UInt8)
     case malformed(BytesError)
+
+    package var description: String {
+        switch self {
+        case .versionUnknown(let version): "unknown protocol version \(version)"
+        case .tooLong(let bytes, let bytesMax): "frame of \(bytes) bytes; the limit is \(bytesMax)"
+        case .checksumDiffers(let kind, let bytes):
+            "wrong checksum in a frame of kind \(kind) with \(bytes) bytes"
+        case .unknownKind(let kind): "unknown kind of frame \(kind)"
+        case .malformed(let error): "malformed frame: \(error)"
+        }
+    }
 }
 
 /// The first bytes of a frame.

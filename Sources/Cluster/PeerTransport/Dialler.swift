@@ -1,3 +1,4 @@
+import Listeners
 import Logging
 import Membership
 import NIOCore
@@ -43,14 +44,7 @@ package enum DialError: Error, CustomStringConvertible, Sendable {
     }
 
     /// Of any error of a request, without Swift's names of types.
-    package static func text(_ error: any Error) -> String {
-        if let error = error as? NIOConnectionError, let first = error.connectionErrors.first {
-            return text(first.error)
-        }
-        if let error = error as? IOError { return SystemError(code: error.errnoCode).text }
-        if case .connectTimeout? = error as? ChannelError { return "no response" }
-        return "\(error)"
-    }
+    package static func text(_ error: any Error) -> String { SocketErrorText.text(error) }
 }
 
 /// Opens connections to peers.

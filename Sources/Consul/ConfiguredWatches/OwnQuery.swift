@@ -1,6 +1,7 @@
 import Bytes
 import GoFormats
 import HTTP
+import HealthChecks
 package import NIOCore
 import NIOPosix
 import Platform
@@ -121,5 +122,7 @@ final class OwnQuery: ChannelInboundHandler {
         done.take()?(.success(response))
     }
 
-    func errorCaught(context: ChannelHandlerContext, error: any Error) { fail("\(error)") }
+    func errorCaught(context: ChannelHandlerContext, error: any Error) {
+        fail(NetworkErrorText.reason(error))
+    }
 }

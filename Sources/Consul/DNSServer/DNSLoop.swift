@@ -2,6 +2,7 @@ package import Bytes
 import DNSProtocol
 import DequeModule
 import Discovery
+import Listeners
 package import Logging
 import LongReads
 package import MetricTypes
@@ -284,7 +285,8 @@ package final class DNSLoop {
     }
 
     func log(_ error: any Error) {
-        logger.debug("DNS connection failed", metadata: ["error": "\(error)"])
+        let reason = SocketErrorText.text(error)
+        logger.debug("DNS connection failed", metadata: ["error": "\(reason)"])
     }
 
     package func collectCounts(beginsInterval: Bool) -> DNSCounts {

@@ -2,7 +2,6 @@ import Bytes
 import Glibc
 package import NIOCore
 package import NIOPosix
-import Platform
 
 /// A port for clients, bound on each of its addresses with one number, by TCP and perhaps by UDP.
 ///
@@ -12,7 +11,8 @@ import Platform
 /// keeps a UDP socket open, and `ReplySource` has it reply from the address that was asked.
 /// `UnixSocket` listens for clients of this machine. `AcceptPause` pauses a listener, and
 /// `DescriptorReserve` tells others, while descriptors are short. `AddressBudget` shares memory and
-/// connections among clients. `ListenerLimits` has the numbers.
+/// connections among clients. `SocketErrorText` puts errors in words. `ListenerLimits` has the
+/// numbers.
 package struct BoundPort: Sendable {
     package private(set) var number: Int
     package private(set) var listeners: [any Channel] = []
@@ -73,13 +73,12 @@ package struct BoundPort: Sendable {
             address.socketAddress.port = number
             datagramSockets.append(try await DatagramSocket.bind(to: address, settings: datagrams))
         } catch {
-            let code = (error as? IOError)?.errnoCode
             throw ListenError(
                 host: address.host,
                 port: number,
-                reason: code.map { SystemError(code: $0).text } ?? "\(error)",
+                reason: SocketErrorText.text(error),
                 isDatagram: isDatagram,
-                isTaken: code == EADDRINUSE
+                isTaken: (error as? IOError)?.errnoCode == EADDRINUSE
             )
         }
     }

@@ -125,7 +125,7 @@ package final class DatagramSocket: Sendable {
         guard isDue else { return }
         let port = address.socketAddress.port ?? 0
         var facts: Logger.Metadata = ["address": "\(address.host):\(port)"]
-        if let error { facts["error"] = "\(error)" }
+        if let error { facts["error"] = "\(SocketErrorText.text(error))" }
         settings.logger.warning(message, metadata: facts)
     }
 }

@@ -72,7 +72,7 @@ package struct UnixSocket: Equatable, Sendable {
         switch error {
         case is UnixDomainSocketPathWrongType: "a file that is no socket is in the way"
         case let error as CocoaError: error.localizedDescription
-        default: "\(error)"
+        default: SocketErrorText.text(error)
         }
     }
 

@@ -58,8 +58,8 @@ extension StartupError {
     package init(_ error: ClusterError) {
         switch error {
         case .storage(let error): self = .storage(error)
-        case .listen(let host, let port, let cause):
-            self = .listen(what: "the peer port", address: host, port: port, reason: "\(cause)")
+        case .listen(let host, let port, let reason):
+            self = .listen(what: "the peer port", address: host, port: port, reason: reason)
         case .joinRefused(let reason): self = .join(reason)
         }
     }

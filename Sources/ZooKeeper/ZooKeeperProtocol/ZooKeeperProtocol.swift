@@ -21,9 +21,16 @@ package import Bytes
 /// request   xid Int32, opcode Int32, record
 /// reply     xid Int32, zxid Int64, error Int32, record (absent if error != 0)
 /// ```
-package enum JuteError: Error, Equatable, Sendable {
+package enum JuteError: Error, CustomStringConvertible, Equatable, Sendable {
     /// The record is cut short, or one of its lengths is impossible.
     case malformed(BytesError)
     /// A count larger than the rest of the frame can hold.
     case badCount(offset: Int, count: Int32)
+
+    package var description: String {
+        switch self {
+        case .malformed(let error): "\(error)"
+        case .badCount(let offset, let count): "invalid count \(count) at offset \(offset)"
+        }
+    }
 }

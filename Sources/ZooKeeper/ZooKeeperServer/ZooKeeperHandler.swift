@@ -1,3 +1,4 @@
+import Listeners
 import Logging
 import NIOCore
 
@@ -47,7 +48,8 @@ extension ZooKeeperConnection: ChannelDuplexHandler {
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        loop.logger.debug("connection failed", metadata: ["error": "\(error)"])
+        let reason = SocketErrorText.text(error)
+        loop.logger.debug("connection failed", metadata: ["error": "\(reason)"])
         close()
     }
 }

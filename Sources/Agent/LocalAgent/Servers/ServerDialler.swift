@@ -187,7 +187,7 @@ final class ProtocolProbe: ChannelInboundHandler, RemovableChannelHandler {
         let connection = MultiplexedConnection(of: link) { [self] result in
             switch result {
             case .success(let connection): done.take()?(.multiplexed(connection))
-            case .failure(let error): fail(reason: "\(error)")
+            case .failure(let error): fail(reason: NetworkErrorText.reason(error))
             }
         }
         do {

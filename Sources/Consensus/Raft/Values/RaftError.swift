@@ -30,7 +30,7 @@ package enum RaftError: Error, Hashable, Sendable {
 }
 
 /// Why the log could not be read.
-package enum LogStorageError: Error, Hashable, Sendable {
+package enum LogStorageError: Error, CustomStringConvertible, Hashable, Sendable {
     /// The entry was compacted; `first` is the first stored one.
     case compacted(index: LogIndex, first: LogIndex)
     /// The entry is after the end of the log; `last` is the last stored one.
@@ -41,4 +41,16 @@ package enum LogStorageError: Error, Hashable, Sendable {
     case failed(code: Int32, String)
     /// The log was compacted, but no snapshot covers the missing entries.
     case snapshotMissing
+
+    package var description: String {
+        switch self {
+        case .compacted(let index, let first):
+            "entry \(index.rawValue) was compacted; the log starts at \(first.rawValue)"
+        case .unavailable(let index, let last):
+            "entry \(index.rawValue) is missing; the log ends at \(last.rawValue)"
+        case .damaged(let index, let reason): "entry \(index.rawValue) is damaged: \(reason)"
+        case .failed(_, let reason): reason
+        case .snapshotMissing: "the log was compacted, but there is no snapshot"
+        }
+    }
 }
