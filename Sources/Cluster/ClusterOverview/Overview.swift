@@ -36,8 +36,8 @@ package struct Overview: Sendable {
             .critical,
             member: viewer,
             text: "\(viewer) is not in a cluster yet: \(reason).",
-            advice: "If it waits for other servers, start them, and check --retry-join and "
-                + "--bootstrap-expect."
+            advice: "If it waits for other servers, start them, and check their addresses in "
+                + "--cluster, --join or --retry-join, and the number in --bootstrap-expect."
         )
         return overview
     }
@@ -109,9 +109,9 @@ package struct Overview: Sendable {
 
     private func summary(_ findings: [Finding]) -> String {
         if let first = findings.first, first.member.isEmpty || members.isEmpty { return first.text }
-        let well = members.count { member in !findings.contains { $0.member == member.name } }
-        if members.count == 1, well == 1 { return "\(leader) is well, and is the only server." }
-        return "\(well) of \(members.count) servers \(well == 1 ? "is" : "are") well; "
+        let count = members.count { member in !findings.contains { $0.member == member.name } }
+        if members.count == 1, count == 1 { return "\(leader) is healthy, and is the only server." }
+        return "\(count) of \(members.count) servers \(count == 1 ? "is" : "are") healthy; "
             + "\(leader) leads."
     }
 

@@ -34,7 +34,7 @@ final class ChangeRelay {
     private var resumed: (since: Int64, at: Int64, id: String?)?
 
     private static let oldServers =
-        "the servers have no history and no change streams; upgrade them to Roost 0.8.0 or later"
+        "the servers have no history and no change streams; upgrade them"
 
     /// Nil for other requests.
     init?(

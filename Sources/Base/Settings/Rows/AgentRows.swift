@@ -17,7 +17,7 @@ extension Setting {
         topic: .agent,
         kind: .text(""),
         for: .agents,
-        help: "Has no effect: an agent answers DNS queries itself."
+        help: "Accepted and ignored: an agent answers DNS queries itself."
     )
 
     package static let aclAgentToken = Setting(

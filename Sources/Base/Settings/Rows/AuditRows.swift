@@ -34,7 +34,7 @@ extension Setting {
         topic: .audit,
         kind: .number(86_400, in: 0...Int(Int32.max)),
         for: .both,
-        help: "Time after which a new audit file is begun; 0: a day."
+        help: "Time after which the audit file is rotated; 0: a day."
     )
 
     package static let auditRotateBytes = Setting(
@@ -42,7 +42,7 @@ extension Setting {
         topic: .audit,
         kind: .number(0, in: 0...(1 << 50)),
         for: .both,
-        help: "Size at which a new audit file is begun; 0: no limit."
+        help: "Size at which the audit file is rotated; 0: no limit."
     )
 
     package static let auditRotateMaxFiles = Setting(

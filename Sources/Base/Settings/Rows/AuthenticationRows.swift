@@ -108,7 +108,7 @@ extension Setting {
         topic: .access,
         kind: .list,
         for: .servers,
-        help: "Schemes that access lists may name before clients can prove them: sasl, x509."
+        help: "Schemes that ACLs may name before clients can authenticate with them: sasl, x509."
     )
 
     package static let zookeeperRequireAuth = Setting(
@@ -116,7 +116,7 @@ extension Setting {
         topic: .access,
         kind: .list,
         for: .servers,
-        help: "Serve only ZooKeeper clients that prove one of these: sasl, digest, x509."
+        help: "Serve only ZooKeeper clients that authenticate by one of these: sasl, digest, x509."
     )
 
     package static let zookeeperPortUnification = Setting(

@@ -89,8 +89,7 @@ extension Setting {
         topic: .clients,
         kind: .number(1_048_575, in: 1_024...(16 << 20)),
         for: .servers,
-        help:
-            "Maximum ZooKeeper request in bytes (jute.maxbuffer); above 2 MB no node may run 0.5.0."
+        help: "Maximum ZooKeeper request in bytes (jute.maxbuffer)."
     )
 
     package static let httpMaxConnsPerClient = Setting(
@@ -108,7 +107,7 @@ extension Setting {
         kind: .number(524_288, in: 1...(16 << 20)),
         for: .servers,
         consul: .key("limits.kv_max_value_size", as: .limit),
-        help: "Maximum value of a key in bytes; above 2 MB no node may run 0.5.0."
+        help: "Maximum value of a key in bytes."
     )
 
     package static let txnMaxReqLen = Setting(

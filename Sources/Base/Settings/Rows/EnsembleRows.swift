@@ -90,7 +90,7 @@ extension Setting {
         kind: .number(200, in: 0...2_000_000_000),
         for: .servers,
         consul: .key("autopilot.last_contact_threshold", as: .milliseconds),
-        help: "A server that is silent for longer is unhealthy."
+        help: "A server that is unreachable for longer is unhealthy."
     )
 
     package static let autopilotTrailingEntries = Setting(
@@ -99,7 +99,7 @@ extension Setting {
         kind: .number(250, in: 0...Int.max),
         for: .servers,
         consul: .key("autopilot.max_trailing_logs"),
-        help: "A server that lacks more entries is unhealthy."
+        help: "A server that lags by more log entries is unhealthy."
     )
 
     package static let autopilotStableMilliseconds = Setting(

@@ -10,7 +10,7 @@ extension Setting {
         kind: .text("info"),
         for: .both,
         consul: .key("log_level"),
-        help: "trace, debug, info, notice, warning, error or critical."
+        help: "Log level: trace, debug, info, notice, warning, error or critical."
     )
 
     package static let logFormat = Setting(
@@ -19,7 +19,7 @@ extension Setting {
         kind: .choice(["text", "json"]),
         for: .both,
         consul: .key("log_json", as: .combined),
-        help: "text or json."
+        help: "Log format: text or json."
     )
 
     package static let logFile = Setting(
@@ -37,7 +37,7 @@ extension Setting {
         kind: .number(86_400, in: 0...Int(Int32.max)),
         for: .both,
         consul: .key("log_rotate_duration", as: .seconds),
-        help: "Time after which a new log file is begun; 0: a day."
+        help: "Time after which the log file is rotated; 0: a day."
     )
 
     package static let logRotateBytes = Setting(
@@ -46,7 +46,7 @@ extension Setting {
         kind: .number(0, in: -1...(1 << 50)),
         for: .both,
         consul: .key("log_rotate_bytes"),
-        help: "Size at which a new log file is begun; 0: no limit."
+        help: "Size at which the log file is rotated; 0: no limit."
     )
 
     package static let logRotateMaxFiles = Setting(
@@ -73,7 +73,7 @@ extension Setting {
         kind: .text("LOCAL0"),
         for: .both,
         consul: .key("syslog_facility"),
-        help: "Facility of those messages."
+        help: "Syslog facility."
     )
 
     package static let pidFile = Setting(

@@ -84,7 +84,7 @@ extension Setting {
         trait: .address,
         consul: .key("retry_join", as: .combined),
         help:
-            "HOST:PORT of servers, comma-separated, to find the cluster or its other first voters."
+            "HOST:PORT of servers, comma-separated, to join a cluster or bootstrap one."
     )
 
     package static let bootstrapExpect = Setting(
@@ -93,7 +93,7 @@ extension Setting {
         kind: .number(0, in: 0...9),
         for: .servers,
         consul: .key("bootstrap_expect", as: .combined),
-        help: "How many servers form a new cluster; 0: none, 1: this one alone."
+        help: "Number of servers that bootstrap a new cluster; 0: none, 1: this one alone."
     )
 
     package static let electionMilliseconds = Setting(
@@ -101,7 +101,7 @@ extension Setting {
         topic: .node,
         kind: .number(500, in: 500...5_000),
         for: .servers,
-        help: "How long a leader may be silent before an election; its disk, twice as long."
+        help: "Election timeout; a leader whose disk stalls for twice as long steps down."
     )
 
     package static let checkUpdateMilliseconds = Setting(
@@ -137,7 +137,7 @@ extension Setting {
         topic: .node,
         kind: .bool(false),
         for: .servers,
-        help: "true: only roost raft level --raise raises the cluster's level; see Deploying.md."
+        help: "true: only roost raft level --raise raises the cluster's level; see Upgrading.md."
     )
 
     package static let firstIndex = Setting(

@@ -140,7 +140,7 @@ extension Setting {
         for: .both,
         trait: .secret,
         consul: .key("encrypt", as: .combined),
-        help: "Secret that nodes and agents must prove, in base64; several: comma-separated."
+        help: "Shared secret of servers and agents, in base64; several: comma-separated."
     )
 
     package static let peerKeyFile = Setting(
@@ -148,7 +148,7 @@ extension Setting {
         topic: .security,
         kind: .text(""),
         for: .both,
-        help: "File with such keys, one a line; wins over --peer-key."
+        help: "File with peer keys, one a line; wins over --peer-key."
     )
 
     package static let peerKeyVerifyIncoming = Setting(

@@ -46,7 +46,7 @@ extension Setting {
         kind: .text("consul"),
         for: .both,
         consul: .key("telemetry.metrics_prefix"),
-        help: "First word of the names that are sent."
+        help: "Prefix of the metric names that are sent."
     )
 
     package static let metricsPrefixFilter = Setting(

@@ -27,7 +27,7 @@ extension Setting {
         topic: .zooKeeper,
         kind: .text(""),
         for: .servers,
-        help: "ZooKeeper's dataDir; while it has data, this node founds no empty cluster."
+        help: "ZooKeeper's dataDir; while it has data, no empty cluster is bootstrapped."
     )
 
     package static let zookeeperLogDir = Setting(
@@ -136,6 +136,6 @@ extension Setting {
         kind: .text(""),
         for: .servers,
         trait: .address,
-        help: "Addresses of that port; empty: as --client-bind."
+        help: "Addresses of the metrics port; empty: as --client-bind."
     )
 }
