@@ -210,7 +210,8 @@ def consul_serves(base, node):
 @functools.cache
 def lifted_bounds(binary):
     """Flags that lift the bounds on connections from one address, which all tests come from; older servers know none."""
-    known = subprocess.run([binary, "server", "--help"], capture_output=True, text=True, check=False).stdout
+    known = subprocess.run([binary, "server", "--help", "all"], capture_output=True, text=True,
+                           check=False).stdout
     return [f"{flag}=0" for flag in ("--max-client-cnxns", "--http-max-conns-per-client") if flag in known]
 
 

@@ -98,7 +98,7 @@ def test_with_an_older_server_a_watch_uses_blocking_queries(release, tmp_path):
     try:
         follows_a_key_and_a_service(server.start(), "web", tmp_path)
         for words in (["watch", "/", "--znode"], ["history", "web"], ["znode", "get", "/"]):
-            assert "0.8.0 or newer" in error(server, *words, code=2)
+            assert "needs an upgrade" in error(server, *words, code=2)
     finally:
         server.discard()
 
@@ -205,7 +205,7 @@ def test_a_znode_is_restored_but_not_created(consul, name):
     path = f"/{name}"
     first = objects(consul, "znode", "create", path, "old")[0]["Stat"]["ModifyIndex"]
     run(consul, "znode", "delete", path)
-    assert "roost znode create" in error(consul, "history", path, "--znode", "--restore", first, code=1)
+    assert "roost undo" in error(consul, "history", path, "--znode", "--restore", first, code=1)
     run(consul, "znode", "create", path)
     error(consul, "history", path, "--znode", "--restore", first, "--cas", first, code=1)
     run(consul, "history", path, "--znode", "--restore", first)

@@ -20,7 +20,8 @@ OLD = next((release.binary for release in newest_before(0, 7)), None)
 
 def ignores_key(binary):
     """Whether a version reads Consul's flags, and has no use for -encrypt."""
-    known = subprocess.run([binary, "server", "--help"], capture_output=True, text=True, check=False).stdout
+    known = subprocess.run([binary, "server", "--help", "all"], capture_output=True, text=True,
+                           check=False).stdout
     return "-config-dir" in known and "--peer-key" not in known
 
 

@@ -1,5 +1,6 @@
 import ArgumentParser
 import Foundation
+import Platform
 
 /// All errors of commands. The texts say what failed, where, and what to do.
 enum CommandFailure: Error, CustomStringConvertible {
@@ -10,6 +11,9 @@ enum CommandFailure: Error, CustomStringConvertible {
     /// A server of ZooKeeper's protocol does not respond.
     case noSession(address: String, reason: String)
     case badAddress(String)
+    /// Something responds by HTTP, but not the API.
+    case foreignServer(address: String)
+    case usage(String)
     case unexpectedResponse(String, what: String)
     case file(path: String, reason: String)
     /// A file's contents do not match their checksums.
@@ -42,12 +46,15 @@ enum CommandFailure: Error, CustomStringConvertible {
                 + "with TLS write tls://HOST:PORT"
         case .badAddress(let text):
             "invalid address '\(text)'; use http://HOST:PORT or HOST:PORT"
+        case .foreignServer(let address):
+            "\(address) responds, but it is not the HTTP API of Roost or Consul; check --address "
+                + "or ROOST_HTTP_ADDR"
         case .unexpectedResponse(let response, let what):
             "\(what) failed: unexpected response: \(response)"
         case .file(let path, let reason), .damaged(let path, let reason),
             .foreign(let path, let reason):
             reason.hasPrefix("\(path): ") ? reason : "\(path): \(reason)"
-        case .configuration(let problem): problem
+        case .configuration(let problem), .usage(let problem): problem
         case .server(let reason): "server stopped: \(reason)"
         }
     }
@@ -55,12 +62,12 @@ enum CommandFailure: Error, CustomStringConvertible {
     var exitCode: ExitCode {
         switch self {
         case .absent, .conditionNotMet: ExitCode(1)
-        case .refused, .unexpectedResponse, .server: ExitCode(2)
+        case .refused, .unexpectedResponse, .foreignServer, .server: ExitCode(2)
         case .unreachable, .noSession: ExitCode(3)
         case .file, .configuration: ExitCode(4)
         case .damaged: ExitCode(5)
         case .foreign: ExitCode(6)
-        case .badAddress: ExitCode(64)
+        case .badAddress, .usage: ExitCode(64)
         }
     }
 
@@ -80,7 +87,13 @@ enum CommandFailure: Error, CustomStringConvertible {
 
     /// Foundation's text for a system error, without its preamble.
     static func reason(of error: any Error) -> String {
-        error.localizedDescription.replacing("The operation could not be completed. ", with: "")
+        let text = error.localizedDescription
+        guard text.contains("ErrorDomain") else {
+            return text.replacing("The operation could not be completed. ", with: "")
+        }
+        // Foundation has no text for it, only the names of its types.
+        let cause = (error as? CocoaError)?.underlying as? POSIXError
+        return cause.map { SystemError(code: $0.code.rawValue).text } ?? "not a readable file"
     }
 
     /// Prints the error; returns its exit code, to be thrown.

@@ -10,6 +10,8 @@ enum CommandLimits {
     static let killMilliseconds: Int64 = 5_000
     /// A server sends something on a stream every 10 s.
     static let streamSilenceSeconds: Int64 = 30
+    /// For a request that only serves a hint.
+    static let probeSeconds: Int64 = 3
     static let retry = Backoff(firstMilliseconds: 1_000, millisecondsMax: 10_000)
     /// The longest page that a server gives.
     static let pageItemsMax = 1_000

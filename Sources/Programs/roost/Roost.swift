@@ -9,10 +9,11 @@ import Foundation
 ///
 /// Map: `Running` starts a server or agent and checks its settings; `TLS` creates certificates.
 /// `Import` makes a data directory from other servers' files, and compares with those servers.
-/// The commands in `Keys`, `Znodes`, `Catalog`, `Watch`, `History`, `Locks`, `ACL`, `Cluster` and
-/// `Snapshots` are clients over `Client`, which has HTTP, TLS and tokens. `Output` prints, and
-/// escapes what it prints. `CommandFailure` has all errors with their exit codes, `CommandLimits`
-/// the limits. `Consul` is the program under that name.
+/// The commands in `Keys`, `Znodes`, `Catalog`, `Watch`, `History`, `Undo`, `Locks`, `ACL`,
+/// `Cluster` and `Snapshots` are clients over `Client`, which has HTTP, TLS and tokens, and
+/// explains empty results. `Output` prints, and escapes what it prints. `Invocation` finds the
+/// command in the words, `InputFile` stands in for standard input. `CommandFailure` has all errors
+/// with their exit codes, `CommandLimits` the limits. `Consul` is the program under that name.
 @main
 struct Roost: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -25,6 +26,7 @@ struct Roost: AsyncParsableCommand {
               roost kv get app/mode
               roost watch app/ --prefix
               roost history app/mode
+              roost undo 42
               roost znode get /app/config
               roost services
               roost session create --ttl 30s
@@ -36,21 +38,45 @@ struct Roost: AsyncParsableCommand {
               roost snapshot save monday.snap
               roost import consul consul.snap --data-dir /var/lib/roost
 
+            ADDRESS
+            --address or ROOST_HTTP_ADDR names the HTTP port of any server or agent: HOST:PORT, \
+            an http:// or https:// URL, or unix:///PATH. The default is 127.0.0.1:8500. Without a \
+            port, HTTP's own (80 or 443) is used. The commands kv, watch, session, lock, services, \
+            nodes, checks and status also work with Consul.
+
+            INPUT AND OUTPUT
+            Results go to standard output; errors and hints go to standard error. In place of a \
+            value or a snapshot file, - means standard input or output. A value can also be read \
+            from a file, as @FILE. Control characters are printed as escapes such as \\u{1b}, \
+            except in a value that goes to a pipe or file. NO_COLOR turns colors off.
+
+            READS
+            Every read takes --stale, with which a server responds from its own copy of the data, \
+            also when the cluster has no leader. The result may then be out of date. Only \
+            protection and raft can-stop always need the leader.
+
+            JSON
+            --json prints one JSON value per line, and no line for an empty list. Members are \
+            capitalized as in the HTTP API (Key, ModifyIndex), and values of keys and znodes are \
+            base64. The exceptions: watch, status, top, raft, snapshot, config, tls, import and \
+            export have members in lower case; Result is a string; kv export prints Consul's array.
+
             EXIT CODES
               0   success
               1   not found, or condition not met
-              2   refused by the server
+              2   refused by the server, or the address is not the HTTP API
               3   server unreachable
               4   local file or configuration error
               5   damaged file
               6   wrong kind of file, or newer format
               64  wrong usage
             """,
-        version: "0.11.0",
+        version: "0.12.0",
         subcommands: [
             AgentCommand.self,
             ServerCommand.self, KeyCommands.self, WatchCommand.self, SessionCommands.self,
-            LockCommand.self, HistoryCommand.self, ZnodeCommands.self, TreeCommand.self,
+            LockCommand.self, HistoryCommand.self, UndoCommand.self, RewindCommand.self,
+            ZnodeCommands.self, TreeCommand.self,
             ServicesCommand.self, NodesCommand.self, ChecksCommand.self,
             StatusCommand.self, TopCommand.self,
             MembersCommand.self, RaftCommands.self, SnapshotCommands.self, LogLevelCommand.self,
@@ -66,6 +92,13 @@ struct Roost: AsyncParsableCommand {
         if ConsulCommandLine.isMeant(byPath: words.first ?? "") {
             Foundation.exit(await ConsulCommandLine.run(Array(words.dropFirst())))
         }
-        await main(ConsulSpelling.translated(ValueSource.shielded()))
+        let invocation = Invocation(Array(words.dropFirst()))
+        do throws(CommandFailure) {
+            if let mistake = invocation.mistake { throw .usage(mistake) }
+            if let help = SettingHelp(invocation.words) {
+                return Terminal.write(Data(try help.text.utf8))
+            }
+        } catch { Foundation.exit(error.reported().rawValue) }
+        await main(ConsulSpelling.translated(ValueSource.shielded(invocation.words)))
     }
 }

@@ -91,7 +91,7 @@ import Testing
         )
         let screen = NodeScreen(report, paint: .plain).lines.joined(separator: "\n")
         #expect(screen.contains("up 1m1s"))
-        #expect(screen.contains("4 znodes (? ephemeral), 1 key, 1 service;"))
+        #expect(screen.contains("4 znodes (? ephemeral), 1 key, 1 service instance;"))
         #expect(screen.contains("1 watch, 1 blocked query"))
         #expect(screen.contains("1 open file"))
         #expect(!screen.contains("open files"))

@@ -31,7 +31,7 @@ struct ExplainCommand: AsyncParsableCommand {
     @Option(help: "Accessor ID of the token to explain, or anonymous.")
     var accessor: AccessorArgument?
 
-    @OptionGroup var options: ClientOptions
+    @OptionGroup var options: ReadOptions
 
     func validate() throws { _ = try question() }
 

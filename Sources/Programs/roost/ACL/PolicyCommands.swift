@@ -135,7 +135,7 @@ struct PolicyList: AsyncParsableCommand {
             """
     )
 
-    @OptionGroup var options: ClientOptions
+    @OptionGroup var options: ReadOptions
 
     func run() async throws {
         try await options.perform { client in
@@ -164,7 +164,7 @@ struct PolicyRead: AsyncParsableCommand {
 
     @Argument(help: "Name or ID.") var policy: String
     @Flag(help: "Print only the rules, as they are stored.") var rulesOnly = false
-    @OptionGroup var options: ClientOptions
+    @OptionGroup var options: ReadOptions
 
     func validate() throws {
         if rulesOnly, options.json { throw ValidationError("give --rules-only or --json") }

@@ -78,7 +78,7 @@ struct RoleList: AsyncParsableCommand {
             """
     )
 
-    @OptionGroup var options: ClientOptions
+    @OptionGroup var options: ReadOptions
 
     func run() async throws {
         try await options.perform { client in
@@ -105,7 +105,7 @@ struct RoleRead: AsyncParsableCommand {
     )
 
     @Argument(help: "Name or ID.") var role: String
-    @OptionGroup var options: ClientOptions
+    @OptionGroup var options: ReadOptions
 
     func run() async throws {
         try await options.perform { client in

@@ -175,7 +175,7 @@ struct TokenList: AsyncParsableCommand {
             """
     )
 
-    @OptionGroup var options: ClientOptions
+    @OptionGroup var options: ReadOptions
 
     func run() async throws {
         try await options.perform { client in
@@ -213,10 +213,15 @@ struct TokenRead: AsyncParsableCommand {
 
     @Argument(help: "Accessor ID, anonymous, or self for the token in use.")
     var accessor: AccessorArgument
+    @Flag(help: ReadOptions.staleHelp) var stale = false
     @OptionGroup var options: SecretOptions
 
     func run() async throws {
-        try await options.show { client in try await accessor.read(with: client) }
+        try await options.show { client in
+            var client = client
+            client.readsStale = stale
+            return try await accessor.read(with: client)
+        }
     }
 }
 

@@ -4,7 +4,6 @@ struct CatalogClient {
     let client: ConsulClient
     /// Rows of other health may be left out; empty: none.
     var health: [Health] = []
-    var isStale = false
 
     func services() async throws(CommandFailure) -> [ServiceRow] {
         if let rows: [ServiceRow] = try await pages("services") { return rows }
@@ -62,22 +61,9 @@ struct CatalogClient {
         return found != nil
     }
 
-    /// For an empty list. Every catalog has the servers' service, unless it is hidden.
-    func hintIfHidden() async {
-        guard !client.hasToken,
-            let services: [String: [String]?] = try? await get(
-                "/v1/catalog/services",
-                what: "listing services"
-            )
-        else { return }
-        if services.isEmpty { ConsulClient.hintAtToken() }
-    }
-
     private static func matches(_ name: String?, _ wanted: String?) -> Bool {
         wanted == nil || name?.lowercased() == wanted?.lowercased()
     }
-
-    private var consistency: [(String, String?)] { isStale ? [("stale", nil)] : [] }
 
     /// Nil if the server has no pages.
     private func pages<Item: Decodable>(
@@ -85,7 +71,7 @@ struct CatalogClient {
         service: String? = nil,
         node: String? = nil
     ) async throws(CommandFailure) -> [Item]? {
-        var query = consistency
+        var query: [(String, String?)] = []
         if let service { query.append(("service", service)) }
         if let node { query.append(("node", node)) }
         if !health.isEmpty {
@@ -107,7 +93,7 @@ struct CatalogClient {
     private func get<Body: Decodable>(_ path: String, what: String) async throws(CommandFailure)
         -> Body
     {
-        let response = try await client.send(.get, path, consistency, what: what)
+        let response = try await client.send(.get, path, what: what)
         return try ConsulClient.decode(Body.self, response, what: what)
     }
 

@@ -5,14 +5,13 @@ import Foundation
 struct CatalogOptions: ParsableArguments {
     @Option(help: "Only rows of this health; repeatable.") var health: [Health] = []
     @Flag(help: "Only critical and warning rows.") var failing = false
-    @Flag(help: "Read from any server, also without a leader; may be stale.") var stale = false
-    @OptionGroup var options: ClientOptions
+    @OptionGroup var options: ReadOptions
 
     private var wanted: [Health] { health + (failing ? [.critical, .warning] : []) }
 
     func perform(_ body: (CatalogClient) async throws -> Void) async throws {
         try await options.perform { client in
-            try await body(CatalogClient(client: client, health: wanted, isStale: stale))
+            try await body(CatalogClient(client: client, health: wanted))
         }
     }
 
@@ -54,15 +53,10 @@ struct ServicesCommand: AsyncParsableCommand {
     func run() async throws {
         try await catalog.perform { client in
             guard let name else {
-                let rows = try await client.services()
-                if rows.isEmpty { await client.hintIfHidden() }
-                return try catalog.show(rows)
+                return try catalog.show(try await client.services())
             }
             let instances = try await client.instances(of: name)
-            if instances.isEmpty {
-                await client.hintIfHidden()
-                try await client.require(service: name)
-            }
+            if instances.isEmpty { try await client.require(service: name) }
             try catalog.show(instances.map { InstanceRow(instance: $0) })
         }
     }
@@ -95,15 +89,10 @@ struct NodesCommand: AsyncParsableCommand {
     func run() async throws {
         try await catalog.perform { client in
             guard let name else {
-                let rows = try await client.nodes()
-                if rows.isEmpty { await client.hintIfHidden() }
-                return try catalog.show(rows)
+                return try catalog.show(try await client.nodes())
             }
             let instances = try await client.instances(on: name)
-            if instances.isEmpty {
-                await client.hintIfHidden()
-                try await client.require(node: name)
-            }
+            if instances.isEmpty { try await client.require(node: name) }
             try catalog.show(instances.map { InstanceRow(instance: $0) })
         }
     }
@@ -138,7 +127,6 @@ struct ChecksCommand: AsyncParsableCommand {
     func run() async throws {
         try await catalog.perform { client in
             let rows = try await client.checks(service: service, node: node)
-            if rows.isEmpty { await client.hintIfHidden() }
             if rows.isEmpty, let service { try await client.require(service: service) }
             if rows.isEmpty, let node { try await client.require(node: node) }
             guard long, !catalog.options.json else { return try catalog.show(rows) }
@@ -164,7 +152,7 @@ struct ChecksCommand: AsyncParsableCommand {
 extension CatalogClient {
     /// Tells a mistyped name from a list that is only empty.
     fileprivate func require(service name: String) async throws(CommandFailure) {
-        let all = CatalogClient(client: client, isStale: isStale)
+        let all = CatalogClient(client: client)
         if try await all.instances(of: name).isEmpty { throw .absent("service '\(name)'") }
     }
 

@@ -36,15 +36,50 @@ struct ClientOptions: ParsableArguments {
             silenceSeconds: silenceSeconds
         )
         if other == nil { client.znodeAuth = try credentials.headers(environment) }
+        client.inquiry = Inquiry()
         return client
     }
 
     /// Runs a command's body; prints an error and exits with its code.
     func perform(_ body: (ConsulClient) async throws -> Void) async throws {
-        do {
-            try await body(try client)
-        } catch let failure as CommandFailure {
-            throw failure.reported()
-        }
+        let client: ConsulClient
+        do { client = try self.client } catch { throw error.reported() }
+        try await client.perform(body)
+    }
+}
+
+/// Options of the commands that read.
+struct ReadOptions: ParsableArguments {
+    @Flag(help: ReadOptions.staleHelp) var stale = false
+    @OptionGroup var common: ClientOptions
+
+    static var staleHelp: ArgumentHelp {
+        "Read from any server, also without a leader; may be out of date."
+    }
+
+    var json: Bool { common.json }
+
+    var client: ConsulClient {
+        get throws(CommandFailure) { try connect() }
+    }
+
+    func connect(
+        to other: String? = nil,
+        silenceSeconds: Int64? = nil
+    ) throws(CommandFailure) -> ConsulClient {
+        var client = try common.connect(to: other, silenceSeconds: silenceSeconds)
+        client.readsStale = stale
+        return client
+    }
+
+    /// Runs a command's body; prints an error and exits with its code.
+    func perform(
+        seeking sought: SoughtName? = nil,
+        _ body: (ConsulClient) async throws -> Void
+    ) async throws {
+        var client: ConsulClient
+        do { client = try self.client } catch { throw error.reported() }
+        client.inquiry = Inquiry(for: sought)
+        try await client.perform(body)
     }
 }

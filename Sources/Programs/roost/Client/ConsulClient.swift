@@ -1,10 +1,10 @@
 import AsyncHTTPClient
 import Foundation
+import Listeners
 import NIOCore
 import NIOHTTP1
 import NIOPosix
 import NIOSSL
-import Platform
 import Synchronization
 import TransportSecurity
 
@@ -22,6 +22,8 @@ struct ConsulClient {
     var scope: [(String, String?)] = []
     /// Whether any server may answer reads that do not ask for consistency.
     var readsStale = false
+    /// Nil: responses are taken at their word, as the `consul` command line takes them.
+    var inquiry: Inquiry?
 
     /// Size limit of a response.
     private static let responseBytesMax = 1 << 30
@@ -103,14 +105,6 @@ struct ConsulClient {
 
     var hasToken: Bool { !token.isEmpty }
 
-    /// For output that may be empty only because ACLs hide it.
-    static func hintAtToken() {
-        Terminal.printError(
-            "no token was given, so ACLs may hide what there is; "
-                + "use --token-file or CONSUL_HTTP_TOKEN"
-        )
-    }
-
     enum Method {
         case get, put, post, delete
 
@@ -155,6 +149,7 @@ struct ConsulClient {
                 request,
                 timeout: .seconds(timeoutSeconds)
             )
+            inquiry?.record(reply.headers)
             let bytes = try await reply.body.collect(upTo: Self.responseBytesMax)
             response = Response(
                 status: reply.status.code,
@@ -164,9 +159,11 @@ struct ConsulClient {
         } catch {
             throw .unreachable(address: address, reason: Self.reason(of: error))
         }
+        inquiry?.record(response, to: path, query)
         guard response.status == 200 || accepted.contains(response.status) else {
             throw .refused(status: response.status, text: response.text, what: what)
         }
+        if response.status == 404, path.hasPrefix("/v1/") { try await confirmAddress() }
         return response
     }
 
@@ -263,18 +260,14 @@ struct ConsulClient {
         case let error as NIOConnectionError:
             return error.connectionErrors.first.map { reason(of: $0.error) }
                 ?? "unknown host \(error.host)"
-        case let error as IOError: return SystemError(code: error.errnoCode).text
         case ChannelError.connectTimeout: return "timed out while connecting"
-        case HTTPParserError.invalidEOFState, is ChannelError, NIOSSLError.uncleanShutdown:
+        case HTTPParserError.invalidEOFState, NIOSSLError.uncleanShutdown:
             return "connection closed"
         case is HTTPParserError: return "the response is not HTTP"
         case is NIOTooManyBytesError: return "the response is too long"
-        case SocketAddressError.unixDomainSocketPathTooLong: return "the socket's path is too long"
-        case is SocketAddressError: return "unknown host"
-        case is CancellationError: return "cancelled"
         case _ where TLSErrorText.isOne(error):
             return "TLS: \(TLSErrorText.text(error, of: .server))"
-        default: return "\(error)"
+        default: return SocketErrorText.text(error)
         }
     }
 

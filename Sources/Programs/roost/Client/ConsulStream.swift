@@ -40,6 +40,7 @@ extension ConsulClient {
         var text = ""
         do {
             response = try await http.execute(request, timeout: .hours(Self.streamHours))
+            inquiry?.record(response.headers)
             if response.status != .ok {
                 let bytes = try await response.body.collect(upTo: Self.refusalBytesMax)
                 text = String(decoding: bytes.readableBytesView, as: UTF8.self)

@@ -16,12 +16,16 @@ struct LogLevelCommand: AsyncParsableCommand {
             """
     )
 
-    @Argument(help: "trace, debug, info, notice, warning, error or critical.") var level: String?
+    @Argument(
+        help: "trace, debug, info, notice, warning, error or critical.",
+        completion: .list(["trace", "debug", "info", "notice", "warning", "error", "critical"])
+    )
+    var level: String?
     @Option(
         name: .customLong("for"),
         help: "Time until the configured level is restored: 30s, 10m or 2h."
     ) var duration: String?
-    @OptionGroup var options: ClientOptions
+    @OptionGroup var options: ReadOptions
 
     private struct Report: Codable {
         var level: String

@@ -18,7 +18,7 @@ struct MembersCommand: AsyncParsableCommand {
             """
     )
 
-    @OptionGroup var options: ClientOptions
+    @OptionGroup var options: ReadOptions
 
     func run() async throws {
         try await options.perform { client in
@@ -145,11 +145,12 @@ struct RaftCommands: AsyncParsableCommand {
 
     struct Refill: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Replace a member's corrupt state with the leader's snapshot.",
+            abstract: "Resync a member whose state is corrupt from the leader's snapshot.",
             discussion: """
                 Returns when the refill has started; roost members shows good when it is done. The \
                 member's log is kept.
-                """
+                """,
+            aliases: ["resync"]
         )
         @OptionGroup var change: Change
 
@@ -193,7 +194,7 @@ struct RaftCommands: AsyncParsableCommand {
                 """
         )
         @Flag(help: "Raise the level by one.") var raise = false
-        @OptionGroup var options: ClientOptions
+        @OptionGroup var options: ReadOptions
 
         func run() async throws {
             try await options.perform { client in

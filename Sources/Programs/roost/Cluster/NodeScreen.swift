@@ -93,7 +93,7 @@ struct NodeScreen {
         count(figures.znodes, "znode", "znodes")
             + " (\(count(figures.ephemerals)) ephemeral), "
             + count(figures.keys, "key", "keys") + ", "
-            + count(figures.services, "service", "services") + "; "
+            + count(figures.services, "service instance", "service instances") + "; "
             + bytes(figures.stateBytes)
     }
 
@@ -107,8 +107,9 @@ struct NodeScreen {
 
     private func clients(_ figures: NodeReport.Figures) -> String {
         "\(count(figures.zookeeperConnections)) zookeeper, "
-            + "\(count(figures.consulConnections)) consul connections; sessions "
-            + "\(count(figures.zookeeperSessions)) and \(count(figures.consulSessions)); "
+            + "\(count(figures.consulConnections)) consul connections; "
+            + "\(count(figures.zookeeperSessions)) zookeeper, "
+            + "\(count(figures.consulSessions)) consul sessions; "
             + count(figures.watches, "watch", "watches") + ", "
             + count(figures.blockedQueries, "blocked query", "blocked queries")
     }

@@ -4,7 +4,7 @@ import Foundation
 struct StatusCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "status",
-        abstract: "Show the status of a server and its cluster.",
+        abstract: "Show whether a server and its cluster are healthy.",
         discussion: """
             Shows the leader, readiness (/readyz), problems and what to do about them, log, \
             state, disk, clients, request rates and members with their lag; for a Consul server, \
@@ -20,7 +20,7 @@ struct StatusCommand: AsyncParsableCommand {
     )
 
     @Flag(inversion: .prefixedNo, help: "Measure rates for one second.") var rates = true
-    @OptionGroup var options: ClientOptions
+    @OptionGroup var options: ReadOptions
 
     func run() async throws {
         try await options.perform { client in
@@ -37,7 +37,7 @@ struct StatusCommand: AsyncParsableCommand {
             }
             // A server that is not serving withholds its name too.
             if report.node.isEmpty, !client.hasToken, report.problems?.isEmpty ?? true {
-                ConsulClient.hintAtToken()
+                Terminal.printError(ConsulClient.tokenHint)
             }
             guard !report.leader.isEmpty else {
                 throw CommandFailure.conditionNotMet("no leader")

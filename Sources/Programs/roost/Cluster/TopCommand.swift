@@ -20,7 +20,7 @@ struct TopCommand: AsyncParsableCommand {
     @Option(parsing: .unconditional, help: "Seconds between updates, 0.2 to 3600.")
     var interval = 2.0
     @Flag(help: "Print once and exit.") var once = false
-    @OptionGroup var options: ClientOptions
+    @OptionGroup var options: ReadOptions
 
     /// Escape, Ctrl-C and Ctrl-D as keys.
     private static let endingKeys: Set<UInt8> = [

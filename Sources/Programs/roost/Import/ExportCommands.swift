@@ -48,11 +48,11 @@ struct ExportZooKeeper: AsyncParsableCommand {
     @Argument(help: "ZooKeeper's dataDir; its version-2 must be missing or empty.")
     var directory: String
     @Option(help: "Read the data directory of a stopped node.") var dataDir: String?
-    @Option(help: "Read a file of `roost snapshot save`.") var snapshot: String?
-    @OptionGroup var options: ClientOptions
+    @Option(help: "Read a file of `roost snapshot save`; - for stdin.") var snapshot: String?
+    @OptionGroup var options: ReadOptions
 
     func validate() throws {
-        guard [dataDir, snapshot, options.address].count(where: { $0 != nil }) <= 1 else {
+        guard [dataDir, snapshot, options.common.address].count(where: { $0 != nil }) <= 1 else {
             throw ValidationError("give only one of --data-dir, --snapshot and --address")
         }
         guard !directory.isEmpty else { throw ValidationError("the directory must not be empty") }
@@ -80,7 +80,9 @@ struct ExportZooKeeper: AsyncParsableCommand {
 
     private func write(_ export: ZooKeeperExport) async throws -> ZooKeeperExport.Result {
         if let dataDir { return try export.write(dataDirectory: dataDir) }
-        if let snapshot { return try export.write(snapshot: snapshot) }
+        if let snapshot {
+            return try InputFile.withPath(of: snapshot) { try export.write(snapshot: $0) }
+        }
         let path = "\(export.scratchPath)/cluster.snap"
         try await SnapshotCommands.Save.download(try options.client, to: path, reported: path)
         return try export.write(snapshot: path)

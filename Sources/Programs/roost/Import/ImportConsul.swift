@@ -21,7 +21,7 @@ struct ImportConsul: ParsableCommand {
             """
     )
 
-    @Argument(help: "Snapshot file of Consul.") var file: String
+    @Argument(help: "Snapshot file of Consul, or - for stdin.") var file: String
     @OptionGroup var target: ImportTarget
 
     func run() throws {
@@ -31,8 +31,12 @@ struct ImportConsul: ParsableCommand {
             let text = "\(file) is no regular file; make one with consul snapshot save"
             throw CommandFailure.configuration(text).reported()
         }
-        try target.perform(.consul, from: file) { job throws(ImportError) in
-            try ConsulImport.fill(job, fromFileAt: file)
+        try SnapshotFile.reporting {
+            try InputFile.withPath(of: file) { source in
+                try target.perform(.consul, from: file) { job throws(ImportError) in
+                    try ConsulImport.fill(job, fromFileAt: source)
+                }
+            }
         }
     }
 }

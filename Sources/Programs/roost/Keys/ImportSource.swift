@@ -3,8 +3,7 @@ import ClientFormats
 import Foundation
 import Platform
 
-/// An export that can be read twice: once to check it, once to write it. What is not a regular
-/// file is first copied to a temporary file that has no name.
+/// An export that can be read twice: once to check it, once to write it.
 final class ImportSource {
     /// For messages.
     let name: String
@@ -36,30 +35,12 @@ final class ImportSource {
             let file = try File(path, .readOnly)
             // Pipes have no size.
             if try file.size() > 0 { return file }
-            return try copy(of: file)
+            return try InputFile.copy(of: file)
         }
-        if argument == "-" { return try copy(of: File(adopting: dup(STDIN_FILENO), path: "stdin")) }
-        let file = try temporaryFile()
+        if argument == "-" { return try InputFile.standardInput() }
+        let file = try InputFile.temporary()
         let bytes = Array(argument.utf8)
         try file.write(bytes.rawSpan, at: 0)
-        return file
-    }
-
-    private static func temporaryFile() throws(DiskError) -> File {
-        let path = FileManager.default.temporaryDirectory.path + "/roost-import-\(UUID())"
-        let file = try File(path, .new)
-        try FileSystem.remove(path)
-        return file
-    }
-
-    private static func copy(of stream: borrowing File) throws(DiskError) -> File {
-        let file = try temporaryFile()
-        var buffer = [UInt8](repeating: 0, count: CommandLimits.filePieceBytes)
-        var offset = 0
-        while case let count = try stream.readSome(into: &buffer), count > 0 {
-            try file.write(buffer.rawSpan.extracting(0..<count), at: offset)
-            offset += count
-        }
         return file
     }
 

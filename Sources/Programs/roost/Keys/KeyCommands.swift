@@ -15,7 +15,8 @@ struct KeyCommands: AsyncParsableCommand {
               roost kv import @app.json
             """,
         subcommands: [
-            KeyGet.self, KeyPut.self, KeyDelete.self, KeyList.self, KeyExport.self, KeyImport.self,
+            KeyGet.self, KeyPut.self, KeyCreate.self, KeyDelete.self, KeyList.self, KeyStat.self,
+            KeyExport.self, KeyImport.self,
         ]
     )
 }
@@ -39,18 +40,17 @@ struct KeyGet: AsyncParsableCommand {
 
     @Argument(help: "Key.") var key: String
     @Flag(help: "Read from the leader, after it confirms its leadership.") var consistent = false
-    @Flag(help: "Read from any server; may be stale.") var stale = false
-    @OptionGroup var options: ClientOptions
+    @OptionGroup var options: ReadOptions
 
     func validate() throws {
-        if consistent && stale {
+        if consistent && options.stale {
             throw ValidationError("use --consistent or --stale, not both")
         }
     }
 
     func run() async throws {
-        try await options.perform { client in
-            let consistency = consistent ? "consistent" : stale ? "stale" : nil
+        try await options.perform(seeking: SoughtName(.key(key), to: .get)) { client in
+            let consistency = consistent ? "consistent" : nil
             let listing = try await client.records(key, isPrefix: false, consistency: consistency)
             guard let record = listing.records.first else {
                 throw CommandFailure.absent("key '\(key)'")
@@ -78,11 +78,12 @@ struct KeyPut: AsyncParsableCommand {
               roost kv put app/leader n1 --acquire "$SESSION"
 
             Exit code 1: condition (--cas, --acquire, --release) not met.
-            """
+            """,
+        aliases: ["set"]
     )
 
     @Argument(help: "Key.") var key: String
-    @Argument(help: "Text, @FILE, or - for stdin.") var value: String = ""
+    @Argument(help: "Text, @FILE, or - for stdin.") var value: String?
     @Option(parsing: .unconditional, help: "Number to store with the key.") var flags: UInt64?
     @Option(
         parsing: .unconditional,
@@ -104,7 +105,7 @@ struct KeyPut: AsyncParsableCommand {
                 .put,
                 "/v1/kv/" + ConsulClient.escaped(key),
                 query,
-                body: try ValueSource.bytes(of: value),
+                body: try ValueSource.bytes(ofOptional: value),
                 what: "setting '\(key)'"
             )
             let isDone = response.text == "true"
@@ -124,13 +125,83 @@ struct KeyPut: AsyncParsableCommand {
     }
 }
 
+struct KeyCreate: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "create",
+        abstract: "Set a key only if it does not exist.",
+        discussion: """
+            VALUE is text, @FILE to read a file, or - to read stdin; default: empty.
+
+            Exit code 1: the key exists.
+
+            EXAMPLE
+              roost kv create app/mode fast
+            """
+    )
+
+    @Argument(help: "Key.") var key: String
+    @Argument(help: "Text, @FILE, or - for stdin.") var value: String?
+    @OptionGroup var options: ClientOptions
+
+    func run() async throws {
+        try await options.perform { client in
+            let response = try await client.send(
+                .put,
+                "/v1/kv/" + ConsulClient.escaped(key),
+                [("cas", "0")],
+                body: try ValueSource.bytes(ofOptional: value),
+                what: "creating '\(key)'"
+            )
+            guard response.text == "true" else {
+                throw CommandFailure.conditionNotMet(
+                    "key '\(key)' already exists; roost kv set changes it"
+                )
+            }
+            if options.json { try Terminal.json(["Key": key]) }
+        }
+    }
+}
+
+struct KeyStat: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "stat",
+        abstract: "Print the size, indexes, flags and lock of a key.",
+        discussion: """
+            Exit code 1: key not found.
+
+            EXAMPLES
+              roost kv stat app/mode
+              roost kv stat app/mode --json | jq .ModifyIndex
+            """
+    )
+
+    @Argument(help: "Key.") var key: String
+    @OptionGroup var options: ReadOptions
+
+    func run() async throws {
+        try await options.perform(seeking: SoughtName(.key(key), to: .get)) { client in
+            guard var record = try await client.records(key, isPrefix: false).records.first else {
+                throw CommandFailure.absent("key '\(key)'")
+            }
+            let rows: [[String]] = [
+                ["key", record.key], ["value", "\(record.bytes.count) bytes"],
+                ["created", "index \(record.createIndex)"],
+                ["modified", "index \(record.modifyIndex)"], ["flags", "\(record.flags)"],
+                ["locked", record.session.map { "by session \($0)" } ?? "no"],
+                ["lock index", "\(record.lockIndex)"],
+            ]
+            record.value = nil
+            if options.json { return try Terminal.json(record) }
+            Terminal.lines(of: rows).forEach(Terminal.line)
+        }
+    }
+}
+
 /// Reads the value of a key or znode from a command's argument.
 enum ValueSource {
     /// Moves a negative number that is the value behind "--", since the parser takes it for a flag.
-    static func shielded(
-        _ words: [String] = Array(ProcessInfo.processInfo.arguments.dropFirst())
-    ) -> [String] {
-        let commands = [["kv", "put"], ["znode", "set"], ["znode", "create"]]
+    static func shielded(_ words: [String]) -> [String] {
+        let commands = ["kv", "znode"].flatMap { [[$0, "put"], [$0, "set"], [$0, "create"]] }
         guard commands.contains(Array(words.prefix(2))), !words.contains("--"),
             let index = words.indices.dropFirst(3).first(where: { index in
                 words[index].hasPrefix("-") && Double(words[index]) != nil
@@ -138,6 +209,15 @@ enum ValueSource {
             })
         else { return words }
         return Array(words[..<index] + words[(index + 1)...]) + ["--", words[index]]
+    }
+
+    /// Without the argument the value is empty, also if something is piped in.
+    static func bytes(ofOptional argument: String?) throws(CommandFailure) -> Data {
+        if let argument { return try bytes(of: argument) }
+        if isatty(STDIN_FILENO) == 0, lseek(STDIN_FILENO, 0, SEEK_CUR) < 0 {
+            Terminal.printError("the value is empty; to read it from standard input, add -")
+        }
+        return Data()
     }
 
     static func bytes(of argument: String) throws(CommandFailure) -> Data {
@@ -163,7 +243,8 @@ struct KeyDelete: AsyncParsableCommand {
               roost kv delete app/mode
               roost kv delete app/mode --cas 42
               roost kv delete app/ --recursive
-            """
+            """,
+        aliases: ["rm"]
     )
 
     @Argument(help: "Key, or prefix with --recursive.") var key: String
@@ -206,6 +287,9 @@ struct KeyDelete: AsyncParsableCommand {
                     "key '\(key)' not deleted: its ModifyIndex is not \(cas ?? 0)"
                 )
             }
+            if !recursive, key.hasSuffix("/"), await client.has(.prefix(key)) {
+                Terminal.printError("the keys under '\(key)' remain; --recursive deletes them")
+            }
         }
     }
 }
@@ -222,21 +306,22 @@ struct KeyList: AsyncParsableCommand {
               roost kv list app/ --keys
               roost kv list app/ --keys --separator /     one level, like a folder
               roost kv list app/ --json                   one JSON object a line
-            """
+            """,
+        aliases: ["ls"]
     )
 
     @Argument(help: "Key prefix; default: all keys.") var prefix: String = ""
     @Flag(help: "Print only keys.") var keys = false
     @Option(help: "With --keys: list keys only up to this separator.")
     var separator: String?
-    @OptionGroup var options: ClientOptions
+    @OptionGroup var options: ReadOptions
 
     func validate() throws {
         if separator != nil, !keys { throw ValidationError("--separator requires --keys") }
     }
 
     func run() async throws {
-        try await options.perform { client in
+        try await options.perform(seeking: SoughtName(.prefix(prefix), to: .list)) { client in
             if keys { try await listKeys(client) } else { try await listRecords(client) }
         }
     }

@@ -20,8 +20,7 @@ struct KeyExport: AsyncParsableCommand {
     )
 
     @Argument(help: "Key prefix; default: all keys.") var prefix: String = ""
-    @Flag(help: "Read from any server; may be stale.") var stale = false
-    @OptionGroup var options: ClientOptions
+    @OptionGroup var options: ReadOptions
 
     func run() async throws {
         try await options.perform { try await write(from: $0, warnsOfNone: true) }
@@ -49,10 +48,11 @@ struct KeyExport: AsyncParsableCommand {
     /// Nil if there are no keys. The response may have more than the wanted ones.
     private func open(_ client: ConsulClient) async throws -> ConsulClient.StreamedResponse? {
         let path = ConsulClient.path(ofKeysAround: String(decoding: wanted, as: UTF8.self))
-        let query: [(String, String?)] = [("recurse", nil)] + (stale ? [("stale", nil)] : [])
+        let query: [(String, String?)] = [("recurse", nil)]
         do throws(CommandFailure) { return try await client.stream(path, query, what: what) } catch
         {
             guard case .refused(404, "", _) = error else { throw error }
+            try await client.confirmAddress()
             return nil
         }
     }

@@ -120,7 +120,7 @@ struct SessionList: AsyncParsableCommand {
     )
 
     @Option(help: "Only list sessions of this node.") var node: String?
-    @OptionGroup var options: ClientOptions
+    @OptionGroup var options: ReadOptions
 
     func run() async throws {
         try await options.perform { client in
@@ -148,7 +148,7 @@ struct SessionInfo: AsyncParsableCommand {
     )
 
     @Argument(help: "Session ID.") var id: String
-    @OptionGroup var options: ClientOptions
+    @OptionGroup var options: ReadOptions
 
     func run() async throws {
         try await options.perform { client in

@@ -1,6 +1,7 @@
 import ArgumentParser
 import Audit
 import Foundation
+import Listeners
 import LocalAgent
 import Logging
 import Platform
@@ -13,6 +14,7 @@ struct AgentCommand: AsyncParsableCommand, SettingCommand {
     static let configuration = CommandConfiguration(
         commandName: "agent",
         abstract: "Run the agent of a machine whose programs use Consul's API.",
+        usage: "roost agent <options>",
         discussion: """
             Programs ask it on 127.0.0.1:8500 and 127.0.0.1:8600, as they ask a Consul agent. It \
             keeps their services and checks, and passes everything else to a server.
@@ -91,7 +93,7 @@ struct AgentCommand: AsyncParsableCommand, SettingCommand {
         } catch let error as AgentError where error.isConfiguration {
             throw CommandFailure.configuration("\(error)").reported()
         } catch {
-            throw CommandFailure.server("\(error)").reported()
+            throw CommandFailure.server(SocketErrorText.text(error)).reported()
         }
     }
 }

@@ -28,6 +28,7 @@ struct ConfigCheck: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "check",
         abstract: "Print effective settings and their sources, and who can do what at each port.",
+        usage: "roost config check <options>",
         discussion: """
             Takes the flags of a start and reads the same file, environment and certificates, but \
             starts nothing. Brackets show the effective value. Secrets are hidden. Suspicious \
@@ -126,11 +127,12 @@ struct ConfigShow: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "show",
         abstract: "Print the effective settings as a configuration file.",
+        usage: "roost config show <options>",
         discussion: """
             Omits defaults (add them with --all) and secrets (add them with --secrets, which also \
             adds services, checks, watches and config entries). The peer key is never printed. \
             For a server, standard error has the policy that follows from the settings: who is \
-            released, replaced and promoted.
+            removed by autopilot, replaced and promoted.
 
             EXAMPLES
               roost config show --name n1 --bind 10.0.0.1 >roost.json

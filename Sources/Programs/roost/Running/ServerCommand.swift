@@ -1,6 +1,7 @@
 import ArgumentParser
 import CoreMetrics
 import Foundation
+import Listeners
 import Logging
 import NodeRuntime
 import Platform
@@ -16,21 +17,17 @@ struct ServerCommand: AsyncParsableCommand, SettingCommand {
     static let configuration = CommandConfiguration(
         commandName: "server",
         abstract: "Run a server until Ctrl-C or SIGTERM.",
+        usage: "roost server <options>",
         discussion: """
             Every flag can also be set in the environment (ROOST_DATA_DIR for --data-dir) or in a \
             JSON file (--config, "dataDir"). Flags override the environment, which overrides the \
-            file. Port 0 takes any free port; the log names it.
-
-            The flags of consul agent work too, and so do its files (-config-dir, -config-file) in \
-            HCL and JSON; see ConsulConfiguration.md. What is set in Roost's way overrides them.
+            file. The flags and files of consul agent work too; see ConsulCompatibility.md.
 
             EXAMPLES
-              roost server
               roost server --name n1 --data-dir /var/lib/roost --bind 0.0.0.0
-              roost server --config /etc/roost.json --log-format json
-              ROOST_HTTP_PORT=9500 roost server
               roost server --name n1 --bind 10.0.0.1 \\
                 --cluster n1=10.0.0.1:8300,n2=10.0.0.2:8300,n3=10.0.0.3:8300
+              roost server --config /etc/roost.json
               roost server -config-dir /etc/consul.d
               roost server --zoo-cfg /etc/zookeeper/conf/zoo.cfg
             """
@@ -71,7 +68,7 @@ struct ServerCommand: AsyncParsableCommand, SettingCommand {
         } catch let error as StartupError where error.isConfiguration {
             throw CommandFailure.configuration("\(error)").reported()
         } catch {
-            throw CommandFailure.server("\(error)").reported()
+            throw CommandFailure.server(SocketErrorText.text(error)).reported()
         }
     }
 

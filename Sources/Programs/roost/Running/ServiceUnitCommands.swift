@@ -49,7 +49,7 @@ struct ValidateCommand: AsyncParsableCommand {
 struct ReloadCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "reload",
-        abstract: "Have a server or agent read its files again, as SIGHUP does.",
+        abstract: "Reload the configuration of a server or agent, as SIGHUP does.",
         discussion: """
             EXAMPLE
               roost reload --address 127.0.0.1:8500

@@ -55,7 +55,6 @@ struct SettingOptions<Command: SettingCommand>: ParsableArguments, CustomReflect
     /// - Throws: `ValidationError`. Called by each command's `validate`: in that of an option group
     ///   the parser takes the h of `-http-port` for a call for help.
     func consulFlags() throws -> ConsulFlags {
-        if others.contains("-help") { throw CleanExit.helpRequest() }
         do throws(SourceError) {
             return try ConsulFlags(others, others: Self.settings.map(\.flag) + ["--config"])
         } catch { throw ValidationError("\(error)") }
@@ -96,9 +95,12 @@ extension Setting {
     fileprivate func option(of role: Role?) -> Any {
         let name = NameSpecification.customLong(String(flag.dropFirst(2)))
         let usual = defaultValue.description
+        let isShown =
+            role.map { isUsed(by: $0) } != false
+            && SettingHelp.shown?.contains(self) != false
         let help = ArgumentHelp(
             help + (usual.isEmpty ? "" : " [default: \(usual)]"),
-            visibility: role.map { isUsed(by: $0) } == false ? .hidden : .default
+            visibility: isShown ? .default : .hidden
         )
         switch kind {
         case .list, .pairs: return Option<[String]>(wrappedValue: [], name: name, help: help)

@@ -49,8 +49,9 @@ private final class FilePieces: AsyncSequence, AsyncIteratorProtocol, Sendable {
     private let reading: Mutex<Reading>
 
     init(_ path: String) throws {
-        let byteCount = try BackupFile(path).byteCount
-        handle = try FileHandle(forReadingFrom: URL(filePath: path))
+        let isInput = path == "-"
+        let byteCount = isInput ? nil : try BackupFile(path).byteCount
+        handle = isInput ? .standardInput : try FileHandle(forReadingFrom: URL(filePath: path))
         reading = Mutex(Reading(progress: TransferProgress("sent", of: byteCount)))
     }
 
@@ -70,7 +71,7 @@ private final class FilePieces: AsyncSequence, AsyncIteratorProtocol, Sendable {
             }
             return data.isEmpty ? nil : ByteBuffer(bytes: data)
         } catch {
-            reading.withLock { $0.failure = error.localizedDescription }
+            reading.withLock { $0.failure = CommandFailure.reason(of: error) }
             throw error
         }
     }

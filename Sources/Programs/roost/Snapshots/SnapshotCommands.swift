@@ -38,27 +38,37 @@ struct SnapshotCommands: AsyncParsableCommand {
             discussion: """
                 Ask any node; writes continue meanwhile. The snapshot has every write acknowledged \
                 before it. FILE appears when it is complete and verified; until then it is \
-                FILE.unfinished.
+                FILE.unfinished. With - the snapshot is written as it arrives, and is whole only \
+                if the exit code is 0.
 
                 With --stale the node sends its own state without a leader, for a cluster that has \
                 lost its quorum.
 
                 EXAMPLES
                   roost snapshot save monday.snap
+                  roost snapshot save - | ssh vault 'cat >monday.snap'
                   roost snapshot save monday.snap --address http://10.0.0.2:8500 --stale
                 """
         )
 
-        @Argument(help: "File to write; replaced if it exists.") var file: String
-        @Flag(help: "Read this node's state without a leader; may be stale.") var stale = false
-        @OptionGroup var options: ClientOptions
+        @Argument(help: "File to write, replaced if it exists; - for stdout.") var file: String
+        @OptionGroup var options: ReadOptions
+
+        func validate() throws {
+            guard file == "-" else { return }
+            if options.json { throw ValidationError("--json cannot be used with -") }
+            if Terminal.isOutput {
+                throw ValidationError("a snapshot is binary; redirect the output, or name a file")
+            }
+        }
 
         func run() async throws {
             try await options.perform { client in
+                if file == "-" { return try await Self.pass(from: client) }
                 let unfinished = "\(file).unfinished"
                 let head: ArchiveHead
                 do {
-                    try await Self.download(client, stale: stale, to: unfinished, reported: file)
+                    try await Self.download(client, to: unfinished, reported: file)
                     head = try SnapshotFile.verified(unfinished, reported: file)
                 } catch {
                     discard(unfinished)
@@ -77,13 +87,11 @@ struct SnapshotCommands: AsyncParsableCommand {
         ///   - checks: whether it must be an archive of Roost.
         static func download(
             _ client: ConsulClient,
-            stale: Bool = false,
             to path: String,
             reported file: String,
             checks: Bool = true
         ) async throws {
-            let query: [(String, String?)] = stale ? [("stale", nil)] : []
-            let response = try await client.stream("/v1/snapshot", query, what: "saving a snapshot")
+            let response = try await client.stream("/v1/snapshot", [], what: "saving a snapshot")
             let progress = TransferProgress("received", of: response.byteCount)
             defer { progress.end() }
             var writing = try SnapshotWriting(path, reported: file, checks: checks)
@@ -103,6 +111,23 @@ struct SnapshotCommands: AsyncParsableCommand {
             try writing.finish()
         }
 
+        /// Writes the snapshot to standard output, and checks its checksums on the way.
+        private static func pass(from client: ConsulClient) async throws {
+            let response = try await client.stream("/v1/snapshot", [], what: "saving a snapshot")
+            var reader = ArchiveReader()
+            do {
+                try await client.read(response) { piece in
+                    try reader.read(piece.rawSpan) { _ throws(BackupError) in }
+                    Terminal.write(Data(piece))
+                    return true
+                }
+                _ = try reader.finish()
+            } catch let error as BackupError {
+                let reason = "invalid data from the server: \(error)"
+                throw SnapshotFile.failure(error, on: "stdout", reason)
+            }
+        }
+
         /// Deletes an incomplete file.
         private func discard(_ path: String) {
             do throws(DiskError) { try FileSystem.remove(path) } catch {
@@ -119,13 +144,13 @@ struct SnapshotCommands: AsyncParsableCommand {
                 """
         )
 
-        @Argument(help: "Snapshot file.") var file: String
+        @Argument(help: "Snapshot file, or - for stdin.") var file: String
         @Flag(help: "Print JSON.") var json = false
 
         func run() throws {
             try SnapshotFile.reporting {
-                let head = try SnapshotFile.naming(file) {
-                    try BackupFile(file).describe()
+                let head = try InputFile.withPath(of: file) { path in
+                    try SnapshotFile.naming(file) { try BackupFile(path).describe() }
                 }
                 try SnapshotFile.show(head, of: file, json, nil)
             }
@@ -144,14 +169,17 @@ struct SnapshotCommands: AsyncParsableCommand {
                 """
         )
 
-        @Argument(help: "Snapshot file.") var file: String
+        @Argument(help: "Snapshot file, or - for stdin.") var file: String
         @Flag(help: "Print JSON.") var json = false
         @Option(help: "Directory for unpacking the state; default: the file's.")
         var scratch: String?
 
         func run() throws {
             try SnapshotFile.reporting {
-                let head = try SnapshotFile.verified(file, reported: file, scratch: scratch)
+                let usual = file == "-" ? FileManager.default.temporaryDirectory.path : nil
+                let head = try InputFile.withPath(of: file) { path in
+                    try SnapshotFile.verified(path, reported: file, scratch: scratch ?? usual)
+                }
                 try SnapshotFile.show(head, of: file, json, "whole")
             }
         }
@@ -181,7 +209,7 @@ struct SnapshotCommands: AsyncParsableCommand {
                 """
         )
 
-        @Argument(help: "Snapshot file.") var file: String
+        @Argument(help: "Snapshot file, or - for stdin.") var file: String
         @Option(help: "Data directory to create.") var dataDir: String?
         @Option(help: "With --data-dir: name of the new node; default: n1.") var name: String?
         @Option(parsing: .unconditional, help: "With --data-dir: lowest index of new writes.")
@@ -198,29 +226,31 @@ struct SnapshotCommands: AsyncParsableCommand {
         }
 
         func run() async throws {
-            if let dataDir { return try create(dataDir) }
+            if let dataDir {
+                return try SnapshotFile.reporting {
+                    try InputFile.withPath(of: file) { try create(dataDir, from: $0) }
+                }
+            }
             try await options.perform { client in
                 try await RunningRestore(sending: file, by: client).show(asJSON: options.json)
             }
         }
 
-        private func create(_ directory: String) throws {
-            try SnapshotFile.reporting {
-                let head = try SnapshotFile.naming(file) {
-                    let backup = try BackupFile(file)
-                    let progress = TransferProgress("read", of: backup.byteCount)
-                    defer { progress.end() }
-                    return try SnapshotRestore.restore(
-                        backup,
-                        to: directory,
-                        name: name ?? "n1",
-                        firstIndex: LogIndex(firstIndex ?? 1)
-                    ) {
-                        progress.update($0)
-                    }
+        private func create(_ directory: String, from path: String) throws {
+            let head = try SnapshotFile.naming(file) {
+                let backup = try BackupFile(path)
+                let progress = TransferProgress("read", of: backup.byteCount)
+                defer { progress.end() }
+                return try SnapshotRestore.restore(
+                    backup,
+                    to: directory,
+                    name: name ?? "n1",
+                    firstIndex: LogIndex(firstIndex ?? 1)
+                ) {
+                    progress.update($0)
                 }
-                try SnapshotFile.show(head, of: file, options.json, "restored into \(directory)")
             }
+            try SnapshotFile.show(head, of: file, options.json, "restored into \(directory)")
         }
     }
 }

@@ -19,6 +19,8 @@ enum SnapshotFile {
     ) throws(CommandFailure) -> Result {
         do { return try body() } catch let error as BackupError {
             throw failure(error, on: path, "\(error)")
+        } catch let error as CocoaError {
+            throw .file(path: path, reason: CommandFailure.reason(of: error))
         } catch {
             throw .file(path: path, reason: "\(error)")
         }

@@ -29,6 +29,14 @@ enum Subject: Equatable, CustomStringConvertible {
         }
     }
 
+    var name: String {
+        switch self {
+        case .key(let name), .prefix(let name), .znode(let name), .subtree(let name),
+            .service(let name):
+            name
+        }
+    }
+
     var isZnode: Bool {
         switch self {
         case .znode, .subtree: true

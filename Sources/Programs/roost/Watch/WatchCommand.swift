@@ -10,8 +10,8 @@ struct WatchCommand: AsyncParsableCommand {
             on at the next --failover address, or retries with pauses of up to 10 seconds; no \
             change is lost or printed twice.
 
-            With Consul, Roost before 0.8.0, or history turned off, rapid changes may be combined, \
-            and --znode and --after do not work.
+            With Consul, --stale, or history turned off, rapid changes may be combined, and \
+            --znode and --after do not work.
 
             EXAMPLES
               roost watch app/mode
@@ -37,27 +37,34 @@ struct WatchCommand: AsyncParsableCommand {
     )
     var failover: [String] = []
     @Flag(help: "Use blocking queries, as behind a proxy that holds streams back.") var poll = false
-    @OptionGroup var options: ClientOptions
+    @OptionGroup var options: ReadOptions
+
+    /// A stream needs a leader.
+    private var polls: Bool { poll || options.stale }
 
     func validate() throws {
         if let count, count < 1 { throw ValidationError("--count must be at least 1") }
         if after == 0 { throw ValidationError("--after must be at least 1") }
         if after != nil, onlyNew { throw ValidationError("use --new or --after, not both") }
-        if poll, after != nil || target.znode {
-            throw ValidationError("--poll cannot be used with --after or --znode")
+        if polls, after != nil || target.znode {
+            let flag = poll ? "--poll" : "--stale"
+            throw ValidationError("\(flag) cannot be used with --after or --znode")
         }
     }
 
     func run() async throws {
-        try await options.perform { client in
+        try await options.perform(seeking: SoughtName(target.subject, to: .watch)) { client in
             let servers = try ([client] + failover.map { try options.connect(to: $0) }).map(server)
             let start: Watcher.Start = after.map { .after($0) } ?? (onlyNew ? .new : .present)
             var left = count ?? .max
-            let watcher = Watcher(servers, from: start, polls: poll) {
+            let watcher = Watcher(servers, from: start, polls: polls) {
                 [json = options.json] change in
                 if json { try Terminal.json(change) } else { Terminal.line(change.text) }
                 left -= 1
                 return left > 0
+            }
+            if case .key(let key) = target.subject, key.hasSuffix("/") {
+                Terminal.printError("watching one key; for the keys under '\(key)' add --prefix")
             }
             try await watcher.run()
         }
@@ -66,7 +73,7 @@ struct WatchCommand: AsyncParsableCommand {
     private func server(_ reads: ConsulClient) throws -> WatchedServer {
         let silence = CommandLimits.streamSilenceSeconds
         var streams = try options.connect(to: reads.address, silenceSeconds: silence)
-        streams.znodeAuth = reads.znodeAuth
+        (streams.znodeAuth, streams.inquiry) = (reads.znodeAuth, reads.inquiry)
         return WatchedServer(subject: subject, reads: reads, streams: streams)
     }
 

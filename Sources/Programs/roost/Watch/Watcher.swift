@@ -111,7 +111,7 @@ final class Watcher {
     private func handle(_ event: WatchedServer.Event, of server: WatchedServer) async throws {
         switch event {
         case .start:
-            if position == nil { try update(try await server.list()) }
+            if position == nil { try await update(try await server.list(), from: server) }
             (hasBegun, retryCount) = (true, 0)
         case .change(let change):
             if !readsState || state.isNew(change) { isDone = try !show(change) }
@@ -123,14 +123,15 @@ final class Watcher {
         var index: UInt64?
         while !isDone {
             let listing = try await server.list(after: index)
-            try update(listing)
+            try await update(listing, from: server)
             // An index that decreased, as after a restore, starts again.
             index = listing.index < index ?? 0 ? 1 : max(1, listing.index)
             (hasBegun, retryCount) = (true, 0)
         }
     }
 
-    private func update(_ listing: WatchedServer.Listing) throws {
+    private func update(_ listing: WatchedServer.Listing, from server: WatchedServer) async throws {
+        if !hasBegun { await server.reads.explainEmptiness() }
         let changes = state.replace(with: listing.present, index: listing.index)
         guard hasBegun || start == .present else { return }
         for change in changes where !isDone { isDone = try !show(change) }
@@ -144,7 +145,7 @@ extension CommandFailure {
         guard case .refused(404, _, let what) = self else { return self }
         return .refused(
             status: 404,
-            text: "this needs the history of Roost 0.8.0 or newer",
+            text: "the server keeps no history; it is Consul, or needs an upgrade",
             what: what
         )
     }

@@ -29,7 +29,7 @@ struct TreeCommand: AsyncParsableCommand {
     @Flag(help: "Add version, index, time and owner; with --kv index, flags and lock.")
     var long = false
     @Option(parsing: .unconditional, help: "Maximum number of lines.") var limit = 10_000
-    @OptionGroup var options: ClientOptions
+    @OptionGroup var options: ReadOptions
 
     func validate() throws {
         guard depth ?? 0 >= 0, limit > 0 else {
@@ -41,7 +41,8 @@ struct TreeCommand: AsyncParsableCommand {
     }
 
     func run() async throws {
-        try await options.perform { client in
+        let subject: Subject = kv ? .prefix(path ?? "") : .subtree(root)
+        try await options.perform(seeking: SoughtName(subject, to: .tree)) { client in
             if kv { return try await showKeys(client) }
             try await showZnodes(client)
         }
@@ -49,8 +50,9 @@ struct TreeCommand: AsyncParsableCommand {
 
     // MARK: Znodes
 
+    private var root: String { ZnodePath(argument: path ?? "/").text }
+
     private func showZnodes(_ client: ConsulClient) async throws {
-        let root = ZnodePath(argument: path ?? "/").text
         var branches = Branches()
         var shown = 0
         var after: String?
@@ -214,7 +216,10 @@ extension ConsulClient {
         if let after { query.append(("after", after)) }
         let what = "reading znodes under \(path)"
         let response = try await send(.get, "/v1/roost/znodes", query, what: what, accepted: [404])
-        guard response.status == 200 else { throw .absent("znode \(path)") }
+        guard response.status == 200 else {
+            if response.text.hasPrefix("znode ") { throw .absent("znode \(path)") }
+            throw .refused(status: 404, text: "the server has no znodes; use --kv", what: what)
+        }
         return try Self.decode(ZnodePage.self, response, what: what)
     }
 

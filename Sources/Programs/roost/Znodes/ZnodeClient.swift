@@ -102,6 +102,24 @@ struct ZnodeClient {
         _ = try await send(.delete, path, condition.query, what: "deleting znode \(path)")
     }
 
+    /// In one write, unless the server is too old for that or the subtree too large.
+    func deleteTree(_ path: String) async throws {
+        var below: [String] = []
+        try await walk(below: path) { child in
+            // Fails before anything is deleted, with the server's reason.
+            if child.stat == nil { _ = try await get(child.path) }
+            below.append(child.path)
+        }
+        do {
+            _ = try await send(.delete, path, [("recurse", nil)], what: "deleting znode \(path)")
+        } catch CommandFailure.refused(400, _, _), CommandFailure.conditionNotMet {
+            for child in below.reversed() {
+                _ = try await Self.unlessAbsent { try await delete(child) }
+            }
+            try await delete(path)
+        }
+    }
+
     private func send(
         _ method: ConsulClient.Method,
         _ path: String,
@@ -128,7 +146,8 @@ struct ZnodeClient {
         case "NotEmpty":
             return .conditionNotMet("znode \(path) has children; --recursive deletes them too")
         case _ where status == 404:
-            return .refused(status: status, text: "this needs Roost 0.8.0 or newer", what: what)
+            let text = "the server has no znodes over HTTP; it is Consul, or needs an upgrade"
+            return .refused(status: status, text: text, what: what)
         default: return advised(failure)
         }
     }

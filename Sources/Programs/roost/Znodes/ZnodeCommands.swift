@@ -6,8 +6,8 @@ struct ZnodeCommands: AsyncParsableCommand {
         commandName: "znode",
         abstract: "Read and write ZooKeeper znodes.",
         discussion: """
-            Uses the HTTP port. Access lists apply as for ZooKeeper's clients: prove a digest \
-            identity with --auth-file or ROOST_ZNODE_AUTH. With Consul's ACLs on, the token also \
+            Uses the HTTP port. Access lists apply as for ZooKeeper's clients: authenticate \
+            with --auth-file or ROOST_ZNODE_AUTH. With Consul's ACLs on, the token also \
             needs operator read, or write.
 
             EXAMPLES
@@ -30,6 +30,22 @@ struct ZnodeOptions: ParsableArguments {
 
     func perform(_ body: (ZnodeClient) async throws -> Void) async throws {
         try await options.perform { client in
+            try await body(ZnodeClient(client: client))
+        }
+    }
+}
+
+struct ZnodeReadOptions: ParsableArguments {
+    @OptionGroup var options: ReadOptions
+
+    var json: Bool { options.json }
+
+    func perform(
+        _ purpose: SoughtName.Purpose,
+        _ path: String,
+        _ body: (ZnodeClient) async throws -> Void
+    ) async throws {
+        try await options.perform(seeking: SoughtName(.znode(path), to: purpose)) { client in
             try await body(ZnodeClient(client: client))
         }
     }
@@ -67,14 +83,14 @@ struct ZnodeList: AsyncParsableCommand {
     var long = false
     @Flag(name: [.customShort("R"), .long], help: "List all znodes below it, by their paths.")
     var recursive = false
-    @OptionGroup var options: ZnodeOptions
+    @OptionGroup var options: ZnodeReadOptions
 
     func validate() throws { try path?.validate() }
 
     func run() async throws {
-        try await options.perform { client in
+        let root = path?.text ?? "/"
+        try await options.perform(.list, root) { client in
             var rows: [[String]] = []
-            let root = path?.text ?? "/"
             if recursive {
                 try await client.walk(below: root) { try show($0, as: $0.path, orAddTo: &rows) }
             } else {
@@ -118,12 +134,12 @@ struct ZnodeGet: AsyncParsableCommand {
     )
 
     @Argument(help: "Znode.") var path: ZnodePath
-    @OptionGroup var options: ZnodeOptions
+    @OptionGroup var options: ZnodeReadOptions
 
     func validate() throws { try path.validate() }
 
     func run() async throws {
-        try await options.perform { client in
+        try await options.perform(.get, path.text) { client in
             let znode = try await client.get(path.text)
             if options.json { return try Terminal.json(znode) }
             Terminal.value(Data(base64: znode.data))
@@ -147,12 +163,12 @@ struct ZnodeStatCommand: AsyncParsableCommand {
     )
 
     @Argument(help: "Znode.") var path: ZnodePath
-    @OptionGroup var options: ZnodeOptions
+    @OptionGroup var options: ZnodeReadOptions
 
     func validate() throws { try path.validate() }
 
     func run() async throws {
-        try await options.perform { client in
+        try await options.perform(.get, path.text) { client in
             var znode = try await client.get(path.text)
             znode.data = nil
             if options.json { return try Terminal.json(znode) }
@@ -188,7 +204,8 @@ struct ZnodeSet: AsyncParsableCommand {
             EXAMPLES
               roost znode set /app/config slow
               roost znode set /app/config @config.json --if-version 3
-            """
+            """,
+        aliases: ["put"]
     )
 
     @Argument(help: "Znode.") var path: ZnodePath
@@ -201,7 +218,14 @@ struct ZnodeSet: AsyncParsableCommand {
     func run() async throws {
         try await options.perform { client in
             let bytes = try ValueSource.bytes(of: data)
-            let znode = try await client.set(path.text, to: bytes, if: conditions.condition)
+            let znode = try await ZnodeClient.unlessAbsent {
+                try await client.set(path.text, to: bytes, if: conditions.condition)
+            }
+            guard let znode else {
+                throw CommandFailure.conditionNotMet(
+                    "znode \(path.text) not found; roost znode create creates it"
+                )
+            }
             if options.json { try Terminal.json(znode) }
         }
     }
@@ -226,7 +250,7 @@ struct ZnodeCreate: AsyncParsableCommand {
     )
 
     @Argument(help: "Znode.") var path: String
-    @Argument(help: "Text, @FILE, or - for stdin.") var data: String = ""
+    @Argument(help: "Text, @FILE, or - for stdin.") var data: String?
     @Flag(help: "Create missing parents, with the same access list.") var parents = false
     @Flag(help: "Append a growing number to the name.") var sequential = false
     @Option(help: .init("Entry of its access list; repeatable.", valueName: "scheme:id:cdrwa"))
@@ -240,7 +264,7 @@ struct ZnodeCreate: AsyncParsableCommand {
             let znode = try await client.create(
                 // After a slash the number is the whole name.
                 sequential ? path : ZnodePath(argument: path).text,
-                data: try ValueSource.bytes(of: data),
+                data: try ValueSource.bytes(ofOptional: data),
                 acl: acl,
                 withParents: parents,
                 isSequential: sequential
@@ -255,8 +279,9 @@ struct ZnodeDelete: AsyncParsableCommand {
         commandName: "delete",
         abstract: "Delete a znode.",
         discussion: """
-            --recursive deletes one znode after another, children first; what it has deleted \
-            before an error stays deleted.
+            --recursive deletes the subtree in one write, which roost undo can reverse. Above \
+            100,000 znodes, or on a server that needs an upgrade, it deletes one znode after \
+            another, and what it has deleted before an error stays deleted.
 
             Exit code 1: znode not found, it has children, or condition not met.
 
@@ -264,7 +289,8 @@ struct ZnodeDelete: AsyncParsableCommand {
               roost znode delete /app/config
               roost znode delete /app/config --if-version 3
               roost znode delete /app --recursive
-            """
+            """,
+        aliases: ["rm"]
     )
 
     @Argument(help: "Znode.") var path: ZnodePath
@@ -283,18 +309,11 @@ struct ZnodeDelete: AsyncParsableCommand {
 
     func run() async throws {
         try await options.perform { client in
-            var below: [String] = []
             if recursive {
-                try await client.walk(below: path.text) { child in
-                    // Fails before anything is deleted, with the server's reason.
-                    if child.stat == nil { _ = try await client.get(child.path) }
-                    below.append(child.path)
-                }
+                try await client.deleteTree(path.text)
+            } else {
+                try await client.delete(path.text, if: conditions.condition)
             }
-            for child in below.reversed() {
-                _ = try await ZnodeClient.unlessAbsent { try await client.delete(child) }
-            }
-            try await client.delete(path.text, if: conditions.condition)
             if options.json { try Terminal.json(["Path": path.text, "Result": "true"]) }
         }
     }

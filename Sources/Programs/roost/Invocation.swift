@@ -1,0 +1,78 @@
+import ArgumentParser
+import Settings
+
+/// A command line, divided into the command's name and the rest, before the parser sees it.
+struct Invocation {
+    /// The last command that the words name.
+    private(set) var command: any ParsableCommand.Type = Roost.self
+    private(set) var path: [String] = []
+    /// With the client's options that stood before or inside the command's name.
+    private(set) var arguments: [String]
+    /// The word in the place of a subcommand that is none.
+    private var unknown: String?
+
+    private static let clientFlags = ["--json", "--stale"]
+    private static let clientOptions = [
+        "--address", "--token", "--token-file", "--auth-file", "--ca-file", "--client-cert",
+        "--client-key", "--tls-server-name",
+    ]
+
+    /// What people from other tools type.
+    private static let synonyms = [
+        "backup": "snapshot save", "catalog": "services", "health": "checks", "info": "status",
+        "key": "kv", "keys": "kv", "operator": "raft", "peers": "members", "start": "server",
+        "revert": "undo", "rollback": "rewind", "zk": "znode",
+    ]
+
+    init(_ words: [String]) {
+        var rest = words[...]
+        var early: [String] = []
+        while !command.configuration.subcommands.isEmpty, let word = rest.first {
+            var count = 1
+            if let next = Self.subcommand(word, of: command) {
+                command = next
+                path.append(word)
+            } else if Self.clientOptions.contains(String(word.prefix { $0 != "=" })) {
+                count = word.contains("=") ? 1 : 2
+                early += rest.prefix(count)
+            } else if Self.clientFlags.contains(word) {
+                early.append(word)
+            } else {
+                if !word.hasPrefix("-"), word != "help" { unknown = word }
+                break
+            }
+            rest = rest.dropFirst(count)
+        }
+        arguments = early + rest
+    }
+
+    var words: [String] { path + arguments }
+
+    /// The message for a mistyped command; nil if there is none.
+    var mistake: String? {
+        guard let unknown else { return nil }
+        let start = (["roost"] + path).joined(separator: " ")
+        let meant = meant(by: unknown).map { "\(start) \($0)" }.joined(separator: " or ")
+        let advice = meant.isEmpty ? "\(start) --help lists the commands" : "did you mean \(meant)?"
+        return "unknown command '\(unknown)'; \(advice)"
+    }
+
+    private func meant(by word: String) -> [String] {
+        if path.isEmpty, let synonym = Self.synonyms[word] { return [synonym] }
+        let siblings = command.configuration.subcommands
+        let parents = siblings.filter { Self.subcommand(word, of: $0) != nil }
+        guard parents.isEmpty else { return parents.map { "\($0._commandName) \(word)" } }
+        return NearestName.find(word, in: siblings.flatMap(Self.names)).map { [$0] } ?? []
+    }
+
+    private static func subcommand(
+        _ word: String,
+        of parent: any ParsableCommand.Type
+    ) -> (any ParsableCommand.Type)? {
+        parent.configuration.subcommands.first { names(of: $0).contains(word) }
+    }
+
+    private static func names(of command: any ParsableCommand.Type) -> [String] {
+        [command._commandName] + command.configuration.aliases
+    }
+}
