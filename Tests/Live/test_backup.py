@@ -396,6 +396,21 @@ def test_a_restart_does_not_begin_the_interval_anew(tmp_path):
         server.discard()
 
 
+def test_a_server_that_lost_its_disk_writes_no_backup_before_it_has_caught_up(cluster, tmp_path):
+    shelf = tmp_path / "shelf"
+    three = cluster(arguments=[f"--backup-directory={shelf}", "--autopilot-stable-milliseconds=0"])
+    other, _, lost = three.nodes
+    eventually(lambda: list(shelf.glob("n3-*.snap")), 30, "its first backup")
+    assert put(consul_connection(other.http), "a", b"b") == (200, b"true")
+    index = json.loads(http_get(f"{other.http}/v1/kv/a")[1])[0]["ModifyIndex"]
+    lost.wipe()
+    for path in shelf.glob("n3-*.snap"):
+        path.unlink()
+    lost.spawn()
+    eventually(lambda: list(shelf.glob("n3-*.snap")), 90, "its backup after the loss")
+    assert [int(path.stem.rpartition("-")[2]) >= index for path in shelf.glob("n3-*.snap")] == [True]
+
+
 def test_backups_that_fail_are_counted_and_the_server_serves_on(small_disk, tmp_path):
     (small_disk / "ballast").write_bytes(bytes(8 * MEBIBYTE - 65536))
     shelf = small_disk / "shelf"

@@ -5,6 +5,7 @@ import Foundation
 package import Logging
 package import NodeRuntime
 import Platform
+import Replica
 import ServerMetrics
 package import Settings
 
@@ -31,6 +32,7 @@ package struct BackupSchedule: Service {
     private let plan: Plan
     private let backups: BackupDirectory
     private let exporter: Exporter
+    private let status: SharedStatus
     private let metrics: EventMetrics
     private let logger: Logger
 
@@ -39,6 +41,7 @@ package struct BackupSchedule: Service {
         self.logger = logger
         backups = BackupDirectory(directory: plan.directory, node: engine.nodeName)
         self.exporter = exporter
+        status = engine.sharedStatus
         metrics = engine.counters.rare
     }
 
@@ -61,6 +64,10 @@ package struct BackupSchedule: Service {
             do {
                 pauseSeconds = try dueSeconds(lastTaken)
                 guard pauseSeconds == 0 else { continue }
+                // A server that has lost its disk starts empty, and that must not be its backup.
+                while lastTaken == nil, !status.current.isReady {
+                    try await Task.sleep(for: SnapshotTransferLimits.readinessPause)
+                }
                 let path = try await writeBackup()
                 lastTaken = HostClock.monotonic()
                 try prune(after: path)

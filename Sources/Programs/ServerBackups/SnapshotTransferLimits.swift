@@ -9,4 +9,6 @@ enum SnapshotTransferLimits {
     static let roomCheckBytes = 16 << 20
     /// Longest pause after a failed backup.
     static let backupRetrySeconds = 60
+    /// How often the first backup after a start asks whether the server has caught up.
+    static let readinessPause = Duration.milliseconds(100)
 }
