@@ -99,6 +99,7 @@ def test_a_rewind_takes_back_all_but_a_held_lock_unless_its_preview_is_outdated(
     preview = done(server, "rewind", method="GET", prefix="app/", to=moment["Index"])
     assert [(item["Action"], item["Key"]) for item in preview["Items"]] == [
         ("set", "app/changed"), ("create", "app/deleted"), ("delete", "app/new")]
+    assert refused(server, "rewind", prefix="app/", to="2001-01-01T00:00:00Z") == (410, [])
     put(server, "app/kept", "after the preview")
     assert refused(server, "rewind", prefix="app/", to=moment["Index"], cas=preview["Index"]) == (409, ["app/kept"])
     assert keys(server, "app/new") == {"app/new": ("now", 0)}
@@ -207,6 +208,8 @@ def test_a_restore_is_a_gap_and_shows_in_the_history_of_a_key(server, tmp_path):
         assert [base64.b64decode(item["Value"]).decode() for item in page["Items"]] == values
         assert len(page["NotKept"]) == 1 and page["Restores"] == page["NotKept"]
         put(server, "app/mode", "after")
+    listed = roost(server, "history", "app/mode", "--json").stdout.splitlines()
+    assert [json.loads(line)["Action"] for line in listed] == ["set", "restore", "set", "set"]
     reply = reverse(server, "rewind", prefix="app/", to=saved)
     assert reply.status_code == 410 and "restored a snapshot" in reply.text
     done(server, "undo", entry=newest(server, key="app/mode")["Index"])
@@ -223,6 +226,12 @@ def test_many_keys_come_back_in_one_entry(server, is_long):  # noqa: F811
     assert done(server, "undo", entry=delete(server, "big/"))["Creates"] == count
     after = call(server, "GET", "kv/big/", None, ROOT, recurse="").json()
     assert [(key["Key"], key["Value"]) for key in after] == [(key["Key"], key["Value"]) for key in before]
+
+
+def test_a_key_to_which_no_path_leads_is_found(server):  # noqa: F811
+    assert call(server, "PUT", "txn", [{"KV": {"Verb": "set", "Key": "app//odd", "Value": "MQ=="}}], ROOT).ok
+    assert roost(server, "kv", "get", "app//odd").stdout == "1"
+    assert "--recursive" in roost(server, "kv", "delete", "app").stderr
 
 
 def test_the_command_shows_the_difference_and_asks(server):  # noqa: F811
@@ -245,5 +254,7 @@ def test_the_command_shows_the_difference_and_asks(server):  # noqa: F811
     assert again.returncode == 1 and "'app/mode': changed again" in again.stderr
     rewound = json.loads(roost(server, "rewind", "--prefix", "app/", "--to", index, "--yes", "--json").stdout)
     assert (rewound["Updates"], keys(server, "app/")) == (1, {"app/mode": ("fast", 0)})
+    mistaken = roost(server, "rewind", "--prefix", "/app/", "--to", 1, "--yes")
+    assert (mistaken.returncode, keys(server, "app/")) == (1, {"app/mode": ("fast", 0)}) and "slash" in mistaken.stderr
     for moment in ("25:00", "2999-01-01 10:00", "soon"):
         assert roost(server, "rewind", "--prefix", "app/", "--to", moment).returncode == 64

@@ -69,7 +69,7 @@ struct Diagnosis {
                 + "\(voters.count) voters have lost their data (\(lost.joined(separator: ", "))).",
             advice: "Start them on their old data directories if those exist. Otherwise stop "
                 + "all, and run roost-log recover on the directory of \(cluster.viewer); see "
-                + "\"One survivor\" in the manual's Disaster Recovery."
+                + "\"The quorum is lost for good\" in Troubleshooting.md."
         )
     }
 
@@ -106,7 +106,7 @@ struct Diagnosis {
             ? "An election takes a few seconds. If it lasts, \(remedy) that the servers reach "
                 + "each other's peer ports, and that their disks respond."
             : "Start the voters that are down, or mend the network between them. If they are "
-                + "lost for good, see \"One survivor\" in the manual's Disaster Recovery."
+                + "lost for good, see \"The quorum is lost for good\" in Troubleshooting.md."
         return Finding(
             "no-leader",
             .critical,
@@ -177,7 +177,7 @@ struct Diagnosis {
             member: name,
             text:
                 "The state of \(name) differs from another's, and no majority says which is right.",
-            advice: "Start all voters, and see \"A node with corrupt state\" in the manual."
+            advice: "Start all voters, and see \"state is corrupt\" in Troubleshooting.md."
         )
     }
 
@@ -220,7 +220,8 @@ struct Diagnosis {
     private func disk(of member: MemberReading) -> Finding? {
         guard let report = member.report else { return nil }
         let name = member.name
-        let advice = "Free space on its disk, or enlarge it; see \"A full disk\" in the manual."
+        let advice =
+            "Free space on its disk, or enlarge it; see \"The disk is full\" in Troubleshooting.md."
         if let reason = report.failure(of: "disk") {
             let text = "\(name) has \(reason)."
             return Finding("disk-full", .critical, member: name, text: text, advice: advice)

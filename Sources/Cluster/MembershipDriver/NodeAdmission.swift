@@ -40,7 +40,7 @@ package struct NodeAdmission: Sendable {
                 let text =
                     status.lastContactMilliseconds < MembershipLimits.deadMilliseconds
                     ? "no leader yet"
-                    : "no leader; if most voters are lost for good, see DisasterRecovery.md"
+                    : "no leader; if most voters are lost for good, see Troubleshooting.md"
                 return .failure(PeerRefusal(.notReady, text))
             }
             return .failure(PeerRefusal(.notLeader, status.leaderAddress))

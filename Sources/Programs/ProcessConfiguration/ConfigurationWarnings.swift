@@ -107,7 +107,7 @@ extension ServerConfiguration {
         return security.peerKeys.warnings + [
             "the peer port is open: anyone who reaches it can read and change everything"
                 + (hasACLs ? ", whatever the ACLs say" : "")
-                + "; \(advice); see Security.md"
+                + "; \(advice); see TLS.md"
         ]
     }
 

@@ -21,7 +21,7 @@ struct Invocation {
     private static let synonyms = [
         "backup": "snapshot save", "catalog": "services", "health": "checks", "info": "status",
         "key": "kv", "keys": "kv", "operator": "raft", "peers": "members", "start": "server",
-        "revert": "undo", "rollback": "rewind", "zk": "znode",
+        "revert": "undo", "search": "kv list", "rollback": "rewind", "zk": "znode",
     ]
 
     init(_ words: [String]) {
@@ -52,7 +52,9 @@ struct Invocation {
     var mistake: String? {
         guard let unknown else { return nil }
         let start = (["roost"] + path).joined(separator: " ")
-        let meant = meant(by: unknown).map { "\(start) \($0)" }.joined(separator: " or ")
+        var meant = meant(by: unknown).map { "\(start) \($0)" }.joined(separator: " or ")
+        if Self.subcommand(unknown, of: Roost.self) != nil { meant = "roost \(unknown)" }
+        if unknown == "recover" { meant = "roost-log recover" }
         let advice = meant.isEmpty ? "\(start) --help lists the commands" : "did you mean \(meant)?"
         return "unknown command '\(unknown)'; \(advice)"
     }

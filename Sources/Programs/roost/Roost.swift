@@ -38,24 +38,20 @@ struct Roost: AsyncParsableCommand {
               roost snapshot save monday.snap
               roost import consul consul.snap --data-dir /var/lib/roost
 
-            ADDRESS
             --address or ROOST_HTTP_ADDR names the HTTP port of any server or agent: HOST:PORT, \
             an http:// or https:// URL, or unix:///PATH. The default is 127.0.0.1:8500. Without a \
             port, HTTP's own (80 or 443) is used. The commands kv, watch, session, lock, services, \
             nodes, checks and status also work with Consul.
 
-            INPUT AND OUTPUT
             Results go to standard output; errors and hints go to standard error. In place of a \
             value or a snapshot file, - means standard input or output. A value can also be read \
             from a file, as @FILE. Control characters are printed as escapes such as \\u{1b}, \
             except in a value that goes to a pipe or file. NO_COLOR turns colors off.
 
-            READS
             Every read takes --stale, with which a server responds from its own copy of the data, \
             also when the cluster has no leader. The result may then be out of date. Only \
             protection and raft can-stop always need the leader.
 
-            JSON
             --json prints one JSON value per line, and no line for an empty list. Members are \
             capitalized as in the HTTP API (Key, ModifyIndex), and values of keys and znodes are \
             base64. The exceptions: watch, status, top, raft, snapshot, config, tls, import and \

@@ -16,7 +16,8 @@ internal import LogCommands
 /// node     row; checks. It belongs to the sets of instances that follow, and has no ordinal.
 /// change   name and scope, byte strings; then by kind:
 /// key      (scope: a byte if a session held the key before, else empty) previous index varint; for
-///          a set: CreateIndex, LockIndex, flags: varints, session and value: byte strings; previous
+///          a set: CreateIndex, LockIndex, flags: varints, session and value: byte strings;
+///          previous
 /// znode    (scope: `ACLCodec`, empty if open) previous index varint; stat; data nullable; previous
 /// service  (scope: the node's name) ID byte string; for a set: the row's node byte string, row,
 ///          checks

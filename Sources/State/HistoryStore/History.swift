@@ -92,7 +92,7 @@ package final class History: Sendable {
     /// The lowest index after which all records are here.
     package var oldest: UInt64 { directory.update { $0.oldest } }
 
-    /// A time by which the entries up to an index that `oldest` gave had been applied; nil: unknown.
+    /// A time by which the entries up to this `oldest` had been applied; nil: unknown.
     package func time(ofOldest index: UInt64) -> Int64? {
         directory.update { $0.trimmed?.through == index ? $0.trimmed?.time : nil }
     }

@@ -15,17 +15,17 @@ import Testing
 
     @Test(arguments: [
         ("10:42", "2026-12-30T08:42:00Z"), ("9:05:07", "2026-12-30T07:05:07Z"),
-        ("23:30", "2026-12-29T21:30:00Z"), ("2026-12-01 10:42", "2026-12-01T08:42:00Z"),
+        ("00:30", "2026-12-29T22:30:00Z"), ("2026-12-01 10:42", "2026-12-01T08:42:00Z"),
         ("2026-12-30T08:42:07.120Z", "2026-12-30T08:42:07.120Z"), ("1042", "1042"),
     ])
-    func `a time of day is the last one that has passed in the user's zone`(
+    func `a time of day is that of today in the user's zone`(
         text: String,
         sent: String
     ) throws {
         #expect(try moment(text).text == sent)
     }
 
-    @Test(arguments: ["", "-1", "24:00", "10:61", "2026-02-30 10:00", "2026-12-30 11:01", "now"])
+    @Test(arguments: ["", "-1", "24:00", "10:61", "2026-02-30 10:00", "11:01", "now"])
     func `what is no moment of the past is refused`(text: String) {
         #expect(throws: (any Error).self) { try moment(text) }
     }

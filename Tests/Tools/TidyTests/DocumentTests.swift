@@ -67,7 +67,7 @@ struct Document {
         for folder in ["Sources", "Tests", "Tools", "Fuzz"] {
             let place = root.appendingPathComponent(folder).path
             let names = try FileManager.default.subpathsOfDirectory(atPath: place)
-            paths += names.filter { $0.hasSuffix(".md") }.map { "\(folder)/\($0)" }
+            paths += names.filter(Self.isPage).map { "\(folder)/\($0)" }
         }
         let documents = try paths.map { path in
             let text = try String(contentsOf: root.appendingPathComponent(path), encoding: .utf8)
@@ -122,6 +122,11 @@ struct Document {
     @Test func `words are counted without marks and the targets of links`() {
         let text = "# One\n| two | [three](Four five.md) |\n|---|---|\n```\n$ four --five\n```\n"
         #expect(Document(path: "A.md", text: text).wordCount == 5)
+    }
+
+    /// The links of a template lead somewhere from the page that is made of it.
+    private static func isPage(_ name: String) -> Bool {
+        name.hasSuffix(".md") && !name.contains("reference_pages/templates/")
     }
 
     private func text(of path: String) throws -> String {

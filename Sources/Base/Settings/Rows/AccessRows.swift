@@ -21,7 +21,7 @@ extension Setting {
         kind: .choice(["allow", "deny"]),
         for: .both,
         consul: .key("acl.default_policy", as: .combined),
-        help: "Default policy: allow or deny requests without a token or policy."
+        help: "allow or deny requests without a token or policy."
     )
 
     package static let aclInitialManagementToken = Setting(

@@ -10,7 +10,7 @@ extension Setting {
         kind: .text("info"),
         for: .both,
         consul: .key("log_level"),
-        help: "Log level: trace, debug, info, notice, warning, error or critical."
+        help: "trace, debug, info, notice, warning, error or critical."
     )
 
     package static let logFormat = Setting(
@@ -19,7 +19,7 @@ extension Setting {
         kind: .choice(["text", "json"]),
         for: .both,
         consul: .key("log_json", as: .combined),
-        help: "Log format: text or json."
+        help: "text or json."
     )
 
     package static let logFile = Setting(

@@ -9,7 +9,7 @@ extension Setting {
         kind: .choice(["disabled", "permissive", "enforcing"]),
         for: .servers,
         consul: .key("limits.request_limits.mode"),
-        help: "Rate limiting: disabled, permissive (only counts and logs) or enforcing (429)."
+        help: "disabled, permissive (only counts and logs) or enforcing (429)."
     )
 
     package static let requestLimitsReadRate = Setting(

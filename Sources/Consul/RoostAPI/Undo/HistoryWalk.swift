@@ -63,7 +63,10 @@ struct HistoryWalk: Sendable {
             {
                 return oldest
             }
-            guard let slice = try slice(of: read, in: view) else { return 0 }
+            guard let slice = try slice(of: read, in: view) else {
+                let advice = "check the date and the time zone; index 0 is the empty state"
+                throw Response.refusal(410, "that is before the cluster's first change; \(advice)")
+            }
             let records = slice.records
             var reader = RecordReader(records.rawSpan)
             var found: UInt64?

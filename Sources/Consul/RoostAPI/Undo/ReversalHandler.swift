@@ -13,8 +13,8 @@ import ZnodeAccess
 /// A worker gathers `PastVersions` from this server's history, and compares them with one snapshot
 /// of the state: that is the `ReversalPlan`. GET reports it. PUT proposes it as one entry of
 /// conditional writes, so all members apply it alike whatever history they keep, and all of it or
-/// nothing. A write that gets in between fails the entry if it is to one of its names; otherwise the
-/// result is as if that write had come afterwards.
+/// nothing. A write that gets in between fails the entry if it is to one of its names; otherwise
+/// the result is as if that write had come afterwards.
 struct ReversalHandler: Sendable {
     let settings: ZnodeSettings
 

@@ -108,8 +108,8 @@ struct ReversalPlan {
         )
     }
 
-    /// Without its session, the key of a lock would name a leader for ever; and to change a key that
-    /// is held would take the lock from under its holder.
+    /// Without its session, the key of a lock would name a leader for ever; and to change a key
+    /// that is held would take the lock from under its holder.
     private func reasonToLeave(_ name: ByteString, _ present: Present?, _ past: PastVersion)
         -> String?
     {

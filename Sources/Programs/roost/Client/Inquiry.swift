@@ -54,7 +54,10 @@ final class Inquiry: Sendable {
         let hasNoRows = !path.hasPrefix("/v1/roost/znode") && Self.hasNoRows(response.body)
         let isKeyList = query.contains { $0.0 == "recurse" || $0.0 == "keys" }
         state.withLock { evidence in
-            if path == "/v1/roost/history" { evidence.isFromHistory = true }
+            // That of a single key is denied openly.
+            if path == "/v1/roost/history", query.first?.0 != "key" {
+                evidence.isFromHistory = true
+            }
             switch response.status {
             case 200 where hasNoRows, 404 where isKeyList:
                 (evidence.hasMissed, evidence.hasEmptyList) = (true, true)
@@ -83,6 +86,12 @@ extension ConsulClient {
             throw await report(failure)
         }
         await explainEmptiness()
+        // A script with a narrow token gets such lists at every run, and has no use for the remark.
+        if let evidence = inquiry?.evidence, evidence.hasFound, evidence.isFiltered,
+            Terminal.isOutput
+        {
+            Terminal.printError("ACLs hide further results from this token")
+        }
     }
 
     private func report(_ failure: CommandFailure) async -> any Error {

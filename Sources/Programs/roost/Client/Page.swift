@@ -5,11 +5,17 @@ struct Page<Item: Decodable>: Decodable {
     var next: String?
     /// In the history: indexes of writes that changed too much to be recorded.
     var notKept: [UInt64]?
+    /// Those of them that restored a snapshot.
+    var restores: [UInt64]?
+    /// All changes after it are kept.
+    var oldestIndex: UInt64?
 
     enum CodingKeys: String, CodingKey {
         case items = "Items"
         case next = "Next"
         case notKept = "NotKept"
+        case restores = "Restores"
+        case oldestIndex = "OldestIndex"
     }
 }
 

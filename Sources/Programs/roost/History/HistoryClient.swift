@@ -37,6 +37,9 @@ extension Version {
 struct HistoryClient {
     let client: ConsulClient
     let subject: Subject
+    /// Whether the restore of a snapshot is passed on as a change of its own.
+    var listsRestores = false
+    var onPage: (Page<ChangeRecord>) -> Void = { _ in }
 
     /// Passes changes to `body`, newest first, until that returns false.
     /// - Returns: whether it came to the end of the history.
@@ -56,15 +59,13 @@ struct HistoryClient {
                 response = try await client.send(.get, "/v1/roost/history", query, what: what)
             } catch { throw ZnodeClient.advised(error.needingHistory) }
             let page = try ConsulClient.decode(Page<ChangeRecord>.self, response, what: what)
-            for index in page.notKept ?? [] {
-                let isRestore = page.restores?.contains(index) == true
-                Terminal.printError(
-                    isRestore
-                        ? "at index \(index) a snapshot was restored, which undid earlier changes"
-                        : "warning: write \(index) was too large for the history"
-                )
+            for index in page.notKept ?? [] where page.restores?.contains(index) != true {
+                Terminal.printError("warning: write \(index) was too large for the history")
             }
-            for change in page.items {
+            onPage(page)
+            let restores = listsRestores ? (page.restores ?? []).map(ChangeRecord.restore) : []
+            // The sort is stable, so the changes of one entry keep their order.
+            for change in (page.items + restores).sorted(by: { $0.index > $1.index }) {
                 guard try body(change) else { return false }
             }
             next = page.next
@@ -110,5 +111,12 @@ struct HistoryClient {
         }
         if let carried = Version(before: first) { return carried }
         return try await version(previous)
+    }
+}
+
+extension ChangeRecord {
+    /// History does not keep its time, or what it changed.
+    static func restore(at index: UInt64) -> ChangeRecord {
+        ChangeRecord(index: index, ordinal: 0, time: "", kind: "snapshot", action: "restore")
     }
 }

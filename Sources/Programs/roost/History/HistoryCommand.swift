@@ -12,8 +12,8 @@ struct HistoryCommand: AsyncParsableCommand {
 
             --restore writes the old value, and a key's flags, as a new version, unless somebody \
             else writes at the same moment. With --cas it also fails if the value has changed \
-            since you looked. A locked key keeps its lock and its flags. To reverse a whole change, \
-            such as the deletion of a folder, see roost undo and roost rewind.
+            since you looked. A locked key keeps its lock and its flags. To reverse a whole \
+            change, such as the deletion of a folder, see roost undo and roost rewind.
 
             Exit code 1: no such version, or condition not met.
 
@@ -125,6 +125,10 @@ struct HistoryCommand: AsyncParsableCommand {
         var last: UInt64?
         // A transaction is listed whole, so that --before can go on after it.
         let pageItems = min(limit, CommandLimits.pageItemsMax) + 1
+        var history = history
+        var oldest: UInt64 = 0
+        history.listsRestores = true
+        history.onPage = { oldest = $0.oldestIndex ?? 0 }
         let isComplete = try await history.scan(before: before, pageItems: pageItems) { change in
             guard count < limit || change.index == last else { return false }
             if options.json { try Terminal.json(change) } else { table.add(change) }
@@ -132,12 +136,16 @@ struct HistoryCommand: AsyncParsableCommand {
             return true
         }
         guard let last else {
+            let reach = oldest == 0 ? "" : ", which begins after index \(oldest),"
             throw CommandFailure.conditionNotMet(
-                "the history has no changes of \(target.subject)\(otherSubjects)"
+                "the history\(reach) has no changes of \(target.subject)\(otherSubjects)"
             )
         }
         if !options.json { table.print(isComplete: isComplete) }
         if !isComplete { Terminal.printError("there are older changes; use --before \(last)") }
+        if case .znode = target.subject, !options.json, Terminal.isOutput {
+            Terminal.printError("for the znodes below it add --recursive")
+        }
     }
 
     /// What somebody who finds nothing may have meant.

@@ -11,6 +11,10 @@ struct HistoryTable {
     init(isSingle: Bool) { self.isSingle = isSingle }
 
     mutating func add(_ record: ChangeRecord) {
+        if record == .restore(at: record.index) {
+            let start = ["\(record.index)", "-", "restore"] + (isSingle ? [] : ["-"])
+            return rows.append(start + ["-", "(as in the snapshot)"])
+        }
         guard let change = WatchedChange(record) else { return }
         let start = ["\(record.index)", record.time, change.action.rawValue]
         let end = [Self.text(of: record.who), Terminal.abridged(change.detail ?? "")]

@@ -1,4 +1,5 @@
 import ArgumentParser
+import Bytes
 import Foundation
 
 struct KeyCommands: AsyncParsableCommand {
@@ -52,9 +53,7 @@ struct KeyGet: AsyncParsableCommand {
         try await options.perform(seeking: SoughtName(.key(key), to: .get)) { client in
             let consistency = consistent ? "consistent" : nil
             let listing = try await client.records(key, isPrefix: false, consistency: consistency)
-            guard let record = listing.records.first else {
-                throw CommandFailure.absent("key '\(key)'")
-            }
+            let record = try await client.record(of: key, listed: listing.records)
             if options.json { return try Terminal.json(record) }
             Terminal.value(record.bytes)
         }
@@ -180,9 +179,8 @@ struct KeyStat: AsyncParsableCommand {
 
     func run() async throws {
         try await options.perform(seeking: SoughtName(.key(key), to: .get)) { client in
-            guard var record = try await client.records(key, isPrefix: false).records.first else {
-                throw CommandFailure.absent("key '\(key)'")
-            }
+            let listing = try await client.records(key, isPrefix: false)
+            var record = try await client.record(of: key, listed: listing.records)
             let rows: [[String]] = [
                 ["key", record.key], ["value", "\(record.bytes.count) bytes"],
                 ["created", "index \(record.createIndex)"],
@@ -194,6 +192,21 @@ struct KeyStat: AsyncParsableCommand {
             if options.json { return try Terminal.json(record) }
             Terminal.lines(of: rows).forEach(Terminal.line)
         }
+    }
+}
+
+extension ConsulClient {
+    /// What a read of the key has listed. That read is redirected if no path leads to the name,
+    /// which a transaction or an import may have written all the same.
+    fileprivate func record(of key: String, listed: [KeyRecord]) async throws -> KeyRecord {
+        if let record = listed.first { return record }
+        let get = KeyOperation(verb: "get", key: ByteString(key))
+        if Self.exactPath(ofKey: key) == nil,
+            let record = try? await transact([get], what: "reading '\(key)'")?.first
+        {
+            return record
+        }
+        throw CommandFailure.absent("key '\(key)'")
     }
 }
 
@@ -287,8 +300,9 @@ struct KeyDelete: AsyncParsableCommand {
                     "key '\(key)' not deleted: its ModifyIndex is not \(cas ?? 0)"
                 )
             }
-            if !recursive, key.hasSuffix("/"), await client.has(.prefix(key)) {
-                Terminal.printError("the keys under '\(key)' remain; --recursive deletes them")
+            let folder = key.hasSuffix("/") ? key : key + "/"
+            if !recursive, await client.has(.prefix(folder)) {
+                Terminal.printError("the keys under '\(folder)' remain; --recursive deletes them")
             }
         }
     }

@@ -8,7 +8,8 @@ enum Moment: Equatable {
     /// In RFC 3339.
     case time(String)
 
-    /// A time of day is the last one that has passed.
+    /// A time of day is today's. To take a later one for yesterday's would turn a slip in the zone
+    /// into the loss of a day.
     init(_ text: String, now: Date = Date(), zone: TimeZone = .current) throws {
         if let index = UInt64(text) {
             self = .index(index)
@@ -21,7 +22,10 @@ enum Moment: Equatable {
                 "--to takes an index, 10:42, 10:42:30, '2026-12-30 10:42' or 2026-12-30T10:42:00Z"
             )
         }
-        guard date <= now else { throw ValidationError("--to \(text) is in the future") }
+        guard date <= now else {
+            let advice = "check the time zone, or give the date too"
+            throw ValidationError("--to \(text) is in the future; \(advice)")
+        }
         self = .time(exact == nil ? date.formatted(.iso8601) : text)
     }
 
@@ -38,11 +42,7 @@ enum Moment: Equatable {
         }
         (parts.hour, parts.minute) = (number(match.4), number(match.5))
         parts.second = number(match.6) ?? 0
-        guard parts.isValidDate(in: calendar), let date = calendar.date(from: parts) else {
-            return nil
-        }
-        let isYesterday = match.1 == nil && date > now
-        return isYesterday ? calendar.date(byAdding: .day, value: -1, to: date) : date
+        return parts.isValidDate(in: calendar) ? calendar.date(from: parts) : nil
     }
 
     /// As `?to=` has it.

@@ -13,6 +13,9 @@ struct Reversal {
         let query: Query = [("entry", "\(entry)")]
         let preview = try await send(.get, path, query, what: what)
         try await carryOut(preview, title: "Undo change \(entry)", path, query, what: what)
+        if preview.count == 0, preview.skips > 0 {
+            throw CommandFailure.conditionNotMet("nothing of change \(entry) can be undone")
+        }
     }
 
     func rewind(_ subject: Subject, to moment: Moment) async throws {
@@ -21,6 +24,14 @@ struct Reversal {
         var title = "Rewind \(subject) to index \(preview.to)"
         if case .time(let time) = moment { title += " (\(time))" }
         let query = subject.query + [("to", "\(preview.to)")]
+        if preview.count + preview.skips == 0, !subject.name.isEmpty, await !client.has(subject) {
+            let other =
+                subject.isZnode
+                ? "for keys use --prefix" : "keys have no leading slash, and for znodes use --znode"
+            throw CommandFailure.conditionNotMet(
+                "there is no \(subject), and there was none then; \(other)"
+            )
+        }
         try await carryOut(preview, title: title, path, query, what: what)
     }
 
@@ -99,9 +110,12 @@ struct Reversal {
         if mayHaveWritten, failure.isTransient, failure.status != 429 {
             Terminal.printError("either all of it was done or nothing; roost history shows which")
         }
-        guard case .refused(let status, let text, _) = failure else { return failure }
+        guard case .refused(let status, let text, let what) = failure else { return failure }
         if status == 404, text.hasPrefix("entry ") {
             return .conditionNotMet("\(text); roost history shows the indexes of changes")
+        }
+        if status == 404 {
+            return .refused(status: 404, text: "the servers have no undo; upgrade them", what: what)
         }
         guard status == 409 || status == 410,
             let refusal = try? JSONDecoder().decode(Refusal.self, from: Data(text.utf8))

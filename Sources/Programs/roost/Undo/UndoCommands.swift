@@ -63,7 +63,7 @@ struct RewindCommand: AsyncParsableCommand {
     var znode: String?
     @Option(
         help: ArgumentHelp(
-            "An index; a time of day or a date and time in the local zone; or RFC 3339.",
+            "An index; a time of today, or a date and time, in the local zone; or RFC 3339.",
             valueName: "moment"
         )
     )
@@ -81,8 +81,7 @@ struct RewindCommand: AsyncParsableCommand {
 
     func run() async throws {
         let moment = try Moment(to)
-        // Without leading slashes, as for `kv get`.
-        let keys = Subject.prefix(String((prefix ?? "").drop { $0 == "/" }))
+        let keys = Subject.prefix(prefix ?? "")
         let subject = znode.map { Subject.subtree(ZnodePath(argument: $0).text) } ?? keys
         try await options.perform { client in
             let reversal = Reversal(client: client, confirmation: confirmation, json: options.json)

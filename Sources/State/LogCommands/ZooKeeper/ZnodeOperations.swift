@@ -11,7 +11,7 @@ public enum CreateRequest: Equatable, Sendable {
 }
 
 /// What a deleted znode keeps when an undo creates it again. With counters that began anew, a
-/// client's old version would match again, and sequential children would get numbers that are taken.
+/// client's old version would match again, and sequential children would get used numbers.
 public struct ZnodeRevival: Equatable, Sendable {
     /// As stored: 0, or the mark of a container or of a TTL. Never a session.
     public var owner: Int64
