@@ -96,6 +96,9 @@ def test_one_search_finds_each_kind_and_leads_to_it(launch, reader):  # noqa: F8
 
     reader.open(server, "search?q=1.14:80").get_by_role("link", name="api-4").click()
     expect(page.locator(".instance")).to_have_text([re.compile("^api-4")])
+    for text in ("/flags/Fraud/07", "%20Fraud/08%20"):
+        reader.open(server, f"search?q={text}")
+        expect(page.locator(".results mark")).to_have_text([text.replace("%20", "").lstrip("/")])
     reader.open(server, "search?q=absent")
     reader.sees("Nothing matches")
 

@@ -41,17 +41,27 @@ function untilVisible() {
 }
 
 /**
+ * A key is often written with a leading slash, which its name does not have.
+ * @param {string} text
+ * @param {string} kind
+ */
+function sought(text, kind) {
+  return (kind === 'key' && text.replace(/^\/+/, '')) || text;
+}
+
+/**
  * @param {Search} running
  * @param {Part} part
  * @param {number} more How many items to add.
  */
 async function advance({ text, work }, part, more) {
+  const q = sought(text, part.kind);
   const wanted = part.items.length + more;
   Object.assign(part, { isBusy: true, error: null });
   try {
     while (part.next !== null && part.items.length < wanted) {
       await untilVisible();
-      const query = { q: text, kind: part.kind, limit: wanted - part.items.length, after: part.next || null };
+      const query = { q, kind: part.kind, limit: wanted - part.items.length, after: part.next || null };
       const { Items, Next } = await get('roost/search', query, work.signal);
       part.items.push(...Items);
       part.next = Next;
@@ -132,7 +142,7 @@ function partView(running, part) {
         h('span.muted', next === null ? `${number(items.length)} found` : `the first ${number(items.length)}`),
         h(
           'ul.rows.results',
-          items.map((item) => result(item, running.text)),
+          items.map((item) => result(item, sought(running.text, kind))),
         ),
         next !== null &&
           h('div.pager', button(`Find more ${title.toLowerCase()}`, more, { 'aria-busy': String(isBusy) })),
@@ -162,7 +172,8 @@ function results(running) {
 }
 
 /** @param {import('./route.js').Route} route */
-export function searchView({ query: { q = '' } }) {
+export function searchView({ query }) {
+  const q = (query.q || '').trim();
   const mounted = (/** @type {HTMLElement} */ element) => element.getElementsByTagName('input')[0].focus();
   const isTooLong = new Blob([q]).size > TEXT_BYTES_MAX;
   if (!q || isTooLong) forget();
