@@ -1,6 +1,7 @@
 """Keys and znodes in the console: undo, whole folders, lists and the editor. One server, and Chromium."""
 
 import base64
+import itertools
 import json
 import subprocess
 import urllib.request
@@ -238,6 +239,18 @@ def test_a_token_gets_no_value_that_it_may_not_read_and_is_named_by_its_descript
         page = reader.open(guarded, "keys/shop/checkout/")
         reader.sign_in(MANAGEMENT)
         expect(page.locator("tbody tr").first).to_contain_text("token checkout team")
+
+        writes = [{"KV": {"Verb": "set", "Key": key}} for key in ("shop/web/a", "shop/checkout/a", "shop/web/b")]
+        request(guarded, "PUT", "txn", writes[:2], MANAGEMENT)
+        request(guarded, "PUT", "txn", writes[1:], MANAGEMENT)
+        put_key(guarded, "shop/web/banner", b"off", token=MANAGEMENT)
+        reader.button("Sign out").click()
+        reader.open(guarded, "keys/shop/")
+        reader.sign_in(secret)
+        page.locator("tbody tr", has_text="2 keys").get_by_role("button", name="Undo").click()
+        reader.sees("You may not undo this. Permission denied")
+        expect(page.locator("tbody tr", has_text="shop/web/banner").locator("td:last-child")).to_have_text(["", ""])
+        assert reader.findings() == []
     finally:
         guarded.discard()
 
@@ -254,7 +267,7 @@ def test_a_folder_is_exported_copied_and_renamed_whole_or_not_at_all(server, rea
     begin(reader, "Copy", "3 keys")
     page.get_by_label("New folder").fill("taken")
     reader.button("Copy").click()
-    reader.sees("one of the keys exists in taken/")
+    reader.sees("Nothing was changed: taken/a exists already")
     assert list(folder(server, "taken/")) == ["a"]
     assert reader.findings() == []
     page.get_by_label("New folder").fill("/green")
@@ -268,10 +281,57 @@ def test_a_folder_is_exported_copied_and_renamed_whole_or_not_at_all(server, rea
     expect(page.locator("h1")).to_have_text("red/")
     lock(server, "red/leader", "red", "app-1")
     begin(reader, "Rename", "would end the locks on these keys:red/leader")
-    reader.button("Close").click()
-    fill(server, {f"red/{number}": b"" for number in range(125)})
-    begin(reader, "Copy", "more than 128 keys")
     expect(offers(reader)).to_have_text(["Close"])
+
+
+def test_a_large_folder_is_renamed_in_batches_that_lose_nothing_and_can_be_repeated(server, reader):
+    def disturb(route):
+        turn = next(turns)
+        if turn == 2:
+            route.fetch()
+            route.abort()
+            return
+        if turn == 4:
+            put_key(server, "wide/k299", b"newer")
+            expect(page.locator("dialog p[role=status]")).to_contain_text("300 of 300 keys, and wide/ still has 236")
+        if turn == 3:
+            assert len(folder(server, "wide/")) == 300
+        route.continue_()
+    fill(server, {f"wide/k{number:03}": b"%d" % number for number in range(300)})
+    page, turns = reader.open(server, "keys/wide"), itertools.count()
+    page.locator(".entry").get_by_role("link", name="wide/").click()
+    page.route("**/v1/txn", disturb)
+    begin(reader, "Rename", "This is not atomic")
+    page.get_by_label("New folder").fill("wide/inner")
+    reader.button("Rename").click()
+    reader.sees("puts no key inside wide/")
+    page.get_by_label("New folder").fill("broad")
+    reader.button("Rename").click()
+    reader.sees("broad/ has 256 of 300 keys, and wide/ still has 300. 44 more keys may have been copied.")
+    assert reader.findings() == []
+    reader.button("Rename").click()
+    reader.sees("just changed one of the keys. broad/ has 300 of 300 keys, and wide/ still has 44.")
+    assert (read_key(server, "wide/k299"), len(folder(server, "wide/"))) == (b"newer", 44)
+    keys = folder(server, "broad/") | folder(server, "wide/")
+    reader.button("Rename").click()
+    reader.sees("broad/k299 exists already")
+    request(server, "DELETE", "kv/broad/k299")
+    finish(reader, "Rename", "Moved 44 keys to broad/.")
+    assert (folder(server, "wide/"), folder(server, "broad/"), len(keys)) == ({}, keys, 300)
+
+
+def test_batches_keep_to_the_servers_limit_of_bytes(launch, reader):
+    own = launch("http", arguments=["--txn-max-req-len=4000", "--kv-max-value-size=4000"])
+    for number, length in enumerate([1000] * 6 + [4000]):
+        put_key(own, f"heavy/{number}", b"x" * length, f"?flags={number}")
+    page = reader.open(own, "keys/heavy/")
+    begin(reader, "Copy", "all at once")
+    page.get_by_label("New folder").fill("twin")
+    reader.button("Copy").click()
+    reader.sees("This is not atomic", "Press Copy again")
+    assert folder(own, "twin/") == {}
+    finish(reader, "Copy", "Copied 7 keys to twin/.")
+    assert folder(own, "twin/") == folder(own, "heavy/")
 
 
 def test_a_new_key_loses_its_leading_slash(server, reader):
@@ -352,3 +412,11 @@ def test_valid_text_is_never_called_wrong_and_most_slips_are_found(server, reade
         assert [(fault, text) for valid, fault, text in verdicts if valid and fault] == []
         found = [bool(fault) for valid, fault, _ in verdicts if not valid]
         assert sum(found) >= share * len(found) > 100
+
+
+def test_a_duplicate_key_of_yaml_is_found_only_within_one_mapping(server, reader):
+    lines = {"a: 1\nb: 2\na: 3": 3, "- x:\n    a: 1\n    a:\n": 3, "a:\n  a: 1\nb:\n  a: 2": None,
+             "- a: 1\n- a: 2": None, "a: 1\n---\na: 2": None, "a: |\n  b: 1\n  b: 2": None, "1: a\n'1': b": None,
+             "a: &a {}\nb:\n  <<: *a\n  <<: *a": None, "a: 1\n{{ else }}\na: 2": None, "a:b: 1\na:c: 2": None}
+    faults = in_module(reader, server, "syntax.js", "faultIn", [["YAML", text] for text in lines])
+    assert [fault and fault["line"] for fault in faults] == list(lines.values())

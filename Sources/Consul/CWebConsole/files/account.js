@@ -85,6 +85,22 @@ export function may(Resource, Access, Segment) {
   return value ? Boolean(value[0].Allow) : Boolean(error) || undefined;
 }
 
+/**
+ * As `may`, for up to 64 keys in one request.
+ * @param {string[]} keys
+ * @returns {(key: string) => boolean}
+ */
+export function mayWriteKeys(keys) {
+  if (!host.ACLsEnabled || !keys.length) return () => true;
+  const body = JSON.stringify(keys.map((Segment) => ({ Resource: 'key', Access: 'write', Segment })));
+  const load = async (/** @type {AbortSignal} */ signal) => {
+    const answers = await call('POST', 'internal/acl/authorize', { body, signal });
+    return keys.filter((_, index) => answers[index].Allow);
+  };
+  const { value, error } = use(`cluster keys ${body}`, load, 'writable keys');
+  return (key) => (value ? value.includes(key) : Boolean(error));
+}
+
 /** @param {Event} event */
 async function signIn(event) {
   event.preventDefault();

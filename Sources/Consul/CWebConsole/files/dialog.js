@@ -34,7 +34,7 @@ let timer = 0;
 
 /**
  * For the eye and for screen readers.
- * @param {Child} message What is more than a text has a button, and stays longer.
+ * @param {Child} message A list stays longer than a text: it has a button, or must not be missed.
  */
 export function announce(message) {
   announcement = message;
@@ -86,7 +86,7 @@ async function submit(event) {
     if (open === question) closeDialog();
   } catch (error) {
     question.error = failureText(error);
-    if (open !== question) announce(question.error);
+    if (open !== question) announce([question.error]);
   }
   question.isBusy = false;
   restart();

@@ -1,10 +1,11 @@
-// What is done to a folder of keys or a subtree of znodes. Each change is one request, and so all or nothing.
+// What is done to a folder of keys or a subtree of znodes. Each change is one request, and so all or
+// nothing, except the copy or rename of a folder that is too large for a transaction.
 
 import { call, decoded, get, getPage, hasStatus, ifFound, send, server } from './api.js';
-import { fromText, isUTF8 } from './bytes.js';
+import { fromBase64, fromText, isUTF8 } from './bytes.js';
 import { announce, ask } from './dialog.js';
-import { h } from './dom.js';
-import { count, name, plain, shellWord, visible } from './format.js';
+import { h, redraw } from './dom.js';
+import { count, name, number, plain, visible } from './format.js';
 import { folderOf, needsTransaction, pathOfKey, transact } from './keys.js';
 import { go, link, znodeLink } from './route.js';
 import { deletionMessage, keyName } from './tree.js';
@@ -12,11 +13,19 @@ import { download } from './value.js';
 import { field, nameList, notice } from './widgets.js';
 
 /** @typedef {{Key: string, Value: string | null, Flags: string, ModifyIndex: number, Session?: string}} Stored */
+/** @typedef {{source: Stored, Key: string, copy?: Stored}} Pair */
+/** @typedef {{Verb: string, Key: string, Index: number, Value?: string | null, Flags?: string}} Operation */
+/**
+ * @typedef {{folder: string, target: string, isRename: boolean, signal: AbortSignal, total: number, copied: number,
+ *   deleted: number, doubt: string}} Job A copy or a rename. `doubt` tells of a batch whose outcome is unknown.
+ */
 
-/** Names that are counted before a deletion. */
+/** Names that are counted before a question. */
 const COUNTED_MAX = 1000;
 /** The server's limit. A copy takes one for each key, and a rename two. */
 const OPERATIONS_MAX = 128;
+/** The default of --txn-max-req-len. A lower one shows by status 413. */
+const TRANSACTION_BYTES = 512 * 1024;
 /** What the server's JSON has for a byte that is no UTF-8. */
 const REPLACEMENT = '\ufffd';
 
@@ -164,40 +173,173 @@ export async function exportFolder(folder) {
  * @param {boolean} isRename
  */
 function obstacle(folder, entries, isRename) {
-  const keysMax = OPERATIONS_MAX / (isRename ? 2 : 1);
   const locked = entries.filter(({ Session }) => isRename && Session).map(({ Key }) => name(Key));
   if (!entries.length) return 'It has no keys.';
-  if (entries.length > keysMax) {
-    return [
-      `It has more than ${keysMax} keys, which one transaction cannot ${isRename ? 'rename' : 'copy'}. Run `,
-      h('code', `roost kv export ${shellWord(folder)}`),
-      ', change the names in its output, and give that to ',
-      h('code', 'roost kv import'),
-      '.',
-    ];
-  }
   if (!isUTF8(folder) || entries.some(({ Key }) => Key.includes(REPLACEMENT))) return 'It has names that are no UTF-8.';
   return locked.length > 0 && ['A rename would end the locks on these keys:', nameList(locked)];
 }
 
 /**
- * @param {string} folder
- * @param {string} target
+ * Pairs each key with its new name. An equal key there counts as its copy, so that a job that was
+ * stopped can be repeated. Throws if another key is in the way.
+ * @param {Job} job
  * @param {Stored[]} entries
+ * @returns {Promise<Pair[]>}
+ */
+async function paired({ folder, target }, entries) {
+  const present = new Map((await readFolder(target)).entries.map((entry) => [entry.Key, entry]));
+  const pairs = entries.map((source) => {
+    const Key = target + source.Key.slice(folder.length);
+    return { source, Key, copy: present.get(Key) };
+  });
+  const taken = pairs.filter(({ source, Key, copy }) => {
+    if (!copy) return false;
+    return Key.startsWith(folder) || copy.Session || copy.Value !== source.Value || copy.Flags !== source.Flags;
+  });
+  if (!taken.length) return pairs;
+  const others = taken.length > 1 ? ` (and ${count(taken.length - 1, 'other key')})` : '';
+  throw new Error(`${plain(taken[0].Key)} exists already${others}. Delete what is in the way, or choose another name.`);
+}
+
+/** @param {Pair} pair Creates the copy, or checks that it is still there. */
+function copying({ source: { Value, Flags }, Key, copy }) {
+  return copy ? { Verb: 'check-index', Key, Index: copy.ModifyIndex } : { Verb: 'cas', Key, Value, Flags, Index: 0 };
+}
+
+/** @param {Pair} pair */
+function moving(pair) {
+  return [copying(pair), { Verb: 'delete-cas', Key: pair.source.Key, Index: pair.source.ModifyIndex }];
+}
+
+/**
+ * How many of the first pairs fit into one transaction; one at least.
+ * @param {Pair[]} pairs
+ * @param {(pair: Pair) => Operation[]} operationsOf
+ * @param {number} bytesMax
+ */
+function batchLength(pairs, operationsOf, bytesMax) {
+  let [operations, bytes] = [0, 0];
+  const excess = pairs.findIndex((pair) => {
+    const more = operationsOf(pair);
+    operations += more.length;
+    bytes += fromText(JSON.stringify(more.map((KV) => ({ KV })))).length;
+    return operations > OPERATIONS_MAX || bytes > bytesMax;
+  });
+  return excess < 0 ? pairs.length : Math.max(excess, 1);
+}
+
+/**
+ * Whether its conditions held. A value that is too large for any transaction is written by itself.
+ * @param {Operation[]} operations
+ */
+async function commit(operations) {
+  try {
+    return Boolean(await transact(operations));
+  } catch (error) {
+    const [{ Key, Value, Flags }] = operations;
+    if (!hasStatus(error, 413) || operations.length > 1 || needsTransaction(Key)) throw error;
+    return call('PUT', pathOfKey(Key), { query: { cas: 0, flags: Flags }, body: fromBase64(Value || '') });
+  }
+}
+
+/**
+ * @param {Job} job
+ * @param {'copied' | 'deleted'} counter
+ * @param {Pair[]} pairs
+ * @param {(pair: Pair) => Operation[]} operationsOf
+ */
+async function inBatches(job, counter, pairs, operationsOf) {
+  let bytesMax = TRANSACTION_BYTES;
+  for (let rest = pairs; rest.length; ) {
+    if (job.signal.aborted) throw new Error('You cancelled.');
+    redraw();
+    const batch = rest.slice(0, batchLength(rest, operationsOf, bytesMax));
+    let isDone;
+    try {
+      isDone = await commit(batch.flatMap(operationsOf));
+    } catch (error) {
+      if (hasStatus(error, 413) && batch.length > 1) {
+        bytesMax /= 2;
+        continue;
+      }
+      const isRefusal = hasStatus(error, 400, 403, 409, 413, 429);
+      if (!isRefusal) job.doubt = `${count(batch.length, 'more key')} may have been ${counter}.`;
+      throw error;
+    }
+    if (!isDone) throw new Error('Somebody has just changed one of the keys.');
+    job[counter] += batch.length;
+    rest = rest.slice(batch.length);
+  }
+}
+
+/** @param {Job} job */
+function progress({ folder, target, isRename, total, copied, deleted }) {
+  const copies = `${plain(target)} has ${number(copied)} of ${count(total, 'key')}`;
+  return isRename ? `${copies}, and ${plain(folder)} still has ${number(total - deleted)}.` : `${copies}.`;
+}
+
+/**
+ * No key is deleted before all are copied, nor without a check that it and its copy are unchanged.
+ * @param {Job} job
+ * @param {Pair[]} pairs
+ */
+async function copyInBatches(job, pairs) {
+  if (pairs.some(({ Key }) => Key.startsWith(job.folder))) {
+    throw new Error(`Nothing was changed: choose a name that puts no key inside ${plain(job.folder)}.`);
+  }
+  const missing = pairs.filter(({ copy }) => !copy);
+  Object.assign(job, { total: pairs.length, copied: pairs.length - missing.length });
+  try {
+    await inBatches(job, 'copied', missing, (pair) => [copying(pair)]);
+    if (!job.isRename) return;
+    const sources = pairs.map(({ source }) => source);
+    const copied = await paired(job, sources);
+    job.copied = copied.filter(({ copy }) => copy).length;
+    if (job.copied < job.total) throw new Error('Somebody has just deleted some of the copies.');
+    await inBatches(job, 'deleted', copied, moving);
+  } catch (error) {
+    const reason = /** @type {Error} */ (error).message.replace(/\.?$/, '.');
+    const advice = `To finish, ${job.isRename ? 'rename' : 'copy'} it again to the same folder.`;
+    throw new Error(['Stopped.', reason, progress(job), job.doubt, advice].filter(Boolean).join(' '));
+  }
+}
+
+/**
+ * False if it is too large for one transaction.
+ * @param {Job} job
+ * @param {Pair[]} pairs
+ */
+async function copyAtOnce({ isRename }, pairs) {
+  const operations = isRename ? pairs.flatMap(moving) : pairs.map(copying);
+  if (operations.length > OPERATIONS_MAX) return false;
+  try {
+    if (await transact(operations)) return true;
+  } catch (error) {
+    if (hasStatus(error, 413)) return false;
+    throw error;
+  }
+  throw new Error('Nothing was changed: somebody has just changed one of the keys. Try again.');
+}
+
+/**
+ * @param {string} amount
  * @param {boolean} isRename
  */
-async function copy(folder, target, entries, isRename) {
-  const copies = entries.map(({ Key, Value, Flags }) => {
-    return { Verb: 'cas', Key: target + Key.slice(folder.length), Value, Flags, Index: 0 };
-  });
-  const deletions = entries.map(({ Key, ModifyIndex }) => ({ Verb: 'delete-cas', Key, Index: ModifyIndex }));
-  const results = await transact([...copies, ...(isRename ? deletions : [])]).catch((error) => {
-    if (!hasStatus(error, 413)) throw error;
-    throw new Error('Nothing was changed: the values are too large for one transaction.');
-  });
-  if (results) return;
-  const race = isRename ? `, or somebody has just changed one in ${plain(folder)}` : '';
-  throw new Error(`Nothing was changed: one of the keys exists in ${plain(target)} already${race}.`);
+function batchesNotice(amount, isRename) {
+  return notice(
+    'warning',
+    h('b', 'This is not atomic. '),
+    `The folder has ${amount} and is too large for one transaction, so it is copied in batches, with the flags. `,
+    isRename && 'Then the old keys are deleted, unless they have changed. ',
+    'Programs see the steps. No key is overwritten. Keep this tab open; if it stops, repeat it to finish.',
+  );
+}
+
+/** @param {Job} job */
+async function outcome({ folder, target, isRename, total }) {
+  const done = `${isRename ? 'Moved' : 'Copied'} ${count(total, 'key')} to ${plain(target)}.`;
+  const left = isRename && !target.startsWith(folder) && (await listKeys(folder, 1).catch(() => null));
+  return left && left.Items.length ? [`${done} There are new keys in ${plain(folder)}.`] : done;
 }
 
 /**
@@ -205,10 +347,15 @@ async function copy(folder, target, entries, isRename) {
  * @param {boolean} isRename
  */
 export async function askToCopyFolder(folder, isRename) {
-  const { Items } = await listKeys(folder, OPERATIONS_MAX + 1);
+  const { Items, Next } = await listKeys(folder, COUNTED_MAX);
   const verb = isRename ? 'Rename' : 'Copy';
   const state = { target: folder };
+  const base64Bytes = Items.reduce((sum, { Size }) => sum + (Size * 4) / 3, 0);
+  let amount = `${Next ? 'more than ' : ''}${count(Items.length, 'key')}`;
+  let isLarge = Items.length * (isRename ? 2 : 1) > OPERATIONS_MAX || base64Bytes > TRANSACTION_BYTES;
   let refusal = obstacle(folder, Items, isRename);
+  /** @type {Job | null} */
+  let running = null;
   ask({
     title: [`${verb} `, name(folder)],
     body: () =>
@@ -216,19 +363,38 @@ export async function askToCopyFolder(folder, isRename) {
         ? notice('warning', refusal)
         : [
             field('New folder', state, 'target', { required: true }),
-            h('p.muted', `${count(Items.length, 'key')} with their flags, all at once. No key is overwritten.`),
+            isLarge
+              ? batchesNotice(amount, isRename)
+              : h('p.muted', `${amount} with their flags, all at once. No key is overwritten.`),
+            running && h('p', { role: 'status' }, running.total ? visible(progress(running)) : 'Reading the keys…'),
           ],
     verb,
     isRefused: () => Boolean(refusal),
-    act: async () => {
+    act: async (signal) => {
       const target = keyName(state.target).replace(/\/?$/, '/');
       if (target === folder) throw new Error('Choose another name.');
-      const { entries, isFiltered } = await readFolder(folder);
-      refusal = isFiltered ? 'It has keys that your token may not read.' : obstacle(folder, entries, isRename);
-      if (refusal) throw new Error('Nothing was changed.');
-      await copy(folder, target, entries, isRename);
-      go(link('keys', target));
-      return `${isRename ? 'Moved' : 'Copied'} ${count(entries.length, 'key')} to ${plain(target)}.`;
+      const job = { folder, target, isRename, signal, total: 0, copied: 0, deleted: 0, doubt: '' };
+      try {
+        if (isLarge) running = job;
+        redraw();
+        const { entries, isFiltered } = await readFolder(folder);
+        refusal = isFiltered ? 'It has keys that your token may not read.' : obstacle(folder, entries, isRename);
+        if (refusal) throw new Error('Nothing was changed.');
+        amount = count(entries.length, 'key');
+        const pairs = await paired(job, entries).catch((error) => {
+          throw new Error(`Nothing was changed: ${error.message}`);
+        });
+        if (isLarge) await copyInBatches(job, pairs);
+        else if (!(await copyAtOnce(job, pairs))) {
+          isLarge = true;
+          throw new Error(`Nothing was changed. Press ${verb} again to do it in batches.`);
+        }
+        const message = await outcome({ ...job, total: pairs.length });
+        go(link('keys', target));
+        return message;
+      } finally {
+        running = null;
+      }
     },
   });
 }

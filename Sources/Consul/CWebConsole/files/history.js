@@ -1,6 +1,6 @@
 // Who changed a key or a znode and when, the differences, and the way back.
 
-import { emptyList, may } from './account.js';
+import { emptyList, may, mayWriteKeys } from './account.js';
 import { get, getPage, stored } from './api.js';
 import { ask } from './dialog.js';
 import { diffView } from './diff.js';
@@ -339,8 +339,9 @@ function commonPlace(tree, paths) {
 /**
  * @param {Tree} tree
  * @param {Group} group
+ * @param {(change: Group['changes'][number]) => boolean | undefined} mayUndo
  */
-function entryRow(tree, { changes, isPart }) {
+function entryRow(tree, { changes, isPart }, mayUndo) {
   const [change] = changes;
   const key = String(change.Index);
   if (change.Action === 'restore') {
@@ -362,12 +363,25 @@ function entryRow(tree, { changes, isPart }) {
       author(change.Who),
       time(change.Time),
       change.Action !== 'acl' &&
+        mayUndo(change) &&
         h(
           'span.actions',
           button('Undo', () => askToUndo(change.Index), label),
         ),
     ],
   };
+}
+
+/**
+ * Tells by an entry's first change whether to offer its undo. The preview checks the others.
+ * @param {Tree} tree
+ * @param {Group[]} groups
+ * @returns {(change: Group['changes'][number]) => boolean | undefined}
+ */
+function useUndoRights(tree, groups) {
+  if (tree.noun === 'znode') return () => may('operator', 'write');
+  const mayWrite = mayWriteKeys(groups.flatMap(({ changes }) => changes[0].Key || []));
+  return ({ Key }) => mayWrite(Key || '');
 }
 
 /**
@@ -378,13 +392,14 @@ function entryRow(tree, { changes, isPart }) {
 export function changesView(tree, selector) {
   const [query, { before }] = [{ ...selector, values: 'false' }, currentRoute().query];
   const page = use(`entries ${JSON.stringify([query, before])}`, (signal) => readEntries(query, before, signal));
+  const mayUndo = useUndoRights(tree, page.value ? page.value.groups : []);
   return loaded(page, ({ groups, next, gaps }) => [
     gapNotice(gaps),
     !groups.length
       ? noChanges(next)
       : table(
           [tree.noun === 'key' ? 'Key' : 'Znode', 'What', 'Who', 'When#', 'Action#'],
-          groups.map((group) => entryRow(tree, group)),
+          groups.map((group) => entryRow(tree, group, mayUndo)),
         ),
     pager(next, 'before'),
   ]);

@@ -7,6 +7,7 @@ import { ask } from './dialog.js';
 import { h } from './dom.js';
 import { name, number, plain, shellWord } from './format.js';
 import { icon } from './icons.js';
+import { usePage } from './live.js';
 import { link, linkWith, replace } from './route.js';
 import { follow } from './stream.js';
 import {
@@ -135,6 +136,12 @@ const keys = {
     raw.Session &&
     notice('warning', 'A session holds this key, and keeps it. Its program may not expect another value.'),
   creationFields: () => null,
+  namesake: (key) => {
+    const prefix = `${key.replace(/\/$/, '')}/`;
+    const { value } = usePage('roost/keys', { prefix, limit: 1 });
+    const folder = h('a', { href: link('keys', prefix) }, name(prefix));
+    return value && value.Items.length > 0 && ['There is a folder of this name: ', folder, '.'];
+  },
 };
 
 /** @param {string} folder */
@@ -160,7 +167,8 @@ export function folderOf(key) {
  * @param {import('./route.js').Route['query']} query
  */
 function list(folder, chosen, { q = '', after, flat, tab }) {
-  const page = useListing('roost/keys', { prefix: folder + q, recurse: Boolean(flat) }, `keys ${folder}`);
+  const prefix = folder + q.trim().replace(/^\/+/, '');
+  const page = useListing('roost/keys', { prefix, recurse: Boolean(flat) }, `keys ${folder}`);
   const lock = [icon('locks'), h('span.unseen', 'locked, ')];
   const row = (/** @type {any} */ item) => {
     const path = item.Key;

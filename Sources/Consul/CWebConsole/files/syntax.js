@@ -91,6 +91,8 @@ const PROPERTIES = /([&!][^ \t\n]*[ \t]+)*/.source;
 const QUOTED_NAME = /("([^"\\\n]|\\.)*"|'([^'\n]|'')*')[ \t]*/.source;
 const PLAIN_NAME = /(?![ \t"'[{|>#&!@`])((?![ \t]#).)*?/.source;
 const KEY = new RegExp(`${PROPERTIES}(${QUOTED_NAME}|${PLAIN_NAME}):(?=[ \\t\\n]|$)`, 'y');
+/** Only these are compared, as their spelling alone shows that two are equal. */
+const SIMPLE_KEY = /^\w[\w./-]*:$/;
 /** Explicit keys, directives, and an anchor or a tag that may be a key. */
 const RARE = /[?:](?=[ \t\n]|$)|%|([&!][^ \t\n]*[ \t]+)*[&!][^ \t\n]*:(?=[ \t\n]|$)/y;
 const MARKER = /(---|\.\.\.)(?=[ \t\n]|$)/y;
@@ -199,7 +201,12 @@ function scalar(scanner, parent) {
  */
 function collection(scanner, entry) {
   const column = columnOf(scanner);
-  while (scanner.take(entry)) {
+  const names = new Set();
+  for (let found; (found = scanner.take(entry)); ) {
+    if (SIMPLE_KEY.test(found[0]) && names.has(found[0])) {
+      throw scanner.stop('This key is already in this mapping.', found.index);
+    }
+    names.add(found[0]);
     yamlValue(scanner, column, entry === KEY);
     const indent = nextIndent(scanner);
     if (indent < column) return;

@@ -34,6 +34,7 @@ import { button, empty, field, lazy, loaded, tabs } from './widgets.js';
  * @property {(entry: Entry) => Child} details
  * @property {(entry: Entry) => Child} caution What to know before it is changed.
  * @property {(creation: Creation) => Child} creationFields
+ * @property {(path: string) => Child} [namesake] What else has the name of one that is missing.
  */
 
 const ROWS_PER_PAGE = 100;
@@ -235,8 +236,10 @@ function valueTab(tree, path, entry) {
     return empty('This name is no UTF-8', 'To open it, put its bytes in the link: %ff in place of %EF%BF%BD.');
   }
   if (!entry) {
+    const namesake = tree.namesake && tree.namesake(path);
     return empty(`There is no such ${tree.noun}`, [
-      'If it was deleted, its ',
+      namesake && [namesake, h('br')],
+      `If the ${tree.noun} was deleted, its `,
       h('a', { href: linkWith({ tab: 'history' }) }, 'history'),
       ' can bring it back.',
     ]);

@@ -79,7 +79,8 @@ function refusalView(error) {
   const hasNames = hasStatus(error, 409, 410) && error.message.startsWith('{');
   const { Message, Names, Count } = hasNames ? JSON.parse(error.message) : { Message: '', Names: [], Count: 0 };
   const names = Count > 0 && nameList(Names.map(name), Count);
-  return notice('critical', h('b', 'It cannot be undone. '), visible(Message || error.message), names);
+  const verdict = hasStatus(error, 403) ? 'You may not undo this. ' : 'It cannot be undone. ';
+  return notice('critical', h('b', verdict), visible(Message || error.message), names);
 }
 
 /** @param {number} entry Its index. */
