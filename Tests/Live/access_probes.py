@@ -37,12 +37,15 @@ TARGETS = {
     "/v1/roost/znode": ["?path=/planted", "?path=/closed"], "/v1/roost/znode/children": ["?path=/planted"],
     "/v1/roost/history": ["?prefix=", "?znode=/", "?service=planted"],
     "/v1/roost/changes": ["?prefix=&index=1", "?znode=/&index=1"],
+    "/v1/roost/undo": ["?entry=CREATION"],
     "/v1/roost/rewind": ["?prefix=&to=1", "?znode=/&to=1"],
     "/v1/roost/search": ["?q=mark&kind=key", "?q=mark&kind=znode", "?q=mark&kind=service"],
     "/v1/roost/sessions": ["", "?protocol=zookeeper"], "/v1/roost/locks": ["", "?protocol=zookeeper"],
     "/v1/roost/agents/events": ["?node=planted&after=0"], "/v1/agent/monitor": ["?loglevel=trace"],
     "/v1/session/info/": ["SESSION"], "/v1/roost/sessions/held": ["?id=SESSION"],
 }
+# The index of the entry that created the planted key, by the planted session.
+CREATIONS = {}
 STREAMS = ("/v1/roost/changes", "/v1/agent/monitor", "/v1/agent/metrics/stream")
 # A harmless change of each subject, and the error that shows that it was let through; None: it succeeds.
 CHANGES = {
@@ -79,6 +82,7 @@ def plant_by_http(client):
                                  {"Node": "planted", "Checks": [], "Name": MARK["sessions"]}))["ID"]
     for key in ("planted", f"{MARK['keys']}?acquire={session}"):
         as_root(client, "PUT", f"/v1/kv/{key}", MARK["keys"].encode())
+    CREATIONS[session] = json.loads(as_root(client, "GET", "/v1/kv/planted"))[0]["CreateIndex"]
     as_root(client, "POST", "/v1/query",
             {"Name": "planted", "Service": {"Service": "planted", "Tags": [f"!{MARK['queries']}"]}})
     as_root(client, "PUT", "/v1/event/fire/planted", MARK["events"].encode())
@@ -102,7 +106,8 @@ def marks_in(text):
 
 def read_rows(client, session):
     """What each path shows."""
-    asked = [(row, client.send("GET", row.path + target.replace("SESSION", session)))
+    creation = str(CREATIONS[session])
+    asked = [(row, client.send("GET", row.path + target.replace("SESSION", session).replace("CREATION", creation)))
              for row in sorted(ROWS, key=lambda row: row.path not in STREAMS) if row.method == "GET"
              for target in TARGETS.get(row.path, ["planted" if row.path.endswith("/") else ""])]
     shown = {}

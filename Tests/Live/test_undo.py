@@ -160,9 +160,9 @@ def test_children_return_below_a_list_that_allows_no_more(server, kazoo):  # noq
 
 
 def test_a_rewind_deletes_nothing_that_its_preview_kept_and_frees_no_semaphore(server, kazoo):  # noqa: F811
-    put(server, "jobs/.lock", '{"Limit":1,"Holders":{}}', flags=0xE0F69A2BAA414DE0)
+    put(server, "jobs/.lock", '{"Limit":1,"Holders":{}}')
     moment = newest(server, prefix="jobs/")["Index"]
-    put(server, "jobs/.lock", '{"Limit":1,"Holders":{"a":true}}', flags=0xE0F69A2BAA414DE0)
+    put(server, "jobs/.lock", '{"Limit":1,"Holders":{"a":true}}')
     assert done(server, "rewind", prefix="jobs/", to=moment)["Index"] == 0
 
     client = kazoo(server)

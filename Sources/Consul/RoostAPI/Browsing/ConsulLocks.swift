@@ -15,7 +15,7 @@ struct ConsulLocks {
     let keys: VisibleKeys
     let prefix: [UInt8]
 
-    private static let recordName = Array(".lock".utf8)
+    static let recordName = Array(".lock".utf8)
 
     private struct Held {
         let key: ByteString

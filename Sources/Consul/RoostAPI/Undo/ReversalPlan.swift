@@ -1,6 +1,5 @@
 import Bytes
 import ChangeRecords
-import ConsulProtocol
 import HTTP
 import LogCommands
 import StateMachine
@@ -116,8 +115,8 @@ struct ReversalPlan {
         if present?.isOfSession == true { return kind == .key ? "it is locked" : "it is ephemeral" }
         if past.isOfSession { return kind == .key ? "it was locked" : "it was ephemeral" }
         // The key that lists a semaphore's holders has no session.
-        if [present?.content.flags, past.content?.flags].contains(LockFlags.semaphore) {
-            return "it belongs to a semaphore"
+        if kind == .key, ZnodeWalk.name(of: name.bytes) == ConsulLocks.recordName {
+            return "it is the record of a lock or semaphore"
         }
         let bytes = name.bytes
         let isOfServers = ChangeSelector.subtree("/zookeeper").matches(kind, name: bytes.rawSpan)

@@ -1,4 +1,3 @@
-import ConsulProtocol
 import Foundation
 
 /// A lock as in Consul: a key that a session holds. Key and flags are those of `consul lock`, so
@@ -11,7 +10,7 @@ struct LockClient {
     private let semaphore: SemaphoreClient?
 
     /// Marks a lock's key, as Consul's clients do.
-    static let flags = LockFlags.lock
+    static let flags: UInt64 = 0x2ddc_cbc0_58a5_0c18
     /// Pause while a lock-delay keeps a free lock from being acquired.
     private static let retrySeconds = 1
     /// Timeout of each step of releasing the lock; afterwards it expires with its session.

@@ -1,4 +1,3 @@
-import ConsulProtocol
 import Foundation
 
 /// A semaphore by the recipe of Consul's clients. Each contender's session holds a key of its own
@@ -9,7 +8,7 @@ struct SemaphoreClient {
     let prefix: String
     let limit: Int
 
-    static let flags = LockFlags.semaphore
+    static let flags: UInt64 = 0xe0f6_9a2b_aa41_4de0
 
     private struct Holders: Codable {
         var limit: Int

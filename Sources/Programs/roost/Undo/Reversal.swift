@@ -25,9 +25,8 @@ struct Reversal {
         if case .time(let time) = moment { title += " (\(time))" }
         let query = subject.query + [("to", "\(preview.to)")]
         if preview.count + preview.skips == 0, !subject.name.isEmpty, await !client.has(subject) {
-            let other =
-                subject.isZnode
-                ? "for keys use --prefix" : "keys have no leading slash, and for znodes use --znode"
+            var other = subject.isZnode ? "for keys use --prefix" : "for znodes use --znode"
+            if !subject.isZnode, subject.name.hasPrefix("/") { other += ", or omit the slash" }
             throw CommandFailure.conditionNotMet(
                 "there is no \(subject), and there was none then; \(other)"
             )
