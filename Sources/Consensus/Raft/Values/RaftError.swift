@@ -29,6 +29,29 @@ package enum RaftError: Error, Hashable, Sendable {
     case storage(LogStorageError)
 }
 
+extension RaftError: CustomStringConvertible {
+    package var description: String {
+        switch self {
+        case .notLeader: "this server is not the leader"
+        case .transferring(let target): "leadership is passing to member \(target.rawValue)"
+        case .overloaded(let bytes): "\(bytes) bytes of writes wait for a quorum"
+        case .payloadTooLong(let bytes, let bytesMax):
+            "entry of \(bytes) bytes; the limit is \(bytesMax)"
+        case .membershipChangePending: "another change of members is under way"
+        case .termNotCommitted: "the new leader has not committed an entry yet"
+        case .membershipChangeInvalid: "the change does not fit the present members"
+        case .learnerBehind(let node, let match, let last):
+            "member \(node.rawValue) has \(match.rawValue) of \(last.rawValue) entries"
+        case .transferTargetInvalid(let node): "member \(node.rawValue) is not another voter"
+        case .tooManyReads(let count): "\(count) reads are waiting"
+        case .restoredStateInvalid(let reason): reason
+        case .messageInvalid(let sender, let reason):
+            "invalid message from member \(sender.rawValue): \(reason)"
+        case .storage(let error): "\(error)"
+        }
+    }
+}
+
 /// Why the log could not be read.
 package enum LogStorageError: Error, CustomStringConvertible, Hashable, Sendable {
     /// The entry was compacted; `first` is the first stored one.

@@ -15,8 +15,6 @@ enum FailureText {
             "failed to write the Raft log: \(error); exiting. Acknowledged writes are safe; "
                 + "check the disk"
         case .log(let error): "failed to write the Raft log: \(error)"
-        case .raft(.storage(let error)): "failed to read the Raft log: \(error)"
-        case .raft(.restoredStateInvalid(let reason)): "failed to read the Raft log: \(reason)"
         case .raft(let error): "failed to read the Raft log: \(error)"
         case .state(let error): "failed to apply a committed entry: \(error)"
         }
