@@ -14,9 +14,10 @@ struct ReversalCommand: Sendable {
 
     init(_ plan: ReversalPlan, rights: ReversalRights, policy: WritePolicy) throws(Response) {
         if plan.kind == .key {
-            names = plan.steps.map(\.name)
-            let transaction = Transaction(plan.steps.map { .key(Self.operation(onKey: $0)) })
-            payload = Command.transaction(transaction).encode(rights.header(forKeys: names))
+            let operations = plan.steps.flatMap(Self.operations)
+            names = operations.map(\.key)
+            let header = rights.header(forKeys: plan.steps.map(\.name))
+            payload = Command.transaction(Transaction(operations.map { .key($0) })).encode(header)
         } else {
             let user = try rights.znodeUser()
             // Children go before their parents, and deletions make room in a quota.
@@ -29,14 +30,17 @@ struct ReversalCommand: Sendable {
         if payload.count > ReplicaLimits.requestBytesMax { throw Response.tooLargeForReversal }
     }
 
-    private static func operation(onKey step: ReversalPlan.Step) -> KeyTransactionOperation {
-        KeyTransactionOperation(
-            verb: step.action == .delete ? .deleteIfUnchanged : .setIfUnchanged,
-            key: step.name,
-            value: step.past.content?.value ?? [],
-            flags: step.past.content?.flags ?? 0,
-            index: step.modifyIndex
-        )
+    private static func operations(onKey step: ReversalPlan.Step) -> [KeyTransactionOperation] {
+        var operation = KeyTransactionOperation(verb: .checkIndex, key: step.name)
+        operation.index = step.modifyIndex
+        // A conditional delete would succeed if somebody else has deleted the key.
+        if step.action == .delete {
+            return [operation, KeyTransactionOperation(verb: .delete, key: step.name)]
+        }
+        operation.verb = .setIfUnchanged
+        operation.value = step.past.content?.value ?? []
+        operation.flags = step.past.content?.flags ?? 0
+        return [operation]
     }
 
     private static func operation(onZnode step: ReversalPlan.Step, policy: WritePolicy)
