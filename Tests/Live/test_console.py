@@ -114,6 +114,7 @@ def test_the_console_is_small_and_preloads_its_modules():
     first = {"index.html", *re.findall(r'(?:href|src)="(.*?)"', (FILES / "index.html").read_text())}
     assert {name for name in first if name.endswith(".js")} == imported("main.js", set())
     assert size(first) < 200_000
+    assert size(["cluster.js", "events.js", "log.js", "objects.js"]) < 30_000
     for later in {path.name for path in FILES.iterdir()} - first:
         assert size(imported(later, set()) - first) < 40_000, later
 
