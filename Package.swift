@@ -36,7 +36,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "LMDB": "Bytes CLMDB",
         "Raft": "",
         "RaftStore": "Bytes Crypto HeapModule LMDB MetricTypes Platform Raft",
-        "LMDBTests": "Platform",
+        "LMDBTests": "Platform SeededRandom",
         "RaftStoreTests": "DiskRecorder SeededRandom",
         "RaftTests": "SeededRandom",
     ],
@@ -310,7 +310,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "roost-bench": "ArgumentParser Bytes HTTP NIOCore NIOPosix Platform",
         "roost-churn": "ArgumentParser Platform Raft RaftStore SeededRandom",
         "roost-fill": """
-        ArgumentParser Bytes LogCommands Platform Raft RaftStore SeededRandom StateMachine
+        ArgumentParser Bytes LMDB LogCommands Platform Raft RaftStore SeededRandom StateMachine
         """,
         "roost-log": """
         ArgumentParser Backup Bytes ConsulProtocol HistoryStore JSON LMDB LogCommands Platform Raft

@@ -1,3 +1,4 @@
+import LMDB
 import LogCommands
 import Raft
 import RaftStore
@@ -13,7 +14,7 @@ struct Filling {
     private var workload: Workload
 
     private static let batchMax = 32_768
-    private static let entryRoomBytes = 1_024
+    private static let mergeStepBytes = 64 << 20
     private static let membership = MembershipRecord(
         index: .zero,
         membership: Membership(voters: [NodeID(1)])
@@ -44,16 +45,16 @@ struct Filling {
             machine = nil
             return
         }
-        var settings = StateSettings()
-        settings.tablesMax = StateTables.count
+        var settings = StateSettings(tables: StateTables.names)
+        settings.memoryBytes = .max
         let state = try StateDirectory.open(
             directory.statePath,
-            snapshots: snapshots,
+            sources: RebuildSources(snapshots: snapshots, log: log),
             settings: settings
         )
         let tables = try StateTables.open(state.environment)
         self.state = state
-        machine = try Machine(environment: state.environment, tables: tables, ensureRoom: nil)
+        machine = try Machine(environment: state.environment, tables: tables)
     }
 
     mutating func run(_ count: Int) throws {
@@ -86,10 +87,6 @@ struct Filling {
         )
         try log.slots.growAhead()
         guard let state, let machine else { return }
-        let bytes = entries.reduce(entries.count * Self.entryRoomBytes) { $0 + $1.payload.count }
-        guard try state.ensureRoom(bytes) else {
-            throw StoreError.diskFull(path: "state", reason: "no disk space for the state")
-        }
         _ = try machine.apply(
             entries.map { entry in
                 CommittedEntry(
@@ -99,6 +96,7 @@ struct Filling {
                 )
             }
         )
+        _ = try state.checkpointer.mergeAll(bytesPerStep: Self.mergeStepBytes)
     }
 
     private func takeSnapshot(_ index: LogIndex, added: Int) throws {

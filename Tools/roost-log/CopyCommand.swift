@@ -14,7 +14,7 @@ struct CopyCommand: ParsableCommand {
         discussion: """
             The copy equals what a crash would leave, and every other command can read it. Do not \
             use cp on a running server's files; if the server is stopped, use cp -a \
-            --sparse=always --reflink=never. The copy lacks the files in history/, which no \
+            --reflink=never. The copy lacks the files in history/, which no \
             command here reads.
 
             Do not start a server on the copy while the original runs: both would be the same \

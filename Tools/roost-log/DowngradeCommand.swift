@@ -11,11 +11,12 @@ struct DowngradeCommand: ParsableCommand {
             For a node that returns to an older version while the cluster's level is held \
             (--hold-level). Stop the server, run this, and start the older one. It checks that the \
             older version can use the directory, and for 0.5.0 writes the log in its format. \
+            It finishes a checkpoint that a crash has interrupted. \
             It deletes the history of changes, whose deleted values the older version would keep \
             forever.
 
             EXAMPLES
-              roost-log downgrade --data-dir /var/lib/roost --to 0.11.0
+              roost-log downgrade --data-dir /var/lib/roost --to 0.12.0
               roost-log downgrade --data-dir /var/lib/roost --to 0.5.0
 
             EXIT CODES
@@ -49,6 +50,7 @@ struct DowngradeCommand: ParsableCommand {
                         + "older one saved"
                 )
             }
+            try StateDirectory.closeIfOpen(directory.statePath, settings: .ofStateMachine)
             let entries = try prepare(directory, inspected)
             try History.delete(in: History.path(in: directory.path))
             if place.options.json {

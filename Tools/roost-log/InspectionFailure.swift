@@ -12,6 +12,7 @@ enum InspectionFailure: Error, CustomStringConvertible {
     /// No snapshot and complete log lead to an entry.
     case unreachable(index: UInt64, reach: String, passed: [String])
     case noSnapshot(path: String)
+    case nothingToRescue(path: String, reasons: [String])
     /// The results cannot be written.
     case output(DiskError)
     /// A replay found damage.
@@ -48,6 +49,9 @@ enum InspectionFailure: Error, CustomStringConvertible {
                 + passed.map { "; \($0)" }.joined()
         case .noSnapshot(let path):
             "\(path): not a node's snapshot (no manifest); for backups use roost snapshot"
+        case .nothingToRescue(let path, let reasons):
+            "\(path): \(reasons.joined(separator: "; ")); use another node's directory, "
+                + "or restore a backup with roost snapshot restore"
         case .damagedOnTheWay(let text):
             "log is damaged before that point: \(text); run roost-log verify"
         case .output(let error): "\(error); output is incomplete"
@@ -63,7 +67,7 @@ enum InspectionFailure: Error, CustomStringConvertible {
 
     var exitCode: ExitCode {
         switch self {
-        case .store(.damaged), .noCommit, .damagedOnTheWay: ExitCodes.logDamage
+        case .store(.damaged), .noCommit, .damagedOnTheWay, .nothingToRescue: ExitCodes.logDamage
         default: ExitCodes.unreadable
         }
     }

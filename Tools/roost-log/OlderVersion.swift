@@ -14,6 +14,7 @@ enum OlderVersion: String, CaseIterable, ExpressibleByArgument {
     case nine = "0.9.0"
     case ten = "0.10.0"
     case eleven = "0.11.0"
+    case twelve = "0.12.0"
 
     var needsFirstFormat: Bool { self == .five }
     private var knowsFirstIndex: Bool { self != .five }
@@ -27,6 +28,7 @@ enum OlderVersion: String, CaseIterable, ExpressibleByArgument {
         case .nine: .four
         case .ten: .five
         case .eleven: .six
+        case .twelve: .seven
         }
     }
 
@@ -37,7 +39,7 @@ enum OlderVersion: String, CaseIterable, ExpressibleByArgument {
         case .six: [1...10, 32...45, 48...51, 64...66]
         case .seven, .eight: [1...10, 32...45, 48...57, 64...67]
         case .nine, .ten: [1...12, 32...45, 48...57, 64...68, 70...71, 80...83]
-        case .eleven: [1...12, 32...45, 48...57, 64...71, 80...83]
+        case .eleven, .twelve: [1...12, 32...45, 48...57, 64...71, 80...83]
         }
     }
 

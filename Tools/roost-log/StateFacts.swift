@@ -1,9 +1,13 @@
+import Backup
 import Bytes
 import RaftStore
 import StateMachine
 
 extension InspectedState {
-    /// The state's summary; nil if nothing was applied yet.
+    /// Nil if the file is damaged there, as for a snapshot.
+    func wholeSummary() throws -> StateSummary? { try unlessDamaged { try summary() } }
+
+    /// The summary as of the last checkpoint; nil if there has been none.
     func summary() throws -> StateSummary? {
         let place = StateTables.summaryPlace
         return try value(table: place.table, key: place.key).map {
@@ -13,13 +17,11 @@ extension InspectedState {
 }
 
 extension InspectedDirectory {
-    /// The state's summary, if a server would use the state, or it was closed properly. A state
-    /// that a power cut may have torn is not read: the server rebuilds it at startup.
+    /// The summary after the last entry that a server has applied. A state that may be torn is not
+    /// read: the server rebuilds it at startup.
     func stateSummary() throws -> StateSummary? {
-        guard let state, isServed || !state.trust.mayBeTorn else { return nil }
-        if isServed || state.trust.isTrusted { return try state.summary() }
-        // A copy, which the server also rebuilds at startup, so damage does no harm.
-        return try unlessDamaged { try state.summary() }
+        guard let state, !state.condition.mayBeTorn else { return nil }
+        return try state.newestSummary()
     }
 }
 
@@ -47,19 +49,30 @@ extension InspectedSnapshot {
 }
 
 extension IntegrityMarker.Verdict {
-    /// - Parameter remedy: what a server does at startup with a state that it does not trust.
-    func text(isServed: Bool, remedy: String) -> String {
+    func text(isServed: Bool) -> String {
         switch self {
         case .closedCleanly: isServed ? "being opened" : "closed cleanly"
         case .sameBoot:
             isServed ? "in use" : "intact after a process crash"
         case .untrusted(let reason, _):
-            isServed ? "being opened (\(reason))" : "\(reason); a server \(remedy) at startup"
+            isServed
+                ? "being opened (\(reason))" : "\(reason); a server checks every page at startup"
         }
     }
 
     var isTrusted: Bool {
         if case .untrusted = self { return false }
         return true
+    }
+}
+
+extension StateCondition {
+    func text(isServed: Bool) -> String {
+        switch self {
+        case .closed: "closed cleanly"
+        case .open: isServed ? "in use" : "intact after a crash"
+        case .mayBeTorn(let reason):
+            "\(reason); a server rebuilds it from snapshot and log at startup"
+        }
     }
 }

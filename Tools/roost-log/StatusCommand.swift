@@ -49,7 +49,7 @@ struct DirectoryStatus {
     private let path: String
     private let isServed: Bool
     private let logTrust: IntegrityMarker.Verdict
-    private let stateTrust: IntegrityMarker.Verdict?
+    private let stateTrust: StateCondition?
     private let state: StateSummary?
     private let commit: LogCommit
     private let historyBytes: Int
@@ -59,7 +59,7 @@ struct DirectoryStatus {
         path = directory.path
         isServed = directory.isServed
         logTrust = directory.logTrust
-        stateTrust = directory.state?.trust
+        stateTrust = directory.state?.condition
         // Before the log, so that the log has every applied entry.
         state = try directory.stateSummary()
         contents = try directory.log.contents()
@@ -71,11 +71,11 @@ struct DirectoryStatus {
     private var clusterID: String { contents.identity.map { Hexadecimal.text($0.clusterID) } ?? "" }
 
     private var logTrustText: String {
-        logTrust.text(isServed: isServed, remedy: "checks every page")
+        logTrust.text(isServed: isServed)
     }
 
     private var stateTrustText: String {
-        stateTrust?.text(isServed: isServed, remedy: "rebuilds it from snapshot and log") ?? "none"
+        stateTrust?.text(isServed: isServed) ?? "none"
     }
 
     // MARK: For eyes
@@ -158,7 +158,7 @@ struct DirectoryStatus {
         }
         json.endArray()
         json.member("snapshots", texts: contents.manifests.map(\.name))
-        json.member("stateTrusted", stateTrust?.isTrusted ?? false)
+        json.member("stateTrusted", stateTrust?.mayBeTorn == false)
         json.member("stateTrust", stateTrustText)
         json.member("historyBytes", historyBytes)
         if let state { write(state, to: &json) }

@@ -13,12 +13,6 @@ extern int ioctl(int, unsigned long, ...);
 // Declared by glibc only with _GNU_SOURCE.
 extern int fallocate(int, int, long, long);
 extern int syncfs(int);
-extern int sync_file_range(int, long, long, unsigned int);
-
-// All of the file, with SYNC_FILE_RANGE_WRITE; -1 and errno.
-static inline int cfilesystem_start_write_back(int file) {
-    return sync_file_range(file, 0, 0, 2);
-}
 
 // 1 if a file has the attribute C of chattr(1), 0 if not; -1 and errno.
 static inline int cfilesystem_is_in_place(int file) {

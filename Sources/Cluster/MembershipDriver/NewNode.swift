@@ -38,7 +38,8 @@ package struct NewNode {
         guard let first = left.first else { return }
         throw .system(
             "\(path) has \(first) but no log: a restore was interrupted, or the log was lost; "
-                + "restore or join again with an empty directory, or repeat an interrupted import"
+                + "restore or join again with an empty directory, or repeat an interrupted import; "
+                + "roost-log recover saves what a lost log has left"
         )
     }
 

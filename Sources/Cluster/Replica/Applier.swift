@@ -49,7 +49,7 @@ package final class Applier {
         for loop in loops { loop.announce(LoopEvent(transaction: 0, body: .opened(summary))) }
     }
 
-    /// Joins consecutive batches, so that they cost one LMDB commit.
+    /// Joins consecutive batches, so that they cost one commit.
     package static func join(_ orders: [ApplyTask], entriesMax: Int) -> [ApplyTask] {
         var joined: [ApplyTask] = []
         for order in orders {
@@ -73,7 +73,7 @@ package final class Applier {
         return joined
     }
 
-    /// Performs one task. After an error nothing of it has taken effect, and it can be retried.
+    /// Performs one task. The process must end after an error.
     package func perform(_ order: ApplyTask) throws(ReplicaError) -> ApplyReport? {
         switch order {
         case .apply(let batch): return try apply(batch)
@@ -167,16 +167,7 @@ package final class Applier {
                 if history.isOn, let slice = result.slice { historyWriter.append(slice) }
                 announce(result, batch.origins)
             }
-        } catch {
-            if announced != 0 {
-                for loop in loops {
-                    loop.withdraw(transaction: announced)
-                    // Events queued behind it need not wait for the next batch.
-                    loop.wake()
-                }
-            }
-            throw .state(error)
-        }
+        } catch { throw .state(error) }
         assert(announced == result.transactionID, "a batch is announced before its commit")
         assert(result.transactionID > lastTransaction, "transactions ascend")
         assert(result.entries.count == batch.entries.count, "each entry has an outcome")

@@ -6,8 +6,8 @@ package import StateMachine
 /// Performs the tasks that `Consensus` gives out, in order, and reports to it. Used by one thread
 /// at a time.
 ///
-/// It has no thread and does not wait: its owner calls `performAll` again when the state's disk may
-/// have space.
+/// It has no thread and does not wait: its owner calls `performAll` again when the state's buffer
+/// or disk may have space.
 package struct ApplyDriver: ~Copyable {
     private let applier: Applier
     private let replica: Mailbox<ReplicaInput>
@@ -23,8 +23,7 @@ package struct ApplyDriver: ~Copyable {
 
     /// Adds tasks for `performAll`.
     /// - Parameter entriesMax: consecutive batches are joined up to this many entries, and longer
-    ///   ones are divided. A transaction copies a page for each random write: that of a server
-    ///   which catches up would otherwise grow the file, and push its own pages out of memory.
+    ///   ones are divided. A checkpoint begins only between two transactions.
     package mutating func add(_ tasks: [ApplyTask], entriesMax: Int) {
         for task in Applier.join(tasks, entriesMax: entriesMax) {
             append(task, entriesMax: entriesMax)
@@ -39,26 +38,21 @@ package struct ApplyDriver: ~Copyable {
         append(.apply(second), entriesMax: entriesMax)
     }
 
-    /// Performs all tasks. A batch that finds no disk space is halved; a single entry waits for
-    /// space, and all later tasks with it, since committed entries must be applied in order.
+    /// Performs all tasks. One that cannot be performed yet waits, and all later tasks with it,
+    /// since committed entries must be applied in order.
     /// - Returns: false if a task waits.
     package mutating func performAll(
         _ surroundings: some ApplySurroundings
     ) throws(ReplicaError) -> Bool {
-        while let task = tasks.popFirst() {
-            if try attempt(task, surroundings) { continue }
-            guard case .apply(let batch) = task, let (first, second) = batch.halves else {
-                tasks.prepend(task)
-                return false
-            }
-            tasks.prepend(.apply(second))
-            tasks.prepend(.apply(first))
+        while let task = tasks.first {
+            guard try attempt(task, surroundings) else { return false }
+            tasks.removeFirst()
         }
         return true
     }
 
-    /// Performs a task at once. False if others wait, or if it finds no disk space; nothing of it
-    /// has taken effect then.
+    /// Performs a task at once. False if others wait, or if it must; nothing of it has taken effect
+    /// then.
     package func performAlone(
         _ task: ApplyTask,
         _ surroundings: some ApplySurroundings
@@ -77,16 +71,14 @@ package struct ApplyDriver: ~Copyable {
         guard try surroundings.prepare(task) else { return false }
         do throws(ReplicaError) {
             let report = try perform(task, surroundings)
-            surroundings.performed(task)
+            try surroundings.performed(task)
             for excess in report?.quotaExcesses ?? [] { surroundings.exceeded(excess) }
             if let report { replica.post(.report(report)) }
             return true
         } catch {
-            switch error {
-            case .state(.storage(.diskFull)), .state(.storage(.mapFull)), .log(.diskFull):
-                return false
-            default: throw error
-            }
+            // Only a snapshot's installation needs the disk.
+            guard case .log(.diskFull) = error else { throw error }
+            return false
         }
     }
 
@@ -97,6 +89,7 @@ package struct ApplyDriver: ~Copyable {
         switch task {
         case .install(let manifest): return try install(manifest, surroundings)
         case .refill(let manifest):
+            // Its file was verified when it arrived. A start must not rebuild from the others.
             try surroundings.keepOnly(manifest)
             return try install(manifest, surroundings)
         case .apply, .barrier, .chores: return try applier.perform(task)
@@ -122,10 +115,10 @@ package typealias OpenState = (machine: Machine, tables: StateTables, environmen
 
 /// The state's files, as an `ApplyDriver` uses them: a server's, or the simulator's.
 package protocol ApplySurroundings: AnyObject {
-    /// Allocates disk space for a task, which is performed next. False if there is none.
+    /// Called before a task is performed. False if it must wait for room in the state's buffer.
     func prepare(_ task: ApplyTask) throws(ReplicaError) -> Bool
     /// The task took effect; its report follows.
-    func performed(_ task: ApplyTask)
+    func performed(_ task: ApplyTask) throws(ReplicaError)
     /// A write of that task went above a quota, or was refused by one.
     func exceeded(_ excess: QuotaExcess)
     /// Replaces the state by a snapshot and opens it. Readers of the old one keep it open until

@@ -12,8 +12,7 @@ package struct CommittedBatch: Sendable {
     /// it.
     package var startsLeases = false
 
-    /// Two batches to apply instead, if it is too long for one transaction or for the room on the
-    /// state's disk; nil for one entry.
+    /// Two batches to apply instead, if it is too long for one transaction; nil for one entry.
     package var halves: (CommittedBatch, CommittedBatch)? {
         let middle = entries.count / 2
         guard middle > 0 else { return nil }

@@ -86,16 +86,6 @@ package final class LoopInbox: Sendable {
         contents.withLock { $0.events.append(event) }
     }
 
-    /// Removes the events of a transaction that failed to commit.
-    package func withdraw(transaction: UInt64) {
-        contents.withLock { contents in
-            contents.events.removeAll { event in
-                guard case .delivery = event.body else { return false }
-                return event.transaction == transaction
-            }
-        }
-    }
-
     package func post(_ event: LoopEvent) {
         announce(event)
         wake()

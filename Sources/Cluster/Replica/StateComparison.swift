@@ -13,8 +13,14 @@ package struct Divergence: Hashable, Sendable {
         self.differsAt = differsAt
     }
 
+    /// The state was damaged, and the node asks for the leader's by itself.
+    package var isLost: Bool { differsAt == .zero }
+
     package var text: String {
-        "state is corrupt (last match at index \(equalAt.rawValue), mismatch at "
+        guard !isLost else {
+            return "state is corrupt; not serving until the leader's has replaced it"
+        }
+        return "state is corrupt (last match at index \(equalAt.rawValue), mismatch at "
             + "\(differsAt.rawValue)); not serving; run roost raft refill"
     }
 }

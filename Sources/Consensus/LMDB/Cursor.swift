@@ -29,21 +29,37 @@ struct CursorPosition: ~Copyable {
         throw LMDBError(code, .cursor)
     }
 
-    mutating func seek(_ target: RawSpan, _ operation: MDB_cursor_op) throws(LMDBError) -> Bool {
-        guard target.byteCount > 0 else {
-            // LMDB rejects empty keys; an empty key sorts before all others.
-            guard operation == MDB_SET_RANGE else { throw .badKeySize(bytes: 0) }
-            return try move(MDB_FIRST)
-        }
+    mutating func seek(atOrAfter target: RawSpan) throws(LMDBError) -> Bool {
+        // LMDB rejects empty keys; an empty key sorts before all others.
+        guard target.byteCount > 0 else { return try move(MDB_FIRST) }
         let code = unsafe target.withUnsafeBytes { bytes in
             unsafe key = MDB_val(bytes)
-            return unsafe mdb_cursor_get(handle, &key, &value, operation)
+            return unsafe mdb_cursor_get(handle, &key, &value, MDB_SET_RANGE)
         }
         isPlaced = code == 0
         if code == 0 { return true }
         if code == MDB_NOTFOUND { return false }
         if code == MDB_BAD_VALSIZE { throw .badKeySize(bytes: target.byteCount) }
         throw LMDBError(code, .cursor)
+    }
+
+    /// In a write transaction: stores a record, and moves to it.
+    mutating func put(_ key: RawSpan, _ value: RawSpan, append: Bool) throws(LMDBError) {
+        let code = unsafe key.withUnsafeBytes { keyBytes in
+            unsafe value.withUnsafeBytes { valueBytes in
+                var (rawKey, rawValue) = unsafe (MDB_val(keyBytes), MDB_val(valueBytes))
+                let flags = append ? UInt32(MDB_APPEND) : 0
+                return unsafe mdb_cursor_put(handle, &rawKey, &rawValue, flags)
+            }
+        }
+        isPlaced = false
+        try check(code, .put)
+    }
+
+    /// In a write transaction: removes the current record.
+    mutating func delete() throws(LMDBError) {
+        isPlaced = false
+        try check(unsafe mdb_cursor_del(handle, 0), .delete)
     }
 }
 
@@ -53,20 +69,25 @@ struct CursorPosition: ~Copyable {
 /// stay valid after further moves, until the transaction ends or writes.
 public struct Cursor: ~Copyable, ~Escapable {
     private var position: CursorPosition
+    /// Nil if no layer has changed the table.
+    private var overlay: OverlayCursor?
 
     @_lifetime(borrow owner)
     init<Owner>(
         _ transaction: OpaquePointer,
         _ table: Table,
+        _ overlay: OverlayCursor?,
         of owner: borrowing Owner
     ) throws(LMDBError) {
         position = try unsafe CursorPosition(transaction, table)
+        self.overlay = overlay
     }
 
     /// The current record's key. Traps if the cursor is on no record.
     public var key: RawSpan {
         @_lifetime(copy self)
         get {
+            if let row = overlay?.row { return row.key }
             precondition(position.isPlaced, "the cursor is on no record")
             return unsafe _overrideLifetime(position.key.span, copying: self)
         }
@@ -76,32 +97,39 @@ public struct Cursor: ~Copyable, ~Escapable {
     public var value: RawSpan {
         @_lifetime(copy self)
         get {
+            if let value = overlay?.row?.value { return value }
             precondition(position.isPlaced, "the cursor is on no record")
             return unsafe _overrideLifetime(position.value.span, copying: self)
         }
     }
 
     /// Whether the cursor is on a record.
-    public var isPlaced: Bool { position.isPlaced }
+    public var isPlaced: Bool { overlay?.row != nil || position.isPlaced }
+
+    /// How many more marks of deleted rows the cursor may pass. At the one after them this becomes
+    /// negative, and the cursor is on no record.
+    package var marksLeft: Int {
+        get { overlay?.marksLeft ?? .max }
+        @_lifetime(self: copy self)
+        set { overlay?.marksLeft = newValue }
+    }
+
+    /// Whether `marksLeft` can fall.
+    package var mayPassMarks: Bool { overlay != nil }
 
     @_lifetime(self: copy self)
-    public mutating func moveToFirst() throws(LMDBError) -> Bool { try position.move(MDB_FIRST) }
+    public mutating func moveToFirst() throws(LMDBError) -> Bool { try seek(atOrAfter: RawSpan()) }
 
     @_lifetime(self: copy self)
-    public mutating func moveToLast() throws(LMDBError) -> Bool { try position.move(MDB_LAST) }
-
-    @_lifetime(self: copy self)
-    public mutating func moveToNext() throws(LMDBError) -> Bool { try position.move(MDB_NEXT) }
-
-    /// Moves to the record with exactly this key.
-    @_lifetime(self: copy self)
-    public mutating func seek(_ key: RawSpan) throws(LMDBError) -> Bool {
-        try position.seek(key, MDB_SET_KEY)
+    public mutating func moveToNext() throws(LMDBError) -> Bool {
+        if let isPlaced = try overlay?.moveToNext(&position) { return isPlaced }
+        return try position.move(MDB_NEXT)
     }
 
     /// Moves to the first record whose key is `key` or above.
     @_lifetime(self: copy self)
     public mutating func seek(atOrAfter key: RawSpan) throws(LMDBError) -> Bool {
-        try position.seek(key, MDB_SET_RANGE)
+        if let isPlaced = try overlay?.seek(atOrAfter: key, &position) { return isPlaced }
+        return try position.seek(atOrAfter: key)
     }
 }

@@ -1,3 +1,4 @@
+internal import Bytes
 internal import CLMDB
 internal import Glibc
 internal import Synchronization
@@ -12,8 +13,6 @@ public struct EnvironmentOptions: Hashable, Sendable {
     public var readersMax: Int = 126
     /// Commits do not sync; call `sync`.
     public var isUnsynced = false
-    /// Writes go to the map directly. A full disk then raises SIGBUS unless blocks are allocated.
-    public var isWriteMapped = false
     public var isReadOnly = false
     /// No lock file: the caller guarantees that there is no writer.
     public var isUnlocked = false
@@ -27,7 +26,6 @@ public struct EnvironmentOptions: Hashable, Sendable {
     var flags: UInt32 {
         var flags = UInt32(MDB_NOTLS)
         if isUnsynced { flags |= UInt32(MDB_NOSYNC) }
-        if isWriteMapped { flags |= UInt32(MDB_WRITEMAP) }
         if isReadOnly { flags |= UInt32(MDB_RDONLY) }
         if isUnlocked { flags |= UInt32(MDB_NOLOCK) }
         if isSingleFile { flags |= UInt32(MDB_NOSUBDIR) }
@@ -37,7 +35,8 @@ public struct EnvironmentOptions: Hashable, Sendable {
 
 /// An open LMDB environment. A process must not open the same one twice at the same time.
 ///
-/// It closes with its last reference; every transaction holds one.
+/// It closes with its last reference; every transaction holds one. An environment with an `Overlay`
+/// shares the handle of a plain one, and shows newer rows above that one's.
 ///
 /// `@unchecked Sendable`: the handle is constant, and LMDB's calls on an
 /// `MDB_env` are safe from any thread. (Flags and map size are only set before it is shared;
@@ -47,7 +46,13 @@ public final class Environment: @unchecked Sendable {
     let handle: OpaquePointer
     /// That of the machine which created the file; this one's may differ.
     public let pageBytes: Int
-    let openedTables = Mutex<[NamedTable]>([])
+    let overlay: Overlay?
+    /// The plain environment below the overlay.
+    let file: Environment?
+    /// Whether another process may commit.
+    let isReadOnly: Bool
+    let commitCount: CommitCount
+    let openedTables: Mutex<[NamedTable]>
     /// Of the copies that are under way.
     let journals = Mutex<[RowJournal]>([])
 
@@ -59,9 +64,20 @@ public final class Environment: @unchecked Sendable {
     public init(path: String, options: EnvironmentOptions = .init()) throws(LMDBError) {
         let opened = try unsafe Self.openWithLocks(path, options)
         unsafe handle = opened
+        (overlay, file, isReadOnly, commitCount) = (nil, nil, options.isReadOnly, CommitCount())
+        openedTables = Mutex([])
         var raw = MDB_stat()
         try check(unsafe mdb_env_stat(opened, &raw), .statistics)
         pageBytes = Int(raw.ms_psize)
+    }
+
+    /// - Parameter tables: all that it shows.
+    init(over file: Environment, tables: [NamedTable], overlay: Overlay) {
+        unsafe handle = file.handle
+        (pageBytes, isReadOnly, commitCount) = (file.pageBytes, file.isReadOnly, file.commitCount)
+        self.overlay = overlay
+        self.file = file
+        openedTables = Mutex(tables)
     }
 
     private static func open(
@@ -110,7 +126,7 @@ public final class Environment: @unchecked Sendable {
     }
 
     deinit {
-        unsafe mdb_env_close(handle)
+        if file == nil { unsafe mdb_env_close(handle) }
     }
 
     /// The file descriptor of the data file; valid as long as the environment.
@@ -129,7 +145,7 @@ public final class Environment: @unchecked Sendable {
 
     /// Writes a consistent copy of the newest snapshot to a file, pipe or socket, beside running
     /// transactions. A compact copy omits free pages and renumbers the others. Blocks until all is
-    /// written, and holds the snapshot's pages meanwhile.
+    /// written, and holds the snapshot's pages meanwhile. It copies the file, not an overlay.
     public func copy(to descriptor: Int32, compact: Bool) throws(LMDBError) {
         let flags = compact ? UInt32(MDB_CP_COMPACT) : 0
         try check(unsafe mdb_env_copyfd2(handle, descriptor, flags), .copy)
@@ -155,6 +171,15 @@ public final class Environment: @unchecked Sendable {
         _ names: [String],
         create: Bool = true
     ) throws(LMDBError) -> [Table] {
+        guard overlay == nil else {
+            let opened = openedTables.withLock { $0 }
+            return try names.map { name throws(LMDBError) in
+                guard let found = opened.first(where: { $0.name == name }) else {
+                    throw .tableMissing(name: name)
+                }
+                return found.table
+            }
+        }
         guard create else {
             let transaction = try ReadTransaction(self)
             var tables: [Table] = []
@@ -186,6 +211,19 @@ public final class Environment: @unchecked Sendable {
         }
     }
 
+    /// The names of all tables in the file: the main table has a row for each.
+    func tableNames() throws(LMDBError) -> [String] {
+        let transaction = try ReadTransaction(self)
+        var cursor = try transaction.cursor(in: Table(handle: 1))
+        var names: [String] = []
+        var isPlaced = try cursor.moveToFirst()
+        while isPlaced {
+            names.append(String(decoding: cursor.key.copiedBytes(), as: UTF8.self))
+            isPlaced = try cursor.moveToNext()
+        }
+        return names
+    }
+
     /// The unnamed table. An environment uses either this table or named ones.
     public func mainTable() throws(LMDBError) -> Table {
         let transaction = try ReadTransaction(self)
@@ -209,4 +247,14 @@ public final class Environment: @unchecked Sendable {
         default: throw LMDBError(code, .table)
         }
     }
+}
+
+/// Counts this process's commits to a file, so that a reader can tell that none has come between
+/// two of its steps.
+final class CommitCount: Sendable {
+    private let count = Atomic<UInt64>(0)
+
+    var value: UInt64 { count.load(ordering: .sequentiallyConsistent) }
+
+    func increment() { count.add(1, ordering: .sequentiallyConsistent) }
 }

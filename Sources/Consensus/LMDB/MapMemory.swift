@@ -7,26 +7,13 @@ public enum MapPaging: Sendable {
     case readAhead
     /// One by one, so that no page in use is evicted for another's neighbours.
     case singlePages
-    /// 2 MiB at a time, and mapped as one page where the file system can. With smaller pages, the
-    /// first write to each after a write-back faults, and ext4 passes over its whole folio. But
-    /// each write dirties all 2 MiB. Before Linux 5.18 this is the same as `singlePages`.
-    case hugePages
 }
 
 /// Advice to the kernel about the map's pages. All of it is safe beside running transactions: the
 /// map is shared, so pages removed from the process stay in the page cache.
 extension Environment {
     /// Counts for the pages that are not in memory yet.
-    /// - Parameter old: the last one that was set; at first `readAhead`.
-    public func setPaging(_ paging: MapPaging, after old: MapPaging) throws(LMDBError) {
-        if paging == .hugePages || old == .hugePages {
-            do { try advise(paging == .hugePages ? MADV_HUGEPAGE : MADV_NOHUGEPAGE) } catch {
-                // The kernel was built without them.
-                guard error == .io(.advise, errno: EINVAL) else { throw error }
-                return try advise(paging == .singlePages ? MADV_RANDOM : MADV_NORMAL)
-            }
-        }
-        // What the kernel reads ahead of a growing file comes in smaller pieces than huge pages.
+    public func setPaging(_ paging: MapPaging) throws(LMDBError) {
         try advise(paging == .readAhead ? MADV_NORMAL : MADV_RANDOM)
     }
 
@@ -50,13 +37,19 @@ extension Environment {
         }
     }
 
+    /// Empty if the file has no table.
+    func mapAddresses() throws(LMDBError) -> Range<Int> {
+        guard let start = unsafe try mapStart() else { return 0..<0 }
+        return Int(bitPattern: start)..<(Int(bitPattern: start) + (try information().mapBytes))
+    }
+
     /// The start of the map, which LMDB does not expose. It is computed from the page that holds
     /// the main table's first key, since each page begins with its number. Nil if the table is
     /// empty.
     @unsafe
     private func mapStart() throws(LMDBError) -> UnsafeMutableRawPointer? {
         let pageBytes = try statistics().pageBytes
-        let transaction = try ReadTransaction(self)
+        let transaction = try ReadTransaction(file ?? self)
         var cursor = try transaction.cursor(in: Table(handle: 1))
         guard try cursor.moveToFirst() else { return nil }
         return unsafe cursor.key.withUnsafeBytes { key in

@@ -7,7 +7,7 @@ internal import Synchronization
 ///
 /// `@unchecked Sendable`: the environment is `MDB_NOTLS`, so a read transaction is bound to its
 /// handle and not to a thread, and the value is unique (`~Copyable`), so only one thread at a time
-/// uses it.
+/// uses it. `layers` point to constant memory that `moment` holds.
 @safe
 public struct ReadTransaction: ~Copyable, @unchecked Sendable {
     let handle: OpaquePointer
@@ -17,6 +17,9 @@ public struct ReadTransaction: ~Copyable, @unchecked Sendable {
     public private(set) var isActive = true
     /// Whether LMDB has freed the handle.
     private var isFinished = false
+    /// The overlay's rows as of the snapshot.
+    private var moment: Moment?
+    private var layers: Layers
 
     /// Opens the newest snapshot.
     public init(_ environment: Environment) throws(LMDBError) {
@@ -24,12 +27,16 @@ public struct ReadTransaction: ~Copyable, @unchecked Sendable {
         let flags = UInt32(MDB_RDONLY)
         try check(unsafe mdb_txn_begin(environment.handle, nil, flags, &begun), .begin)
         guard let handle = unsafe begun else { throw .other(.begin, code: 0) }
-        do throws(LMDBError) { try unsafe Self.renewUntilWhole(handle, environment) } catch {
+        unsafe mdb_txn_reset(handle)
+        let moment: Moment?
+        do throws(LMDBError) { moment = try unsafe Self.openNewest(handle, environment) } catch {
             unsafe mdb_txn_abort(handle)
             throw error
         }
         unsafe self.handle = handle
         self.environment = environment
+        self.moment = moment
+        layers = moment?.layers ?? Layers()
     }
 
     deinit {
@@ -40,34 +47,56 @@ public struct ReadTransaction: ~Copyable, @unchecked Sendable {
     public mutating func reset() {
         guard isActive else { return }
         unsafe mdb_txn_reset(handle)
-        isActive = false
+        (isActive, moment) = (false, nil)
     }
 
     /// Changes to the newest snapshot.
     public mutating func renew() throws(LMDBError) {
         reset()
-        try check(unsafe mdb_txn_renew(handle), .renew)
+        moment = try unsafe Self.openNewest(handle, environment)
+        layers = moment?.layers ?? Layers()
         isActive = true
-        try unsafe Self.renewUntilWhole(handle, environment)
+    }
+
+    /// Opens the newest snapshot of the file, with a handle that was reset.
+    /// - Returns: the overlay's rows that belong to it.
+    private static func openNewest(
+        _ handle: OpaquePointer,
+        _ environment: Environment
+    ) throws(LMDBError) -> Moment? {
+        var moment: Moment?
+        for attempt in 0..<renewalsMax {
+            if attempt > 0 { unsafe mdb_txn_reset(handle) }
+            let commitCount = environment.commitCount.value
+            moment = environment.buffer?.moment
+            try check(unsafe mdb_txn_renew(handle), .renew)
+            if try unsafe isWhole(handle, environment, commitCountBefore: commitCount) { break }
+        }
+        guard case .runs(let table) = environment.overlay else { return moment }
+        let file = unsafe Reader(handle, layers: Layers(), of: environment)
+        return try table.moment(file, id: UInt64(unsafe mdb_txn_id(handle)))
     }
 
     /// LMDB takes the newest transaction's number first, and then what its meta page says. The
     /// second commit after it overwrites that page: the data would be newer than the number, or
-    /// torn. If no commit is newer afterwards, the one that overwrites has not begun.
-    private static func renewUntilWhole(
+    /// torn. If no commit has ended meanwhile, the one that overwrites has not begun.
+    ///
+    /// Nor has a layer been frozen then, so the moment's layers hide all that merges have changed.
+    private static func isWhole(
         _ handle: OpaquePointer,
-        _ environment: Environment
-    ) throws(LMDBError) {
-        for _ in 0..<renewalsMax {
-            atomicMemoryFence(ordering: .acquiring)
-            let newest = try environment.information().lastTransaction
-            guard UInt64(unsafe mdb_txn_id(handle)) != newest else { return }
-            unsafe mdb_txn_reset(handle)
-            try check(unsafe mdb_txn_renew(handle), .renew)
+        _ environment: Environment,
+        commitCountBefore: UInt64
+    ) throws(LMDBError) -> Bool {
+        atomicMemoryFence(ordering: .acquiring)
+        guard environment.isReadOnly else {
+            return environment.commitCount.value == commitCountBefore
         }
+        // The newer meta page shows while its flush lasts, for which only a tool may wait.
+        return try UInt64(unsafe mdb_txn_id(handle)) == environment.information().lastTransaction
     }
 
-    /// Reached only if a process died between the two steps by which it made a commit visible.
+    /// Reached only if another process is slow between the two steps by which it makes a commit
+    /// visible, or died there. No later commit has begun then.
     private static let renewalsMax = 100_000
 
     /// Commits the transaction, which makes table handles opened in it valid for others.
@@ -77,12 +106,27 @@ public struct ReadTransaction: ~Copyable, @unchecked Sendable {
     }
 }
 
-extension ReadTransaction: Readable {
+extension ReadTransaction {
+    /// The number of the transaction that committed the snapshot.
+    public var id: UInt64 { moment?.id ?? UInt64(unsafe mdb_txn_id(handle)) }
+
     public var reader: Reader {
         @_lifetime(borrow self)
         get {
             precondition(isActive, "read through a transaction that was reset")
-            return unsafe Reader(handle, of: self)
+            return unsafe Reader(handle, layers: layers, of: self)
         }
+    }
+
+    /// The value of `key`, in place; nil if there is none.
+    @_lifetime(borrow self)
+    public borrowing func get(_ key: RawSpan, in table: Table) throws(LMDBError) -> RawSpan? {
+        try reader.get(key, in: table)
+    }
+
+    /// A cursor on no record yet.
+    @_lifetime(borrow self)
+    public borrowing func cursor(in table: Table) throws(LMDBError) -> Cursor {
+        try reader.cursor(in: table)
     }
 }

@@ -1,25 +1,30 @@
+internal import Bytes
 internal import CLMDB
 
 /// Reads and cursors over one snapshot, of either kind of transaction.
 ///
 /// It is bound to the borrow of its transaction, as is all that it returns. It can be copied and
-/// passed on, so that code for both kinds of transaction need not be generic.
+/// passed on, so that code for both kinds of transaction need not be generic. Nor may it be: a
+/// release build of Swift 6.3 compiles a protocol's getter of this type to an empty function.
 @safe
 public struct Reader: ~Escapable {
     let transaction: OpaquePointer
+    let layers: Layers
 
     @_lifetime(borrow owner)
-    init<Owner: ~Copyable>(_ transaction: OpaquePointer, of owner: borrowing Owner) {
+    init<Owner: ~Copyable>(_ transaction: OpaquePointer, layers: Layers, of owner: borrowing Owner)
+    {
         unsafe self.transaction = transaction
+        self.layers = layers
     }
-
-    /// The number of the transaction that committed the snapshot; in a write transaction, the
-    /// number that it will commit under.
-    public var id: UInt64 { UInt64(unsafe mdb_txn_id(transaction)) }
 
     /// The value of `key`, in place; nil if there is none.
     @_lifetime(copy self)
     public func get(_ key: RawSpan, in table: Table) throws(LMDBError) -> RawSpan? {
+        if layers.concern(table), key.byteCount > 0 {
+            if let row = layers.find(key, in: table) { return row.value }
+            if layers.hideFile(in: table) { return nil }
+        }
         var value = unsafe MDB_val()
         let code = unsafe key.withUnsafeBytes { bytes in
             var raw = unsafe MDB_val(bytes)
@@ -53,38 +58,28 @@ public struct Reader: ~Escapable {
     }
 
     /// A cursor on no record yet.
+    /// - Parameter prefixBytes: the caller wants only keys that begin with so many bytes of the one
+    ///   that it seeks. The cursor may end behind those, instead of passing other deleted rows.
     @_lifetime(copy self)
-    public func cursor(in table: Table) throws(LMDBError) -> Cursor {
-        try unsafe _overrideLifetime(Cursor(transaction, table, of: ()), copying: self)
-    }
-}
-
-/// A transaction that can be read; both kinds are.
-public protocol Readable: ~Copyable {
-    var reader: Reader {
-        @_lifetime(borrow self)
-        borrowing get
-    }
-}
-
-extension Readable where Self: ~Copyable {
-    /// The snapshot's number; see `Reader.id`.
-    public var id: UInt64 { reader.id }
-
-    /// The value of `key`, in place; nil if there is none.
-    @_lifetime(borrow self)
-    public borrowing func get(_ key: RawSpan, in table: Table) throws(LMDBError) -> RawSpan? {
-        try reader.get(key, in: table)
+    public func cursor(in table: Table, prefixBytes: Int = 0) throws(LMDBError) -> Cursor {
+        let overlay =
+            layers.concern(table) ? OverlayCursor(layers, table, prefixBytes: prefixBytes) : nil
+        return try unsafe _overrideLifetime(
+            Cursor(transaction, table, overlay, of: ()),
+            copying: self
+        )
     }
 
-    /// A cursor on no record yet.
-    @_lifetime(borrow self)
-    public borrowing func cursor(in table: Table) throws(LMDBError) -> Cursor {
-        try reader.cursor(in: table)
-    }
-
-    public borrowing func statistics(of table: Table) throws(LMDBError) -> TableStatistics {
-        try reader.statistics(of: table)
+    /// A key that no row of the table is above; empty if it has none. Without an overlay it is that
+    /// of the last row.
+    public func highestKey(in table: Table) throws(LMDBError) -> [UInt8] {
+        var position = try unsafe CursorPosition(transaction, table)
+        var highest = try position.move(MDB_LAST) ? unsafe position.key.span.copiedBytes() : []
+        for layer in [layers.active, layers.frozen] {
+            guard let last = layer.root(of: table)?.last else { continue }
+            if last.order(against: highest.rawSpan) > 0 { highest = last.key.copiedBytes() }
+        }
+        return highest
     }
 }
 

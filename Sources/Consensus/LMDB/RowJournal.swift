@@ -77,7 +77,7 @@ package final class RowJournal: Sendable {
 
     /// In the order of their names.
     package let tables: [NamedTable]
-    /// The last key of each table when the journal began; empty if it had none.
+    /// `Reader.highestKey` of each table when the journal began.
     package let lastKeys: [[UInt8]]
     let side: Side
     private let bytesMax: Int
@@ -184,10 +184,7 @@ extension Environment {
         let writing = try WriteTransaction(self)
         let tables = try allTables()
         var lastKeys: [[UInt8]] = []
-        for named in tables {
-            var cursor = try writing.cursor(in: named.table)
-            lastKeys.append(try cursor.moveToLast() ? cursor.key.copiedBytes() : [])
-        }
+        for named in tables { lastKeys.append(try writing.reader.highestKey(in: named.table)) }
         let journal = RowJournal(tables: tables, lastKeys: lastKeys, side: side, bytesMax: bytesMax)
         journals.withLock { $0.append(journal) }
         extendLifetime(writing)
@@ -206,7 +203,8 @@ extension Environment {
         let tables = opened.filter { $0.name != nil }
         if tables.isEmpty, !opened.isEmpty { return opened }
         // The main table has a row for each named one.
-        guard try statistics().entries == tables.count else { throw .tablesUnopened }
+        let count = overlay == nil ? try statistics().entries : tables.count
+        guard count == tables.count else { throw .tablesUnopened }
         return tables.sorted {
             ($0.name ?? "").utf8.lexicographicallyPrecedes(($1.name ?? "").utf8)
         }

@@ -45,9 +45,9 @@ extension Environment {
         )
     }
 
-    /// The file up to the last page, used or free.
+    /// The file up to the last page, used or free, and the rows in a buffer.
     public func usedBytes() throws(LMDBError) -> Int {
-        (try information().lastPage + 1) * pageBytes
+        (try information().lastPage + 1) * pageBytes + bufferUse.byteCount
     }
 
     /// The main table's statistics.
@@ -59,6 +59,7 @@ extension Environment {
 }
 
 extension Reader {
+    /// Of the file, without an overlay.
     public func statistics(of table: Table) throws(LMDBError) -> TableStatistics {
         var raw = MDB_stat()
         try check(unsafe mdb_stat(transaction, table.handle, &raw), .statistics)

@@ -1,10 +1,11 @@
-internal import Bytes
 internal import CLMDB
 internal import Glibc
 internal import Synchronization
 
 /// The write transaction of an environment; there is one at a time. `commit` ends it; dropping the
 /// value rolls it back. It must begin and end on the same thread, since it holds a mutex.
+///
+/// In the environment of a `Checkpointer` it writes to the buffer, and only reads the file.
 ///
 /// After an error from any call it can only be rolled back.
 @safe
@@ -16,27 +17,46 @@ public struct WriteTransaction: ~Copyable {
     private var isFinished = false
     /// One for each copy that is under way.
     private var drafts: [JournalDraft]
+    /// Nil if it writes to the file.
+    private let buffered: BufferedWrite?
 
     /// Waits until no other write transaction is open.
     public init(_ environment: Environment) throws(LMDBError) {
-        var begun: OpaquePointer?
-        try check(unsafe mdb_txn_begin(environment.handle, nil, 0, &begun), .begin)
-        guard let handle = unsafe begun else { throw .other(.begin, code: 0) }
-        unsafe self.handle = handle
+        if let buffer = environment.buffer, let file = environment.file {
+            let buffered = try buffer.begin(over: file)
+            unsafe handle = buffered.fileHandle
+            self.buffered = buffered
+        } else {
+            unsafe handle = try Self.begin(environment)
+            buffered = nil
+        }
         self.environment = environment
         drafts = environment.journals.withLock { $0 }.compactMap { $0.makeDraft() }
     }
 
-    deinit {
-        if !isFinished { unsafe mdb_txn_abort(handle) }
+    private static func begin(_ environment: Environment) throws(LMDBError) -> OpaquePointer {
+        var begun: OpaquePointer?
+        try check(unsafe mdb_txn_begin(environment.handle, nil, 0, &begun), .begin)
+        guard let handle = unsafe begun else { throw .other(.begin, code: 0) }
+        return unsafe handle
     }
 
-    /// Commits all changes atomically; durable unless the environment is unsynced.
+    deinit {
+        if let buffered {
+            buffered.end()
+        } else if !isFinished {
+            unsafe mdb_txn_abort(handle)
+        }
+    }
+
+    /// Commits all changes atomically; durable unless the environment is unsynced or buffered.
     public consuming func commit() throws(LMDBError) {
         for draft in drafts { draft.journal.add(draft, in: environment) }
+        if let buffered { return buffered.commit() }
         isFinished = true
         errno = 0
         let code = unsafe mdb_txn_commit(handle)
+        environment.commitCount.increment()
         // `mdb_page_flush` makes EIO of a write that a full disk cut short; no call failed then.
         try check(code == EIO && errno == 0 ? ENOSPC : code, .commit)
     }
@@ -52,7 +72,8 @@ public struct WriteTransaction: ~Copyable {
         in table: Table,
         append: Bool = false
     ) throws(LMDBError) {
-        if !drafts.isEmpty { try note(key, in: table) }
+        try note(key, in: table)
+        if let buffered { return try buffered.put(key, value, in: table) }
         let flags = append ? UInt32(MDB_APPEND) : 0
         let code = unsafe key.withUnsafeBytes { keyBytes in
             unsafe value.withUnsafeBytes { valueBytes in
@@ -73,7 +94,8 @@ public struct WriteTransaction: ~Copyable {
         append: Bool = false,
         fill: (inout MutableRawSpan) -> Void
     ) throws(LMDBError) {
-        if !drafts.isEmpty { try note(key, in: table) }
+        precondition(buffered == nil, "a buffer has no pages to write into")
+        try note(key, in: table)
         let flags = UInt32(MDB_RESERVE) | (append ? UInt32(MDB_APPEND) : 0)
         var place = unsafe MDB_val(mv_size: byteCount, mv_data: nil)
         let code = unsafe key.withUnsafeBytes { keyBytes in
@@ -99,34 +121,12 @@ public struct WriteTransaction: ~Copyable {
         }
     }
 
-    /// The highest page that the transaction has used so far, approximately: the page number of a
-    /// two-page record, which is added and deleted again. It is a free page while there are any, as
-    /// for single pages; after that, both are at the end of the file.
-    public mutating func endPage(in table: Table) throws(LMDBError) -> Int {
-        let key = [UInt8](repeating: 0xff, count: 16)
-        var place = unsafe MDB_val(mv_size: environment.pageBytes + 1_000, mv_data: nil)
-        let flags = UInt32(MDB_RESERVE) | UInt32(MDB_NOOVERWRITE)
-        let code = unsafe key.withUnsafeBytes { keyBytes in
-            var rawKey = unsafe MDB_val(keyBytes)
-            return unsafe mdb_put(handle, table.handle, &rawKey, &place, flags)
-        }
-        try check(code, .put)
-        // The page begins with its number; the value follows a header of 16 bytes.
-        let start = unsafe place.mv_data
-        let page = unsafe start?.loadUnaligned(fromByteOffset: -16, as: UInt.self)
-        _ = try remove(key.rawSpan, in: table)
-        return Int(clamping: page ?? 0)
-    }
-
     /// Removes `key`.
     /// - Returns: whether it existed.
     @discardableResult
     public mutating func delete(_ key: RawSpan, in table: Table) throws(LMDBError) -> Bool {
-        if !drafts.isEmpty { try note(key, in: table) }
-        return try remove(key, in: table)
-    }
-
-    private mutating func remove(_ key: RawSpan, in table: Table) throws(LMDBError) -> Bool {
+        try note(key, in: table)
+        if let buffered { return try buffered.delete(key, in: table) }
         let code = unsafe key.withUnsafeBytes { bytes in
             var raw = unsafe MDB_val(bytes)
             return unsafe mdb_del(handle, table.handle, &raw, nil)
@@ -142,10 +142,24 @@ public struct WriteTransaction: ~Copyable {
     /// Removes every record of `table`; the table stays.
     public mutating func removeAll(in table: Table) throws(LMDBError) {
         for place in drafts.indices { drafts[place].overflow() }
+        if let buffered { return try buffered.removeAll(in: table) }
         try check(unsafe mdb_drop(handle, table.handle, 0), .drop)
     }
 
-    private mutating func note(_ key: RawSpan, in table: Table) throws(LMDBError) {
+    /// Removes `table` from the file.
+    mutating func remove(_ table: Table) throws(LMDBError) {
+        precondition(buffered == nil, "only a file has tables of its own")
+        for place in drafts.indices { drafts[place].overflow() }
+        try check(unsafe mdb_drop(handle, table.handle, 1), .drop)
+    }
+
+    /// Tells the journals of a row that is about to change.
+    @inline(__always)
+    mutating func note(_ key: RawSpan, in table: Table) throws(LMDBError) {
+        if !drafts.isEmpty { try noteInDrafts(key, in: table) }
+    }
+
+    private mutating func noteInDrafts(_ key: RawSpan, in table: Table) throws(LMDBError) {
         var noting: [JournalDraft] = []
         swap(&noting, &drafts)
         defer { drafts = noting }
@@ -158,9 +172,18 @@ public struct WriteTransaction: ~Copyable {
     }
 }
 
-extension WriteTransaction: Readable {
+extension WriteTransaction {
+    /// The number that it will commit under.
+    public var id: UInt64 { buffered?.id ?? UInt64(unsafe mdb_txn_id(handle)) }
+
     public var reader: Reader {
         @_lifetime(borrow self)
-        get { unsafe Reader(handle, of: self) }
+        get { unsafe Reader(handle, layers: buffered?.layers ?? Layers(), of: self) }
+    }
+
+    /// The value of `key`, in place; nil if there is none.
+    @_lifetime(borrow self)
+    public borrowing func get(_ key: RawSpan, in table: Table) throws(LMDBError) -> RawSpan? {
+        try reader.get(key, in: table)
     }
 }

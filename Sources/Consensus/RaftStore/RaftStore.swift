@@ -1,12 +1,12 @@
 // A node's durable storage: the write-ahead log, the state's directory and the snapshots.
 //
 // When `WriteAheadLog.write` has returned, everything written before survives a power failure. The
-// module never retries a failed sync, drops acknowledged data that is corrupt, uses unverified
-// data after the operating system stopped uncleanly, or drops an entry that no durable, verified
-// snapshot covers.
+// module never retries a failed sync, drops acknowledged data that is corrupt, drops an entry that
+// no durable, verified snapshot covers, or deletes a state before it has verified a replacement.
 //
-// All calls are synchronous and belong to the replica's thread; only `SlotPool` and
-// `SnapshotStore` may be used from other threads, and the log may be read during a `DiskWait`.
+// All calls are synchronous. The log belongs to the replica's thread, and may be read during a
+// `DiskWait`; the state's directory belongs to the checkpoint thread. Only `SlotPool` and
+// `SnapshotStore` may be used from any thread.
 //
 // Map:
 // - `Format/`: frames, keys and records, with byte diagrams.
@@ -17,7 +17,9 @@
 // - `Legacy/`: logs of format 1 (version 0.5.0), carried over at the first start, and the way back.
 // - `Recovery/`: what recovery found; what tells a torn write from damage (`SegmentTail`,
 //   `LogEvidence`); LMDB's pages, read without LMDB; `StartRepair` reconciles state and log.
-// - `Directory/`: the data directory, its lock, integrity markers, the state's environment, and
-//   space for deletes on a full disk.
+// - `Directory/`: the data directory, its lock, the log's markers, and space for deletes on a full
+//   disk.
+// - `State/`: `StateDirectory`, the open state; how it is verified (`StateFile`, `StateScan`),
+//   rebuilt (`StateOpening`) and shrunk; `CheckpointPolicy`, when its buffer is written.
 // - `Snapshots/`: creating, verifying and restoring copies of the state.
 // - `Inspection/`: reading and checking a log offline, for `roost-log`.

@@ -12,6 +12,8 @@ package enum StoreError: Error, Hashable, Sendable {
     case diskFull(path: String, reason: String)
     /// Stored data is corrupt, and no older intact version may replace it.
     case damaged(path: String, [Damage])
+    /// The state cannot be used, and nothing can rebuild it.
+    case stateLost(path: String, reason: String)
     /// The data was written by a newer Roost.
     case formatTooNew(path: String, found: Int, known: Int)
     /// Another process uses the directory.
@@ -96,6 +98,9 @@ extension StoreError: CustomStringConvertible {
         case .diskFull(_, let reason): "disk full: \(reason)"
         case .damaged(let path, let damage):
             "\(path): damaged: \(damage.map(\.description).joined(separator: "; "))"
+        case .stateLost(let path, let reason):
+            "\(path): \(reason); nothing was changed. Put the snapshots back, restore a backup "
+                + "with roost snapshot restore, or see what roost-log recover can save"
         case .formatTooNew(let path, let found, let known):
             "\(path): format \(found) is newer than \(known), the newest supported; upgrade Roost"
         case .directoryInUse(let path): "\(path): in use by another process"

@@ -84,19 +84,12 @@ package enum SnapshotRestore {
         let head = try file.read(stateTo: "\(place)/data.mdb", progress: progress)
         try StateCheck.run(head, stateAt: "\(place)/data.mdb")
         do throws(StoreError) {
-            var settings = StateSettings()
-            settings.tablesMax = StateTables.count
-            let state = try StateDirectory.scratch(place, copyOf: nil, settings: settings)
-            let environment = state.environment
-            guard try state.ensureRoom(changeBytes) else {
-                throw .diskFull(path: place, reason: "no disk space to update the state")
-            }
+            let environment = try ScratchFile.open(place)
             let machine: Machine
             do throws(StateError) {
                 machine = try Machine(
                     environment: environment,
-                    tables: StateTables.open(environment),
-                    ensureRoom: nil
+                    tables: StateTables.open(environment)
                 )
             } catch { throw .database("\(place): \(error)") }
             let index = max(head.manifest.index.next, firstIndex).previous
@@ -105,9 +98,6 @@ package enum SnapshotRestore {
         do throws(DiskError) { try FileSystem.removeDirectory(place) } catch { throw .disk(error) }
         return head
     }
-
-    /// Disk space for removing the members from the state: a few pages for each.
-    private static let changeBytes = 4 << 20
 
     private static func fill(
         _ directory: DataDirectory,

@@ -2,22 +2,25 @@ internal import Bytes
 package import LogCommands
 internal import Raft
 package import RaftStore
-internal import StateMachine
+package import StateMachine
 
 extension AppliedPosition {
     /// What the state of a stopped node has applied from its log. It is read without LMDB, and also
-    /// where the next start would delete the state.
+    /// where the next start would rebuild the state.
     /// - Returns: nil if the state is missing or unreadable, or says nothing about the log.
     package static func read(dataDirectory path: String) throws(StoreError) -> AppliedPosition? {
         // A corrupt state stays while the log begins again behind an older snapshot.
-        guard let state = try InspectedState.stopped(in: path),
-            try DivergenceMarker(directory: state.directory).read() == nil,
-            let summary = try readableSummary(by: state.value)
-        else { return nil }
+        guard try DivergenceMarker(directory: "\(path)/state").read() == nil else { return nil }
+        // Unlike the state's pages, the marker has a checksum of its own.
+        if let marked = try AppliedMarker.read(directory: "\(path)/state") {
+            return marked.position
+        }
+        guard let state = try InspectedState.stopped(in: path) else { return nil }
+        guard let summary = try readableSummary(by: state.value) else { return nil }
         let entry = AppliedPosition(
             index: LogIndex(summary.appliedIndex),
             term: Term(summary.appliedTerm),
-            mayBeTorn: state.trust.mayBeTorn
+            mayBeTorn: state.condition != .closed
         )
         // A leader's snapshot can reach the state before it reaches the log (`StartRepair`).
         let isOfSnapshot = try InspectedSnapshot.list(DataDirectory.snapshotsPath(path)).contains {
@@ -40,6 +43,23 @@ extension AppliedPosition {
     }
 }
 
+extension InspectedState {
+    /// The summary after the last entry that a server has applied, which may be later than the last
+    /// checkpoint; nil if there is none, or it is damaged.
+    package func newestSummary() throws(StoreError) -> StateSummary? {
+        let marked = applied.flatMap { try? StateSummary(decoding: $0.summary.rawSpan) }
+        let stored = try AppliedPosition.readableSummary(by: value)
+        return [stored, marked].compactMap(\.self).max { $0.appliedIndex < $1.appliedIndex }
+    }
+}
+
+extension StateSettings {
+    /// With the tables that `Machine` uses.
+    package static var ofStateMachine: StateSettings {
+        StateSettings(tables: StateTables.names, summaryPlace: StateTables.summaryPlace)
+    }
+}
+
 extension Protection {
     /// The cluster's, as the state in a data directory has it, or else its newest snapshot, as
     /// after a restore. A server may run on the directory, but not in this process.
@@ -49,7 +69,7 @@ extension Protection {
         let directory = try InspectedDirectory(path)
         var summary: StateSummary?
         if let state = directory.state {
-            summary = try AppliedPosition.readableSummary(by: state.value)
+            summary = try state.newestSummary()
         }
         if summary == nil, let snapshot = try directory.snapshots().first {
             summary = try AppliedPosition.readableSummary(by: snapshot.value)

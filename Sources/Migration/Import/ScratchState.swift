@@ -29,12 +29,11 @@ package final class ScratchState {
     static let term: UInt64 = 1
 
     private let path: String
-    private let directory: StateDirectory
     private let state: StateImport
     private let freeBytesMin: Int
     private let release: MapRelease
 
-    package var environment: Environment { directory.environment }
+    package let environment: Environment
 
     /// Creates the directory if it is missing.
     /// - Parameters:
@@ -48,50 +47,21 @@ package final class ScratchState {
     ) throws(ImportError) {
         self.path = path
         self.freeBytesMin = freeBytesMin
-        var settings = StateSettings()
-        settings.tablesMax = StateTables.count
-        let directory: StateDirectory
-        do throws(StoreError) {
-            directory = try StateDirectory.scratch(path, copyOf: base, settings: settings)
-        } catch { throw .store(error) }
-        self.directory = directory
+        do { environment = try ScratchFile.open(path, copyOf: base) } catch { throw .store(error) }
         do throws(StateError) {
-            try Self.ensure(path) { () throws(StoreError) in try directory.ensureRoom(0) }
-            tables = try StateTables.open(directory.environment)
-            state = try Self.begin(
-                in: directory,
-                at: path,
-                tables: tables,
-                blobRange: blobRange,
-                freeBytesMin: freeBytesMin > 0 ? freeBytesMin + settings.stepBytes : nil
-            )
-        } catch { throw .state(error) }
-        do throws(DiskError) { release = try MapRelease(directory.environment) } catch {
-            throw .store(.system("\(error)"))
-        }
-    }
-
-    private static func begin(
-        in directory: StateDirectory,
-        at path: String,
-        tables: StateTables,
-        blobRange: StateImport.BlobRange,
-        freeBytesMin: Int?
-    ) throws(StateError) -> StateImport {
-        try StateImport(
-            environment: directory.environment,
-            tables: tables,
-            blobRange: blobRange,
-            reserve: { bytes throws(StateError) in
-                if let freeBytesMin { try ensure(path, hasFreeBytes: freeBytesMin + bytes) }
-                try ensure(path) { () throws(StoreError) in try directory.ensureRoom(bytes) }
-            },
-            ensureRoom: { page throws(StateError) in
-                try ensure(path) { () throws(StoreError) in
-                    try directory.ensureRoom(behindPage: page)
+            tables = try StateTables.open(environment)
+            state = try StateImport(environment: environment, tables: tables, blobRange: blobRange)
+            {
+                bytes throws(StateError) in
+                // A page may be as little as a quarter full.
+                if freeBytesMin > 0 {
+                    try Self.ensure(path, hasFreeBytes: freeBytesMin + 4 * bytes)
                 }
             }
-        )
+        } catch { throw .state(error) }
+        do throws(DiskError) { release = try MapRelease(environment) } catch {
+            throw .store(.system("\(error)"))
+        }
     }
 
     fileprivate static func ensure(_ path: String, hasFreeBytes bytes: Int) throws(StateError) {
@@ -100,15 +70,6 @@ package final class ScratchState {
             throw .file("\(error)")
         }
         guard free >= bytes else { throw .file("not enough disk space: \(free) bytes are left") }
-    }
-
-    private static func ensure(
-        _ path: String,
-        room allocate: () throws(StoreError) -> Bool
-    ) throws(StateError) {
-        let hasRoom: Bool
-        do throws(StoreError) { hasRoom = try allocate() } catch { throw .file("\(error)") }
-        guard hasRoom else { throw .file("\(path): the disk is full") }
     }
 
     /// The index of the last entry.

@@ -32,6 +32,10 @@ package final class Engine: Sendable {
     package let logMetadata: RaftLogMetadata
     private let replica: ReplicaThread
     private let applier: ApplyThread
+    private let checkpoints: CheckpointThread
+    private let checkpointRequests: CheckpointRequests
+    /// The last entry that is known to be committed at the start.
+    private let knownCommit: UInt64
     private let maintenance: MaintenanceThread
     private let memory: MemoryThread
     private let history: History
@@ -75,7 +79,10 @@ package final class Engine: Sendable {
         historyThread = parts.historyThread()
         memory = parts.memoryThread()
         maintenance = parts.maintenanceThread()
-        applier = try parts.applyThread()
+        knownCommit = storage.restoredState.hardState.commit.rawValue
+        checkpointRequests = parts.checkpointRequests
+        checkpoints = try parts.checkpointThread()
+        applier = try parts.applyThread(checkpoints: checkpoints)
         replica = try parts.replicaThread(applier: applier, maintenance: maintenance)
     }
 
@@ -107,10 +114,13 @@ package final class Engine: Sendable {
         )
     }
 
+    /// Blocks until the state's file is known to have had no damage that a copy took over.
+    package func verifyState() throws(SnapshotError) { try checkpointRequests.awaitVerification {} }
+
     /// Starts the threads and connects to the peers. A single node is ready when this returns; in a
     /// cluster, clients may still have to wait for a leader.
     package func start() async throws {
-        if let divergence = sharedStatus.current.divergence {
+        if let divergence = sharedStatus.current.divergence, !divergence.isLost {
             logger.error(
                 "\(divergence.text)",
                 metadata: ["refill": "roost raft refill \(nodeName)"]
@@ -129,10 +139,11 @@ package final class Engine: Sendable {
         try historyThread.start()
         try memory.start()
         try maintenance.start()
+        try checkpoints.start()
         try applier.start()
         try replica.start()
         cluster.connect(as: address, admin: admin, admission: admission)
-        if sharedStatus.current.isAlone { try await waitUntilReady() }
+        try await waitUntilReplayed()
     }
 
     /// Asks the leader to make this node a voter; returns at once unless the node has joined.
@@ -168,13 +179,38 @@ package final class Engine: Sendable {
         }
     }
 
-    /// After a power failure the log behind the snapshot is applied first, however long it is.
-    private func waitUntilReady() async throws {
+    /// Asks the leader for its state while this node's is lost; returns at once if it is not.
+    package func replaceLostState() async {
+        var asked: (leader: NodeID?, at: Int64)?
+        let pause = Duration.milliseconds(RuntimeLimits.refillRetryMilliseconds)
+        while sharedStatus.current.divergence?.isLost == true {
+            let (leader, now) = (sharedStatus.current.leader, HostClock.monotonic())
+            let isUnderWay = asked.map {
+                $0.leader == leader && now - $0.at < RuntimeLimits.refillRepeatMilliseconds
+            }
+            if leader != nil, isUnderWay != true {
+                let response = await admin.perform(
+                    .leader(.change(.refill, member: "\(node.rawValue)"))
+                )
+                asked = response == .changed ? (leader, now) : nil
+            }
+            guard (try? await Task.sleep(for: pause)) != nil else { return }
+        }
+    }
+
+    /// The log behind the last checkpoint is applied first, however long it is, so that no client
+    /// reads an older state than before the restart.
+    private func waitUntilReplayed() async throws {
         let reports = Task { await reportReplay() }
         defer { reports.cancel() }
         var replay = ReplayWatch(applied: sharedStatus.current.applied, at: HostClock.monotonic())
         while true {
-            do { return try await replicaClient.barrier() } catch is AdminError {}
+            let status = sharedStatus.current
+            if status.isAlone {
+                do { return try await replicaClient.barrier() } catch is AdminError {}
+            } else if status.applied >= knownCommit || status.divergence != nil {
+                return
+            }
             if replay.isStuck(applied: sharedStatus.current.applied, at: HostClock.monotonic()) {
                 throw StartupError.notReady(seconds: RuntimeLimits.startSeconds)
             }
@@ -202,11 +238,12 @@ package final class Engine: Sendable {
     package func stop() async throws {
         try await loops.refuse()
         replica.stop()
-        // Before the state is synced, which may be slow: the peers should notice at once.
+        // Before the last checkpoint, which may be slow: the peers should notice at once.
         try await cluster.stop()
-        try applier.stop()
+        applier.stop()
         maintenance.stop()
         historyThread.stop()
+        try checkpoints.stop()
         memory.stop()
         try await loops.close()
     }

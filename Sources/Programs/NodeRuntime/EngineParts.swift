@@ -10,6 +10,7 @@ import RaftStore
 import Replica
 package import ServerMetrics
 import StateMachine
+import Synchronization
 
 /// What the threads and services of an `Engine` share; makes each of them.
 package struct EngineParts {
@@ -29,6 +30,7 @@ package struct EngineParts {
     private let applyWakeup = AutoResetEvent()
     private let historyWakeup = AutoResetEvent()
     private let historyInbox: Mailbox<(message: HistoryMessage, peer: NodeID)>
+    let checkpointRequests = CheckpointRequests()
     private let fatalExit: FatalExit
     private let settings: RuntimeSettings
 
@@ -49,17 +51,18 @@ package struct EngineParts {
             let node = NewNode(in: storage.directory, logger: logger)
             stored = try node.complete(storage.log, isToldToJoin: isToldToJoin)
         } catch { throw .storage(error) }
+        try storage.removeCopiesWithoutManifest()
         self.settings = settings
         self.storage = storage
         self.logger = logger
-        let fatalExit = FatalExit(logger: logger)
+        let fatalExit = storage.fatalExit(logger: logger)
         self.fatalExit = fatalExit
         loops = ClientLoops(count: settings.eventLoopCount) { fatalExit.end($0) }
         replicaInbox = Mailbox { [replicaWakeup] in replicaWakeup.signal() }
         applyTasks = Mailbox { [applyWakeup] in applyWakeup.signal() }
         logMetadata = RaftLogMetadata(storage.log)
         counters = NodeCounters(log: storage.log, recovery: storage.recovery, registry: registry)
-        currentState = CurrentState(storage)
+        currentState = CurrentState(storage.state.environment)
         let retention = settings.history
         if retention.isOn { DescriptorReserve.enlarge(by: retention.segmentsMax) }
         history = try storage.openHistory(retention) { [historyWakeup] in historyWakeup.signal() }
@@ -148,6 +151,7 @@ package struct EngineParts {
                 logMetadata: logMetadata,
                 snapshots: storage.snapshots,
                 currentState: currentState,
+                checkpoints: checkpointRequests,
                 counters: counters,
                 sharedStatus: sharedStatus,
                 logger: logger,
@@ -161,16 +165,42 @@ package struct EngineParts {
         )
     }
 
-    func applyThread() throws(StartupError) -> ApplyThread {
-        ApplyThread(
+    func checkpointThread() throws(StartupError) -> CheckpointThread {
+        checkpointRequests.applied.store(storage.machine.summary.appliedIndex, ordering: .relaxed)
+        let dependencies = CheckpointThread.Dependencies(
+            requests: checkpointRequests,
+            settings: Storage.stateSettings,
+            history: history.upkeep,
+            snapshots: storage.snapshots,
+            currentState: currentState,
+            replica: replicaInbox,
+            applyWakeup: applyWakeup,
+            counters: counters,
+            logger: logger,
+            failure: fatalExit
+        )
+        do { return try CheckpointThread(storage.state, dependencies: dependencies) } catch {
+            throw .storage(error)
+        }
+    }
+
+    func applyThread(checkpoints: CheckpointThread) throws(StartupError) -> ApplyThread {
+        let state: StateFiles
+        do {
+            state = try StateFiles(
+                storage,
+                checkpoints: checkpoints,
+                counters: counters,
+                logger: logger
+            )
+        } catch { throw .storage(error) }
+        return ApplyThread(
             driver: ApplyDriver(try applier(), replica: replicaInbox),
-            state: StateFiles(storage.state, storage.tables, currentState, counters, logger),
+            state: state,
             dependencies: ApplyThread.Dependencies(
                 tasks: applyTasks,
                 wakeup: applyWakeup,
-                replica: replicaInbox,
                 counters: counters,
-                logger: logger,
                 failure: fatalExit
             )
         )
@@ -217,6 +247,7 @@ package struct EngineParts {
             ServerSurroundings.Dependencies(
                 applier: applier,
                 maintenance: maintenance,
+                checkpoints: checkpointRequests,
                 history: history,
                 cluster: cluster,
                 logMetadata: logMetadata,
@@ -247,9 +278,8 @@ package struct EngineParts {
     }
 
     private func consensus() throws(StartupError) -> Consensus {
-        let applied = LogIndex(storage.machine.summary.appliedIndex)
         do throws(ReplicaError) {
-            var restored = storage.log.restoredState(applied: applied)
+            var restored = storage.restoredState
             restored.forgotten = try forgotten()
             return try Consensus(
                 id: storage.log.identity.node,

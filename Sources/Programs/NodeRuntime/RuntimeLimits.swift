@@ -30,15 +30,30 @@ package enum RuntimeLimits {
     /// Rows that are prefetched for one entry, and the number at which no further entry is taken.
     static let prefetchRowsPerEntryMax = 64
     static let prefetchRowsMax = 16_384
-    /// Upper estimate of what an entry adds to the state beside its payload.
-    static let entryStateBytes = 512
-    /// Disk space allocated ahead, so that entries already in the log can be applied on a full
-    /// disk.
-    package static let stateReserveBytes = 1 << 20
-    /// Pause before a batch that ran out of disk space is retried.
+    /// Pause before a checkpoint or an installation that ran out of disk space is retried.
     static let diskFullRetryMilliseconds: Int64 = 200
+    /// How often the apply thread looks whether a merge still holds it back.
+    static let heldBackMilliseconds: Int64 = 1
+    /// The longest pause between two steps of a checkpoint.
+    static let checkpointPauseMillisecondsMax: Int64 = 20
+    /// A stop merges the state's buffer for so long, and leaves the rest to the next start.
+    static let closingMergeMilliseconds: Int64 = 20_000
+    /// The rates of the scan for damage: as a rule; in the first pass over a state that was opened
+    /// unverified; and in the pass that a new snapshot waits for.
+    static let scanBytesPerSecond = 2 << 20
+    static let firstScanBytesPerSecond = 32 << 20
+    static let snapshotScanBytesPerSecond = 200 << 20
+    static let scanStepBytes = 256 << 10
+    /// Between two passes.
+    static let scanPauseMilliseconds: Int64 = 10_000
+    /// How often a snapshot looks whether its pass has ended.
+    static let verificationCheckNanoseconds: UInt64 = 5_000_000
+    /// A node without a state repeats its request for the leader's after a refusal, and in any case
+    /// after the longer time.
+    static let refillRetryMilliseconds: Int64 = 1_000
+    static let refillRepeatMilliseconds: Int64 = 600_000
     /// How often the state is looked at for free pages, the pause after writing it anew failed, and
-    /// that between two steps while nothing is applied.
+    /// that between two steps.
     static let shrinkCheckMilliseconds: Int64 = 1_000
     static let shrinkRetryMilliseconds: Int64 = 10_000
     static let shrinkStepMilliseconds: Int64 = 4
@@ -56,8 +71,6 @@ package enum RuntimeLimits {
     /// How often the state is compared with the machine's memory, and mapped memory with its limit.
     static let memoryCheckMilliseconds: Int64 = 1_000
     static let residentCheckMilliseconds: Int64 = 20
-    /// A smaller state gains nothing by huge pages, and would take more memory.
-    static let hugePagesStateBytesMin = 64 << 20
     /// How often stale LMDB readers are cleared.
     static let readerCheckMilliseconds: Int64 = 1_000
     /// After so long without a snapshot, a log of an eighth of the state makes one due.

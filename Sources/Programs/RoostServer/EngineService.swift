@@ -25,6 +25,7 @@ struct EngineService: Service {
         let tasks = [
             Task { await engine.upkeep.run() }, Task { await engine.becomeVoter(in: ensemble) },
             Task { await engine.reportMembersHealth { await rescue.moveServices(from: $0) } },
+            Task { await engine.replaceLostState() },
         ]
         try await shutdown.wait()
         // Not awaited: they may wait for a leader that does not respond.

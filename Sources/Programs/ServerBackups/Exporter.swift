@@ -121,6 +121,7 @@ package final class Exporter: Sendable {
             to: path,
             bytesPerSecondMax: RuntimeLimits.snapshotBytesPerSecond
         ) { copy throws(SnapshotError) in
+            try engine.verifyState()
             let (coverage, summary) = try engine.logMetadata.coverage(
                 of: copy,
                 at: engine.snapshots.directory

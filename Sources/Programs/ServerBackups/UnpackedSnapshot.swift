@@ -25,8 +25,8 @@ struct UnpackedSnapshot {
             if !isOfZooKeeper, let head = try Self.headOfOwn(place.archive) {
                 try place.checkRoom(for: head.manifest.byteCount)
                 let (state, tables) = try Self.unpack(place, level: level)
-                source = try RestoreSource(state.environment, tables, scope: .everything)
-                (owner, byteCount) = (state, try state.environment.usedBytes())
+                source = try RestoreSource(state, tables, scope: .everything)
+                (owner, byteCount) = (state, try state.usedBytes())
             } else {
                 let (file, free) = (place.archive, SnapshotTransferLimits.exportFreeBytesMin)
                 let (state, report) =
@@ -54,19 +54,12 @@ struct UnpackedSnapshot {
     private static func unpack(
         _ place: UploadPlace,
         level: ClusterLevel
-    ) throws -> (StateDirectory, StateTables) {
+    ) throws -> (Environment, StateTables) {
         try FileSystem.makeDirectory(place.state)
         try BackupFile(place.archive).unpack(to: "\(place.state)/data.mdb")
-        let state = try StateDirectory.scratch(
-            place.state,
-            copyOf: nil,
-            settings: Storage.stateSettings
-        )
-        guard try state.ensureReserve(RuntimeLimits.stateReserveBytes) else {
-            throw StateError.storage(.diskFull(.put))
-        }
-        let tables = try StateTables.open(state.environment)
-        try state.machine(tables).raiseLevel(to: level)
+        let state = try ScratchFile.open(place.state)
+        let tables = try StateTables.open(state)
+        try Machine(environment: state, tables: tables).raiseLevel(to: level)
         return (state, tables)
     }
 }

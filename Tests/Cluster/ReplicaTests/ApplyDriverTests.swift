@@ -10,17 +10,15 @@ import VirtualReplica
 
 /// What the apply thread does in servers and in the simulator.
 @Suite struct ApplyDriverTests {
-    /// A state whose disk has space for batches of limited length.
+    /// A state whose buffer may be full.
     private final class Surroundings: ApplySurroundings {
-        var entriesMax = Int.max
+        var hasRoom = true
         private(set) var steps: [String] = []
         private let directory: String
 
         init(_ directory: String) { self.directory = directory }
 
-        func prepare(_ task: ApplyTask) -> Bool {
-            if case .apply(let batch) = task { batch.entries.count <= entriesMax } else { true }
-        }
+        func prepare(_ task: ApplyTask) -> Bool { hasRoom }
 
         func performed(_ task: ApplyTask) {
             switch task {
@@ -37,7 +35,7 @@ import VirtualReplica
             steps.append("install \(manifest.name)")
             do {
                 let (environment, tables) = try VirtualReplica.openState(directory)
-                let machine = try Machine(environment: environment, tables: tables, ensureRoom: nil)
+                let machine = try Machine(environment: environment, tables: tables)
                 return (machine, tables, environment)
             } catch { throw .log(.system("\(error)")) }
         }
@@ -64,7 +62,7 @@ import VirtualReplica
             surroundings = Surroundings("\(path)/new")
             let (environment, tables) = try VirtualReplica.openState("\(path)/old")
             let applier = try Applier(
-                machine: Machine(environment: environment, tables: tables, ensureRoom: nil),
+                machine: Machine(environment: environment, tables: tables),
                 tables: tables,
                 environment: environment,
                 loops: [],
@@ -115,27 +113,18 @@ import VirtualReplica
         #expect(node.reports() == [8, 12, 17, 18])
     }
 
-    @Test func `a batch that finds no disk space is halved`() throws {
+    @Test func `a batch that must wait holds up those after it`() throws {
         let node = try Node()
-        node.surroundings.entriesMax = 2
-        node.add(batch(1...5))
-        #expect(try node.performAll())
-        #expect(node.surroundings.steps == ["[1, 2]", "[3]", "[4, 5]"])
-        #expect(node.reports() == [2, 3, 5])
-    }
-
-    @Test func `an entry without disk space holds up those after it`() throws {
-        let node = try Node()
-        node.surroundings.entriesMax = 0
+        node.surroundings.hasRoom = false
         node.add(batch(1...2))
         #expect(try !node.performAll())
-        node.surroundings.entriesMax = .max
+        node.surroundings.hasRoom = true
         #expect(try !node.performAlone(batch(3...3)), "it would overtake the others")
         node.add(batch(3...3))
         #expect(try node.performAll())
-        #expect(node.surroundings.steps == ["[1]", "[2]", "[3]"])
+        #expect(node.surroundings.steps == ["[1, 2]", "[3]"])
         #expect(try node.performAlone(batch(4...4)))
-        #expect(node.reports() == [1, 2, 3, 4])
+        #expect(node.reports() == [2, 3, 4])
     }
 
     @Test func `a refill deletes the other snapshots, which are corrupt too`() throws {

@@ -22,7 +22,7 @@ import VirtualReplica
             path = url.path
             let (environment, tables) = try VirtualReplica.openState(path)
             applier = try Applier(
-                machine: Machine(environment: environment, tables: tables, ensureRoom: nil),
+                machine: Machine(environment: environment, tables: tables),
                 tables: tables,
                 environment: environment,
                 loops: [],

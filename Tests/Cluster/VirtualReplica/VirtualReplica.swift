@@ -45,7 +45,7 @@ package final class VirtualReplica {
     /// - Parameter directory: an empty directory for the state.
     package init(directory: String) throws {
         let (environment, tables) = try Self.openState(directory)
-        machine = try Machine(environment: environment, tables: tables, ensureRoom: nil)
+        machine = try Machine(environment: environment, tables: tables)
         inbox = LoopInbox {}
         outbox = Mailbox {}
         let time = Time()
@@ -144,7 +144,7 @@ package final class VirtualReplica {
     /// - Parameter directory: an empty directory.
     package func replaceState(directory: String, with payloads: [[UInt8]]) throws {
         let (environment, tables) = try Self.openState(directory)
-        machine = try Machine(environment: environment, tables: tables, ensureRoom: nil)
+        machine = try Machine(environment: environment, tables: tables)
         index = 0
         _ = try machine.apply(payloads.map(entry)) { _ in }
         let body = LoopEvent.Body.replaced(environment, tables, machine.summary)

@@ -157,14 +157,6 @@ int rmdir(const char *path) {
     return result;
 }
 
-int msync(void *start, size_t size, int flags) {
-    int result = (int)syscall(SYS_msync, start, size, flags);
-    if (result == 0 && recording && flags & MS_SYNC) {
-        add((struct recorder_op){.kind = RECORDER_SYNC_MAP, .count = size});
-    }
-    return result;
-}
-
 int unlink(const char *path) {
     int result = (int)syscall(SYS_unlink, path);
     if (result == 0 && inside(path)) {

@@ -23,14 +23,11 @@ import Testing
         return (try #require(resident), String(field("VmFlags:")))
     }
 
-    private func filled(_ directory: ScratchDirectory, isWriteMapped: Bool) throws
-        -> (Environment, Table)
-    {
+    private func filled(_ directory: ScratchDirectory) throws -> (Environment, Table) {
         var options = EnvironmentOptions()
         options.mapBytes = 64 << 20
         options.tablesMax = 1
         options.isUnsynced = true
-        options.isWriteMapped = isWriteMapped
         let environment = try Environment(path: directory.path, options: options)
         let table = try environment.openTables(["t"])[0]
         var transaction = try WriteTransaction(environment)
@@ -47,11 +44,9 @@ import Testing
         [UInt8](repeating: UInt8(truncatingIfNeeded: number), count: Self.valueBytes)
     }
 
-    /// Nothing was on the disk yet: writes through the map must survive the advice.
-    @Test(arguments: [false, true])
-    func `memory that is given back holds what it held`(isWriteMapped: Bool) throws {
+    @Test func `memory that is given back holds what it held`() throws {
         let directory = ScratchDirectory()
-        let (environment, table) = try filled(directory, isWriteMapped: isWriteMapped)
+        let (environment, table) = try filled(directory)
         let transaction = try ReadTransaction(environment)
         for number in 0..<Self.count {
             let isThere = try transaction.get(key(number).rawSpan, in: table) != nil
@@ -68,14 +63,12 @@ import Testing
 
     @Test func `reading ahead is switched while the environment is open`() throws {
         let directory = ScratchDirectory()
-        let (environment, _) = try filled(directory, isWriteMapped: true)
+        let (environment, _) = try filled(directory)
         func isRandom() throws -> Bool { try map(in: directory).flags.contains(" rr") }
         #expect(try !isRandom())
-        try environment.setPaging(.singlePages, after: .readAhead)
+        try environment.setPaging(.singlePages)
         #expect(try isRandom())
-        try environment.setPaging(.hugePages, after: .singlePages)
-        try environment.setPaging(.readAhead, after: .hugePages)
-        #expect(try !map(in: directory).flags.contains(" hg"))
+        try environment.setPaging(.readAhead)
         #expect(try !isRandom())
     }
 }

@@ -84,35 +84,6 @@ func key(_ cursor: borrowing Cursor) -> [UInt8] { cursor.key.copiedBytes() }
         #expect(!isActive)
     }
 
-    /// Whoever writes to a map must first allocate blocks for the pages that the transaction will
-    /// use.
-    @Test func `a transaction knows how far into the file it has come`() throws {
-        let directory = ScratchDirectory()
-        let environment = try openedEnvironment(directory)
-        let table = try environment.openTables(["t"])[0]
-        let value = [UInt8](repeating: 1, count: 1_500)
-        func key(_ number: Int) -> [UInt8] { [UInt8(number >> 8), UInt8(number & 255)] }
-        var filling = try WriteTransaction(environment)
-        for number in 0..<2_000 { try filling.put(key(number).rawSpan, value.rawSpan, in: table) }
-        try filling.commit()
-
-        // Deletes every second key, which changes every leaf.
-        var write = try WriteTransaction(environment)
-        var last = 0
-        for number in stride(from: 0, to: 2_000, by: 2) {
-            try write.delete(key(number).rawSpan, in: table)
-            guard number % 128 == 0 else { continue }
-            let page = try write.endPage(in: table)
-            #expect(page > last && page <= last + 512 || last == 0)
-            last = page
-        }
-        try write.commit()
-        let end = try environment.information().lastPage
-        #expect(last <= end && end <= last + 256, "looked at \(last), came to \(end)")
-        let reading = try ReadTransaction(environment)
-        #expect(try reading.reader.statistics(of: table).entries == 1_000)
-    }
-
     @Test func `a reader serves both kinds of transaction`() throws {
         func count(_ reader: Reader, _ table: Table) throws(LMDBError) -> Int {
             var cursor = try reader.cursor(in: table)
@@ -139,7 +110,7 @@ func key(_ cursor: borrowing Cursor) -> [UInt8] { cursor.key.copiedBytes() }
         try write.commit()
         let read = try ReadTransaction(environment)
         #expect(try count(read.reader, table) == 2000)
-        let statistics = try read.statistics(of: table)
+        let statistics = try read.reader.statistics(of: table)
         #expect(statistics.entries == 1000)
         #expect(statistics.depth == 2)
     }
@@ -154,12 +125,12 @@ func key(_ cursor: borrowing Cursor) -> [UInt8] { cursor.key.copiedBytes() }
         }
         for key in 10..<UInt8(20) { try write.delete([key].rawSpan, in: table) }
         try write.put([20].rawSpan, [0, 0].rawSpan, in: table)
-        #expect(try write.statistics(of: table).entries == 90)
+        #expect(try write.reader.statistics(of: table).entries == 90)
         #expect(try value([20], table, write.reader) == [0, 0])
         expectMove(try write.delete([21].rawSpan, in: table), true)
         expectMove(try write.delete([21].rawSpan, in: table), false)
         try write.removeAll(in: table)
-        #expect(try write.statistics(of: table).entries == 0)
+        #expect(try write.reader.statistics(of: table).entries == 0)
         try write.commit()
     }
 
@@ -177,16 +148,17 @@ func key(_ cursor: borrowing Cursor) -> [UInt8] { cursor.key.copiedBytes() }
         expectMove(try cursor.seek(atOrAfter: bytes("c").rawSpan), true)
         #expect(key(cursor) == bytes("d"))
         let before = cursor.key
-        expectMove(try cursor.seek(bytes("bb").rawSpan), true)
+        expectMove(try cursor.seek(atOrAfter: bytes("bb").rawSpan), true)
         #expect(key(cursor) == bytes("bb"))
         let kept = before.copiedBytes()
         #expect(kept == bytes("d"))
-        expectMove(try cursor.seek(bytes("c").rawSpan), false)
+        expectMove(try cursor.seek(atOrAfter: bytes("e").rawSpan), false)
         let isPlaced = cursor.isPlaced
         #expect(!isPlaced)
         expectMove(try cursor.seek(atOrAfter: nothing.rawSpan), true)
         #expect(key(cursor) == bytes("b"))
-        expectMove(try cursor.moveToLast(), true)
+        #expect(try read.reader.highestKey(in: table) == bytes("d"))
+        expectMove(try cursor.seek(atOrAfter: bytes("d").rawSpan), true)
         expectMove(try cursor.moveToNext(), false)
     }
 }
@@ -232,7 +204,7 @@ func key(_ cursor: borrowing Cursor) -> [UInt8] { cursor.key.copiedBytes() }
         let copy = try Environment(path: path, options: options)
         let copied = try copy.openTables(["t"], create: false)[0]
         let read = try ReadTransaction(copy)
-        #expect(try read.statistics(of: copied).entries == 200)
+        #expect(try read.reader.statistics(of: copied).entries == 200)
         #expect(try value([77], copied, read.reader) == [77, 1])
         #expect(try copy.information().lastPage < 10)
         #expect(throws: LMDBError.tableMissing(name: "u")) {
@@ -249,7 +221,6 @@ func key(_ cursor: borrowing Cursor) -> [UInt8] { cursor.key.copiedBytes() }
         var options = EnvironmentOptions()
         options.mapBytes = 1 << 30
         options.isUnsynced = true
-        options.isWriteMapped = true
         let environment = try Environment(path: directory.path, options: options)
         let table = try environment.mainTable()
         let key: [UInt8] = [1]

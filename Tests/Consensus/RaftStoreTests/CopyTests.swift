@@ -23,7 +23,6 @@ import Testing
         var options = EnvironmentOptions()
         options.mapBytes = 1 << 30
         options.isUnsynced = true
-        options.isWriteMapped = true
         options.tablesMax = 4
         environment = try Environment(path: directory.path, options: options)
         tables = try environment.openTables(Self.names)
@@ -53,7 +52,6 @@ import Testing
                 try transaction.put(key.rawSpan, value.rawSpan, in: table)
             }
         }
-        _ = try transaction.endPage(in: tables[0])
         if count > 100 || Int.random(in: 0..<5, using: &generator) > 0 { try transaction.commit() }
     }
 

@@ -15,14 +15,18 @@ import Testing
         let manifest: SnapshotManifest
 
         init() throws {
-            for name in ["snapshots", "other"] {
-                try FileSystem.makeDirectory("\(directory.path)/\(name)")
-            }
             snapshots = try SnapshotStore(directory: "\(directory.path)/snapshots")
-            let empty = try SnapshotStore(directory: "\(directory.path)/other")
+            let empty = try RebuildSources.none(in: directory.path)
+            let own = try StateDirectory.open(
+                "\(directory.path)/state",
+                sources: empty,
+                settings: Self.settings
+            )
+            try Self.put("old", own.environment)
+            try own.close()
             let other = try StateDirectory.open(
                 "\(directory.path)/leader",
-                snapshots: empty,
+                sources: empty,
                 settings: Self.settings
             )
             try Self.put("new", other.environment)
@@ -35,26 +39,22 @@ import Testing
                     formatVersion: 2
                 )
             }
-            let own = try StateDirectory.open(
-                state,
-                snapshots: empty,
-                settings: Self.settings
-            )
-            try Self.put("old", own.environment)
-            try own.close()
         }
 
         static var settings: StateSettings {
-            var settings = StateSettings()
+            var settings = StateSettings(tables: ["rows"])
             settings.mapBytes = 1 << 28
-            settings.stepBytes = 1 << 20
             return settings
         }
 
         var state: String { "\(directory.path)/state" }
 
         func open() throws -> StateDirectory {
-            try StateDirectory.open(state, snapshots: snapshots, settings: Self.settings)
+            try StateDirectory.open(
+                state,
+                sources: .none(in: directory.path),
+                settings: Self.settings
+            )
         }
 
         func install() throws -> StateDirectory {
@@ -67,7 +67,7 @@ import Testing
         }
 
         static func put(_ row: String, _ environment: Environment) throws {
-            let table = try environment.mainTable()
+            let table = try environment.openTables(["rows"])[0]
             var transaction = try WriteTransaction(environment)
             let bytes = Array(row.utf8)
             try transaction.put(bytes.rawSpan, bytes.rawSpan, in: table)
@@ -75,7 +75,7 @@ import Testing
         }
 
         func has(_ row: String, _ state: StateDirectory) throws -> Bool {
-            let table = try state.environment.mainTable()
+            let table = try state.environment.openTables(["rows"])[0]
             let reading = try ReadTransaction(state.environment)
             let bytes = Array(row.utf8)
             return try reading.reader.get(bytes.rawSpan, in: table) != nil
@@ -147,8 +147,8 @@ import Testing
         let marker = DivergenceMarker(directory: fixture.state)
         #expect(try marker.read() == nil)
         try marker.write(equalAt: LogIndex(256), differsAt: LogIndex(512))
-        // The power was cut: what is rebuilt from this node's own snapshots may be as wrong.
-        try FileSystem.remove("\(fixture.state)/trust")
+        // What is rebuilt from this node's own snapshots may be as wrong.
+        try FileSystem.remove("\(fixture.state)/data.mdb")
         let rebuilt = try fixture.open()
         guard case .rebuilt = rebuilt.origin else {
             Issue.record("\(rebuilt.origin)")
@@ -170,14 +170,13 @@ import Testing
                 in: fixture.state
             )
             let found = try DivergenceMarker(directory: fixture.state).read()
-            #expect(try #require(found) == (.zero, .zero))
+            #expect(try #require(found) == (.zero, LogIndex(1)))
         }
     }
 
     @Test func `all snapshots of a corrupt state are deleted, older and newer ones`() throws {
         let fixture = try Fixture()
         let own = try fixture.open()
-        _ = try own.environment.mainTable()
         for index in [UInt64(60), 80] {
             _ = try fixture.snapshots.create(of: own.environment, bytesPerSecondMax: nil) { _ in
                 SnapshotCoverage(
@@ -196,21 +195,22 @@ import Testing
     }
 
     /// Written, synced, and other bytes on the disk: the log must not be dropped for it.
-    /// - Parameter place: from the file's end, where the only row is, or the header of its page.
+    /// - Parameter place: from the end of the only row's page: the row, or the page's header.
     @Test(arguments: [2, 4_096])
     func `a copy that is damaged before it is verified does not become a snapshot`(
         place: Int
     ) throws {
         let fixture = try Fixture()
         let own = try fixture.open()
-        _ = try own.environment.mainTable()
         let copy = "\(fixture.snapshots.directory)/copy.tmp"
         #expect(throws: SnapshotError.self) {
             try fixture.snapshots.create(of: own.environment, bytesPerSecondMax: nil) {
                 _ throws(SnapshotError) in
                 do throws(DiskError) {
                     let file = try File(copy, .readWrite)
-                    try file.write([UInt8(0x5A)].rawSpan, at: file.size() - place)
+                    let bytes = try file.read(at: 0, count: file.size())
+                    let row = bytes.indices.first { bytes[$0...].starts(with: "oldold".utf8) } ?? 0
+                    try file.write([UInt8(0x5A)].rawSpan, at: (row / 4_096 + 1) * 4_096 - place)
                 } catch { throw .disk(error) }
                 return SnapshotCoverage(
                     index: LogIndex(80),

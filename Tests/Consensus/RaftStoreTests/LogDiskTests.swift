@@ -93,7 +93,7 @@ private final class FaultyDisk: LogDisk {
             }
             #expect(throws: StoreError.self) { try log.close() }
         }
-        #expect(try IntegrityMarker(directory: path).isUnsynced)
+        #expect(try IntegrityMarker(directory: path).read().state == .unsynced)
         try reopen().write(write(entries(2...3, bytes: 30_000)))
         #expect(try reopen().lastIndex() == LogIndex(3))
     }

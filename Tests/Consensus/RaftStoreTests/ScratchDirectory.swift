@@ -112,3 +112,22 @@ enum LastFrame {
         return (newest.slot.place + last.lowerBound)..<(newest.slot.place + last.upperBound)
     }
 }
+
+extension RebuildSources {
+    /// A new log in the directory, which has had no entry, and the snapshots there.
+    static func none(in directory: String) throws -> RebuildSources {
+        let (path, settings) = ("\(directory)/empty-log", LogHistory.settings)
+        if !WriteAheadLog.exists(path) {
+            try WriteAheadLog.create(
+                path,
+                identity: Sample.identity,
+                memberships: Sample.memberships,
+                settings: settings
+            )
+        }
+        return RebuildSources(
+            snapshots: try SnapshotStore(directory: "\(directory)/snapshots"),
+            log: try WriteAheadLog.open(path, settings: settings)
+        )
+    }
+}

@@ -59,14 +59,21 @@ import Testing
         }
     }
 
+    /// As on a disk that is nearly full.
+    private static func merge(_ state: StateDirectory) throws {
+        try state.checkpointer.beginMerge()
+        try state.checkpointer.mergeAtOnce()
+        while state.checkpointer.hasWork { try state.checkpointer.advance(bytesMax: 1 << 20) }
+    }
+
     /// Writes would take the room that the new file needs, and so would half-empty pages.
     @Test func `an urgent rewrite takes one step, and no more room than the rows had`() throws {
-        var settings = StateSettings()
+        var settings = StateSettings(tables: ["rows"])
         settings.mapBytes = 16 << 20
         settings.shrinkingBytesMin = 1 << 20
         let state = try StateDirectory.open(
             "\(directory.path)/state",
-            snapshots: SnapshotStore(directory: "\(directory.path)/snapshots"),
+            sources: .none(in: directory.path),
             settings: settings
         )
         let rows = try state.environment.openTables(["rows"])[0]
@@ -77,6 +84,7 @@ import Testing
             try writing.put(key.rawSpan, value.rawSpan, in: rows, append: true)
         }
         try writing.commit()
+        try Self.merge(state)
         try state.beginShrinkingIfDue(onlyIfUrgent: true)
         #expect(!state.isShrinking)
         let bytesBefore = try state.environment.usedBytes()
@@ -87,8 +95,10 @@ import Testing
             try deleting.delete(key.rawSpan, in: rows)
         }
         try deleting.commit()
+        try Self.merge(state)
         try state.beginShrinkingIfDue(onlyIfUrgent: true)
-        let shrunk = try #require(try state.continueShrinking()).environment
+        #expect(try state.continueShrinking())
+        let shrunk = try #require(try state.finishShrinking()).environment
         let kept = try SmallNode.rows(of: shrunk, shrunk.openTables(["rows"], create: false)[0])
         #expect(try kept == SmallNode.rows(of: state.environment, rows))
         #expect(try shrunk.usedBytes() < bytesBefore / 4 * 11 / 10)

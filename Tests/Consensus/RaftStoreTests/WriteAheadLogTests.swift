@@ -377,9 +377,9 @@ func write(_ entries: [Entry], term: UInt64 = 1, id: UInt64 = 1) -> LogWrite {
         }
         let marker = IntegrityMarker(directory: path)
         #expect(try marker.verdict() == .sameBoot)
-        #expect(try !marker.isUnsynced)
+        #expect(try marker.read().state != .unsynced)
         try marker.markUnsynced()
-        #expect(try marker.isUnsynced)
+        #expect(try marker.read().state == .unsynced)
         #expect(try marker.verdict() == .untrusted("a flush failed"))
         // As a disk has it that took only the beginning of the newest write.
         let end = try LastFrame.place(in: path).upperBound
@@ -388,20 +388,5 @@ func write(_ entries: [Entry], term: UInt64 = 1, id: UInt64 = 1) -> LogWrite {
         #expect(log.recovery.outcome == .fellBack)
         #expect(try log.lastIndex() == LogIndex(10))
         #expect(try marker.verdict() == .sameBoot)
-    }
-
-    @Test func `a state whose log could not be flushed is not trusted either`() throws {
-        let scratch = ScratchDirectory()
-        try Sample.withNewLog(scratch) { log in try log.write(write(entries(1...10))) }
-        let directory = try DataDirectory(scratch.path)
-        let data = "\(directory.statePath)/data.mdb"
-        try FileSystem.replace(data, with: [1], in: directory.statePath)
-        let state = IntegrityMarker(directory: directory.statePath)
-        try state.markClean()
-        try directory.distrustStateOfUnsyncedLog()
-        #expect(try state.verdict() == .closedCleanly)
-        try IntegrityMarker(directory: directory.logPath).markUnsynced()
-        try directory.distrustStateOfUnsyncedLog()
-        #expect(try state.verdict() == .untrusted("a flush failed"))
     }
 }

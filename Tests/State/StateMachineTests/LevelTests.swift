@@ -44,8 +44,7 @@ import Testing
             try Machine(
                 environment: state.environment,
                 tables: state.tables,
-                levelMax: .one,
-                ensureRoom: nil
+                levelMax: .one
             )
         }
         let text = StateError.newerLevel(found: next, newest: .newest).description

@@ -89,8 +89,7 @@ import Testing
         try state.create("/a", "1")
         let again = try Machine(
             environment: state.environment,
-            tables: state.tables,
-            ensureRoom: nil
+            tables: state.tables
         )
         #expect(again.summary == state.machine.summary)
         #expect(again.summary.appliedIndex == 1)
@@ -128,45 +127,29 @@ import Testing
         #expect(try state.entry("k") == nil && state.machine.summary.appliedIndex == 1)
     }
 
-    /// Closing a session takes a few bytes in the log, but changes everything that the session
-    /// created.
-    @Test func `a large entry asks for space while it is applied, and is aborted as a whole`()
-        throws
+    @Test func `rows that were deleted since the last merge count against a read's budget`() throws
     {
-        let state = try StateFixture()
-        let session = StateFixture.session
-        try state.apply(
-            .createSession(CreateSession(timeoutMilliseconds: 9, password: [])),
-            state.header(session: session)
-        )
-        for number in 0..<1_000 {
-            try state.create("/n\(number)", flags: 1, session: session)
+        let state = try StateFixture(isBuffered: true)
+        for number in 0..<2_500 {
+            try state.apply(
+                .key(KeyOperation(verb: .set, key: ByteString("q/\(number)"))),
+                state.header()
+            )
         }
-        let before = try state.dump()
-        var pages: [Int] = []
-        var most = 4
-        let machine = try Machine(environment: state.environment, tables: state.tables) {
-            page throws(StateError) in
-            pages.append(page)
-            if pages.count > most { throw .storage(.diskFull(.put)) }
+        func listsWithinBudget() throws -> Bool {
+            let prefix = Array("q/".utf8)
+            return try state.read { view throws(StateError) in
+                try view.read(within: ReadBudget(steps: 5_000)) { view throws(StateError) in
+                    try view.forEachKey(prefix: prefix.rawSpan) { _ in .next }
+                } != nil
+            }
         }
-        let end = CommittedEntry(
-            index: state.index + 1,
-            term: 1,
-            payload: Command.closeSession(CloseSession()).encode(state.header(session: session))
-        )
-        #expect(throws: StateError.storage(.diskFull(.put))) { _ = try machine.apply([end]) }
-        #expect(try state.dump() == before && pages.count == 5 && pages == pages.sorted())
-        most = .max
-        _ = try machine.apply([end])
-        #expect(try state.stat("/n7") == nil && state.read { try $0.summary.ephemeralCount } == 0)
-        let few = pages.count
-        let small = Command.key(KeyOperation(verb: .set, key: "k")).encode(state.header())
-        let more = (2...UInt64(600)).map { offset in
-            CommittedEntry(index: state.index + offset, term: 1, payload: small)
-        }
-        _ = try machine.apply(more)
-        #expect(pages.count == few, "many small entries are known by their length")
+        _ = try state.checkpointer?.mergeAll(bytesPerStep: 1 << 20)
+        try state.apply(.key(KeyOperation(verb: .deleteTree, key: "q/")), state.header())
+        #expect(try state.read { try $0.summary.keyCount } == 0)
+        #expect(try !listsWithinBudget())
+        _ = try state.checkpointer?.mergeAll(bytesPerStep: 1 << 20)
+        #expect(try listsWithinBudget())
     }
 
     @Test func `a full map leaves nothing half done, and the batch can be tried again`() throws {

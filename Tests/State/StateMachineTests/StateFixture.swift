@@ -8,6 +8,8 @@ import StateMachine
 final class StateFixture {
     let directory: String
     let environment: Environment
+    /// Nil if the state is written directly to its file, as in an import.
+    let checkpointer: Checkpointer?
     let tables: StateTables
     let machine: Machine
     var index: UInt64 = 0
@@ -19,7 +21,7 @@ final class StateFixture {
     static let session = SessionID(0x42)
     static let open = ACLCodec.open
 
-    init(mapBytes: Int = 64 << 20) throws {
+    init(mapBytes: Int = 64 << 20, isBuffered: Bool = false) throws {
         var template = Array("/tmp/roost-state-\(String(repeating: "X", count: 6))".utf8CString)
         directory = unsafe template.withUnsafeMutableBufferPointer { buffer in
             guard let start = buffer.baseAddress, let made = unsafe mkdtemp(start) else {
@@ -29,11 +31,13 @@ final class StateFixture {
         }
         var options = EnvironmentOptions()
         options.mapBytes = mapBytes
-        options.tablesMax = StateTables.count
+        options.tablesMax = StateTables.count + 1
         options.isUnsynced = true
-        environment = try Environment(path: directory, options: options)
+        let file = try Environment(path: directory, options: options)
+        checkpointer = isBuffered ? try Checkpointer(file, tables: StateTables.names) : nil
+        environment = checkpointer?.environment ?? file
         tables = try StateTables.open(environment)
-        machine = try Machine(environment: environment, tables: tables, ensureRoom: nil)
+        machine = try Machine(environment: environment, tables: tables)
     }
 
     deinit {

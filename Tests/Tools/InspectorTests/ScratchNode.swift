@@ -1,3 +1,4 @@
+import Backup
 import Bytes
 import Glibc
 import LMDB
@@ -112,18 +113,16 @@ final class ScratchNode {
         _ isCompacted: Bool
     ) throws {
         let snapshots = try SnapshotStore(directory: "\(path)/snapshots")
-        var settings = StateSettings()
-        settings.tablesMax = StateTables.count
+        var settings = StateSettings.ofStateMachine
         settings.mapBytes = 64 << 20
         let state = try StateDirectory.open(
             "\(path)/state",
-            snapshots: snapshots,
+            sources: RebuildSources(snapshots: snapshots, log: log),
             settings: settings
         )
         let tables = try StateTables.open(state.environment)
-        let machine = try Machine(environment: state.environment, tables: tables, ensureRoom: nil)
+        let machine = try Machine(environment: state.environment, tables: tables)
         for entry in entries {
-            guard try state.ensureRoom(1 << 20) else { preconditionFailure("the disk is full") }
             _ = try machine.apply([Self.committed(entry)])
             guard entry.index.rawValue == snapshotAt else { continue }
             let manifest = try snapshots.create(of: state.environment, bytesPerSecondMax: nil) {
@@ -208,6 +207,11 @@ final class ScratchNode {
 
     /// Makes the directory look as after a reboot.
     func forgetTrust(_ part: String) throws { try FileSystem.remove("\(path)/\(part)/trust") }
+
+    /// Makes the state look as after a crash of version 0.12, which did not flush it.
+    func leaveStateOpenAsOlderVersion() throws {
+        try IntegrityMarker(directory: "\(path)/state").markOpen()
+    }
 
     // MARK: Looking
 

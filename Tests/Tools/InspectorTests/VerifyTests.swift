@@ -219,19 +219,19 @@ import Testing
     @Test func `a state that is not trusted is no damage while it can be rebuilt`() throws {
         let node = ScratchNode()
         try node.fill(ScratchNode.entries(1...100), snapshotAt: 50, isCompacted: true)
-        try node.forgetTrust("state")
+        try node.leaveStateOpenAsOlderVersion()
         #expect(try node.check().findings.isEmpty)
         try FileSystem.remove("\(node.path)/snapshots/50-1.mdb")
         #expect(try classes(node) == ["snapshotDamage", "stateMismatch"])
         #expect(try node.check().worst == .stateMismatch)
     }
 
-    /// After a power cut the state may be torn, since it is never synced, and is rebuilt at
+    /// After a power cut an older version's state may be torn, and is rebuilt at
     /// startup. The commands reported the log as damaged, and advised against starting the node.
     @Test func `a torn state that is not trusted is not read`() throws {
         let node = ScratchNode()
         try node.fill(ScratchNode.entries(1...100), snapshotAt: 50)
-        try node.forgetTrust("state")
+        try node.leaveStateOpenAsOlderVersion()
         let file = try File(node.stateFile, .readWrite)
         let garbage = [UInt8](repeating: 0xa5, count: try file.size() - 8_192)
         try file.write(garbage.rawSpan, at: 8_192)

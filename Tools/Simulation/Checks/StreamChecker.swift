@@ -156,7 +156,7 @@ final class StreamChecker {
     }
 
     private func trueEvents() throws -> [ChangeEvent] {
-        let state = try NodeStorage(directory: "\(run.directory)/truth", mutant: nil).open(.newest)
+        let state = try NodeStorage(directory: "\(run.directory)/truth", mutant: nil).openEmpty()
         state.machine.recording = Machine.Recording(previousBefore: .max)
         let records = try state.machine.apply(entries).records
         return try RecordReader.events(in: records.rawSpan)

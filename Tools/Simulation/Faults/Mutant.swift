@@ -80,6 +80,16 @@ package enum Mutant: String, CaseIterable, Sendable {
     /// Applies a write without deciding its right again.
     case ignoresPermits
 
+    // Checkpoints.
+    /// A start takes the file's tables for the state, without the runs that complete them.
+    case losesRuns
+    /// A merge leaves out a row.
+    case losesMergedRow
+    /// A merge leaves a row in the file that was deleted.
+    case keepsDeletedRow
+    /// Makes a checkpoint before the history that it covers is on disk.
+    case checkpointsBeforeHistory
+
     // One node's state, which the nodes must find by comparing theirs: no other check looks.
     /// Applies an entry differently on one node.
     case altersEntry
@@ -134,7 +144,16 @@ package enum Mutant: String, CaseIterable, Sendable {
 
     /// Whether its runs have stream clients. A refill after `rotsRecord` must not disturb them.
     var concernsStreams: Bool {
-        [.resumesByIndex, .skipsHoles, .leavesHistoryUnsynced, .rotsRecord].contains(self)
+        [
+            .resumesByIndex, .skipsHoles, .leavesHistoryUnsynced, .checkpointsBeforeHistory,
+            .rotsRecord,
+        ].contains(self)
+    }
+
+    /// Whether its runs have many checkpoints.
+    var concernsCheckpoints: Bool {
+        [.losesRuns, .losesMergedRow, .keepsDeletedRow, .checkpointsBeforeHistory, .losesMovedRows]
+            .contains(self)
     }
 
     /// Whether connections do not depend on the cluster's level.
@@ -166,7 +185,7 @@ package enum Mutant: String, CaseIterable, Sendable {
         case .forgetsVote, .forgetsTerm, .tearsWrites, .countsRefusals:
             settings.raft.isPreVoteEnabled = false
             settings.faults = [.processCrash, .processCrash, .fullPartition, .slowWires]
-        case .skipsSync, .losesTail, .keepsConflicts, .forgetsMembership:
+        case .skipsSync, .losesTail, .keepsConflicts, .forgetsMembership, .losesRuns:
             settings.faults = [.processCrash, .powerCut, .fullPartition, .membershipChange]
         case .ignoresLogs, .skipsLogCheck, .obeysOldTerms, .acknowledgesTooMuch,
             .commitsTooMuch, .skipsReadIndex:
@@ -216,7 +235,8 @@ package enum Mutant: String, CaseIterable, Sendable {
         case .acknowledgesWaiting: settings.faults = [.slowDisk, .slowDisk, .powerCut]
         case .losesOldRows: settings.entriesPerSnapshot = 40
         case .ignoresPermits: Self.adjustForRevocations(&settings)
-        case .resumesByIndex, .skipsHoles, .leavesHistoryUnsynced: adjustForStreams(&settings)
+        case .resumesByIndex, .skipsHoles, .leavesHistoryUnsynced, .checkpointsBeforeHistory:
+            adjustForStreams(&settings)
         default: adjustForDiskFaults(&settings)
         }
     }

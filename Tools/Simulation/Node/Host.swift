@@ -100,17 +100,21 @@ final class Host {
         run.trace(
             "node \(id.rawValue) stops (\(end)); its log ends at \(log.contents.last.rawValue)"
         )
+        let isClean = underWay == nil && end == .processCrash && run.dice.chance(200)
         if let underWay {
             if run.dice.chance(700) { log.tear(underWay, run.dice) }
-        } else if end == .processCrash, run.dice.chance(200) {
+        } else if isClean {
             // As when it is told to stop; a log that fails to close is as after a crash.
             try? log.close()
         }
+        process.endState(isClean: isClean)
         log.stop(end)
         home.updateDurableSizes(of: process.history)
         if end == .powerCut {
             hasPower = false
-            home.loseState()
+            // Now and then the state is damaged as well, and rebuilt.
+            if run.dice.chance(250) { home.loseState() }
+            home.keepState(losesUnflushed: run.dice.chance(700))
             home.tearHistory(process.history, process.historyTurns.dice)
         } else {
             home.keepState()
@@ -147,6 +151,6 @@ extension Host {
 enum ProcessEnd: Hashable {
     /// The process ends; what it wrote stays.
     case processCrash
-    /// The machine loses power; unsynced data is lost, including the state.
+    /// The machine loses power; unsynced data is lost.
     case powerCut
 }

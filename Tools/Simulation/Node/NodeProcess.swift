@@ -11,8 +11,8 @@ import Synchronization
 /// A server process on a host: the real replica, with scheduled turns in place of threads.
 ///
 /// The turns are those of `NodeRuntime`'s threads: the Raft thread (`ReplicaDriver`), and the
-/// relief thread during most writes; the apply thread (`ApplyDriver`); the threads of snapshots and
-/// history; and one event loop for clients.
+/// relief thread during most writes; the apply thread (`ApplyDriver`); the threads of snapshots,
+/// checkpoints and history; and one event loop for clients.
 final class NodeProcess {
     let host: Host
     let place: Schedule.Place
@@ -25,6 +25,7 @@ final class NodeProcess {
     private var applyDriver: ApplyDriver
     private let state: ProcessState
     private let snapshots: ProcessSnapshots
+    private let checkpoints: ProcessCheckpoints
     private let inbox: Mailbox<ReplicaInput>
     private let tasks: Mailbox<ApplyTask>
     private let wakeups = Wakeups()
@@ -76,6 +77,7 @@ final class NodeProcess {
         if run.awaitsProtection { status.protectionKnowledge = .unknown }
         sharedStatus = SharedStatus(status)
         snapshots = ProcessSnapshots(of: state, history, sharedStatus, on: host, in: run)
+        checkpoints = ProcessCheckpoints(of: state, history, on: host, in: run)
         driver = ReplicaDriver(
             try Self.consensus(of: host, applied: applied, in: run),
             inbox: inbox,
@@ -106,7 +108,12 @@ final class NodeProcess {
 
     /// As `Storage` at a server's start.
     private static func openState(of host: Host) throws -> NodeStorage.State {
-        let state = try host.home.open(host.levelMax)
+        try repair(try host.home.open(host.levelMax, log: host.log), of: host)
+    }
+
+    private static func repair(_ state: NodeStorage.State, of host: Host) throws
+        -> NodeStorage.State
+    {
         let summary = state.machine.summary
         let repair = try StartRepair.due(
             applied: (LogIndex(summary.appliedIndex), Term(summary.appliedTerm)),
@@ -121,8 +128,7 @@ final class NodeProcess {
             try host.log.beginBehind(manifest)
             return state
         case .install(let manifest):
-            _ = try host.home.install(manifest, host.levelMax)
-            return try openState(of: host)
+            return try Self.repair(try host.home.install(manifest, host.levelMax), of: host)
         }
     }
 
@@ -130,8 +136,9 @@ final class NodeProcess {
         of host: Host,
         applied: LogIndex,
         in run: SimulationRun
-    ) throws(ReplicaError) -> Consensus {
+    ) throws -> Consensus {
         var restored = host.log.restoredState(applied: applied)
+        restored.commit(through: try host.home.lastApplied, in: host.log)
         restored.forgotten = run.rollbacks.marker(of: host)
         return try Consensus(
             id: host.id,
@@ -153,6 +160,7 @@ final class NodeProcess {
         }
         applyDriver.begin()
         historyTurns.begin()
+        checkpoints.planStep()
         planTurn()
         planLoop()
         planHeartbeat()
@@ -166,6 +174,9 @@ final class NodeProcess {
         // After a write that failed for want of space, no other reaches the disk.
         return status.isStorageFailed ? nil : underWay
     }
+
+    /// Call after `end`, and after the log is closed.
+    func endState(isClean: Bool) { checkpoints.end(isClean: isClean) }
 
     var monotonic: Int64 { host.clock.monotonicMilliseconds(at: run.now) }
     var wall: Int64 { host.clock.wallMilliseconds(at: run.now) }
@@ -313,6 +324,7 @@ final class NodeProcess {
         }
         run.mutant?.spoil(state.current, on: host, in: run)
         snapshots.takeIfDue()
+        checkpoints.beginNowAndThen()
         if let moved = state.shrink() { try applyDriver.move(to: moved) }
         if state.isShrinking { planApply() }
     }

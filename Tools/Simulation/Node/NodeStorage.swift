@@ -19,6 +19,8 @@ final class NodeStorage {
     private let mutant: Mutant?
     /// The corruption found in the current state.
     var divergence: Divergence?
+    /// Those of the last durable checkpoint, which the next process must find.
+    var durableRows: StateRows?
     /// A mutant has changed a state here.
     var hasRotted = false
     /// Synced bytes of each file of history. A process knows only what it has synced itself.
@@ -41,33 +43,65 @@ final class NodeStorage {
 
     /// An open state.
     struct State {
-        let environment: Environment
+        let directory: StateDirectory
         let tables: StateTables
         let machine: Machine
+        let marker: AppliedMarker
+
+        var environment: Environment { directory.environment }
+    }
+
+    private static var settings: StateSettings {
+        var settings = StateSettings(
+            tables: StateTables.names,
+            summaryPlace: StateTables.summaryPlace
+        )
+        settings.mapBytes = 128 << 20
+        settings.shrinkingStepBytes = 750
+        return settings
+    }
+
+    /// The last entry that an earlier process is known to have applied.
+    var lastApplied: AppliedPosition? {
+        get throws { try current.flatMap { try AppliedMarker.read(directory: $0)?.position } }
     }
 
     /// Opens the current state, or else the newest snapshot, or else an empty state.
-    func open(_ levelMax: ClusterLevel) throws -> State {
-        if let current { return try open(current, levelMax) }
-        let path = try makeDirectory()
-        _ = try StateDirectory.rebuild(path, snapshots, reason: "simulated")
+    func open(_ levelMax: ClusterLevel, log: SimulatedLog) throws -> State {
+        let path = try current ?? makeDirectory()
+        let expected = current == nil ? nil : durableRows
+        try mutant?.spoilClosedState(at: path)
+        let sources = RebuildSources(snapshots: snapshots, log: log)
+        let state = try StateDirectory.open(path, sources: sources, settings: Self.settings)
         current = path
-        return try open(path, levelMax)
+        durableRows = try StateRows(state.environment)
+        guard expected == nil || expected == durableRows, expected == nil || state.origin.isKept
+        else {
+            throw StoreError.database(
+                "the state is not that of its last checkpoint: \(state.origin)"
+            )
+        }
+        return try open(state, levelMax)
+    }
+
+    /// A state that belongs to no node.
+    func openEmpty() throws -> OpenState {
+        let file = try ScratchFile.open(try makeDirectory())
+        let tables = try StateTables.open(file)
+        return (try Machine(environment: file, tables: tables), tables, file)
     }
 
     /// Replaces the state by a snapshot.
     func install(_ manifest: SnapshotManifest, _ levelMax: ClusterLevel) throws -> State {
-        let path = try makeDirectory()
-        try snapshots.restore(manifest, to: "\(path)/data.mdb")
-        divergence = nil
-        return try replaceState(by: path, levelMax)
-    }
-
-    /// - Parameter path: of `makeDirectory`, with a data file.
-    func replaceState(by path: String, _ levelMax: ClusterLevel) throws -> State {
-        remove(current)
-        current = path
-        return try open(path, levelMax)
+        let path = try current ?? makeDirectory()
+        let state = try StateDirectory.install(
+            manifest,
+            at: path,
+            snapshots: snapshots,
+            settings: Self.settings
+        )
+        (current, divergence, durableRows) = (path, nil, try StateRows(state.environment))
+        return try open(state, levelMax)
     }
 
     /// Keeps a snapshot's file readable at the returned path, as an open descriptor would.
@@ -151,22 +185,21 @@ final class NodeStorage {
     }
 
     /// Moves the state to a new path for the next process.
-    func keepState() {
+    /// - Parameter losesUnflushed: the marker of what was applied has not reached the disk.
+    func keepState(losesUnflushed: Bool = false) {
         guard let old = current else { return }
         do {
             let path = try makeDirectory()
-            try FileManager.default.copyItem(
-                atPath: "\(old)/data.mdb",
-                toPath: "\(path)/data.mdb"
-            )
+            for name in try FileSystem.list(old) where name != "lock.mdb" {
+                if name == "applied", losesUnflushed { continue }
+                try FileSystem.copy("\(old)/\(name)", to: "\(path)/\(name)")
+            }
             current = path
-        } catch {
-            current = nil
-        }
+        } catch { preconditionFailure("the simulator's own directory: \(error)") }
         remove(old)
     }
 
-    func makeDirectory() throws -> String {
+    private func makeDirectory() throws -> String {
         number += 1
         let path = "\(directory)/state-\(number)"
         try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
@@ -180,20 +213,20 @@ final class NodeStorage {
         }
     }
 
-    private func open(_ path: String, _ levelMax: ClusterLevel) throws -> State {
-        var options = EnvironmentOptions()
-        options.mapBytes = 128 << 20
-        options.tablesMax = StateTables.count
-        options.isUnsynced = true
-        let environment = try Environment(path: path, options: options)
+    func open(_ directory: StateDirectory, _ levelMax: ClusterLevel) throws -> State {
+        let environment = directory.environment
         let tables = try StateTables.open(environment)
         if mutant == .appliesOwnLevel, levelMax > .one { try mutant?.spoilLevel(environment) }
-        let machine = try Machine(
-            environment: environment,
+        return State(
+            directory: directory,
             tables: tables,
-            levelMax: levelMax,
-            ensureRoom: nil
+            machine: try Machine(environment: environment, tables: tables, levelMax: levelMax),
+            marker: try AppliedMarker(directory: directory.path)
         )
-        return State(environment: environment, tables: tables, machine: machine)
     }
+}
+
+extension StateOrigin {
+    /// Whether the state is the one that the last process has left.
+    fileprivate var isKept: Bool { self == .crash || self == .closedCleanly }
 }

@@ -9,7 +9,6 @@ final class ProcessState: ApplySurroundings {
     private(set) var current: NodeStorage.State
     /// Counts the snapshots that were installed.
     private(set) var generation = 0
-    private var shrinking: (mover: StateMover, path: String)?
     private let host: Host
     private unowned let run: SimulationRun
 
@@ -23,14 +22,19 @@ final class ProcessState: ApplySurroundings {
 
     func prepare(_ task: ApplyTask) -> Bool { !host.isStateFull }
 
-    func performed(_ task: ApplyTask) { run.invariants.applied(summary, on: host) }
+    func performed(_ task: ApplyTask) throws(ReplicaError) {
+        run.invariants.applied(summary, on: host)
+        guard case .apply(let batch) = task, let last = batch.entries.last else { return }
+        do { try current.marker.advance(to: last.index, term: last.term) { _ in } } catch {
+            throw .log(error)
+        }
+    }
 
     func install(
         _ manifest: SnapshotManifest
     ) throws(ReplicaError) -> (machine: Machine, tables: StateTables, environment: Environment) {
         run.tally.installed += 1
         generation += 1
-        shrinking = nil
         if run.mutant != .installsNothing {
             do { current = try host.home.install(manifest, host.levelMax) } catch {
                 throw .log(.database("\(error)"))
@@ -39,31 +43,30 @@ final class ProcessState: ApplySurroundings {
         return (current.machine, current.tables, current.environment)
     }
 
-    var isShrinking: Bool { shrinking != nil }
+    var isShrinking: Bool { current.directory.isShrinking }
 
-    /// Now and then writes the state anew, a step at each call.
+    /// Now and then writes the state's file anew, a step at each call.
     /// - Returns: the state in its new file, after the last step.
     func shrink() -> OpenState? {
+        let directory = current.directory
         do {
-            if shrinking == nil, run.dice.chance(run.mutant == .losesMovedRows ? 100 : 2) {
-                let path = try host.home.makeDirectory()
-                shrinking = (try StateMover(current.environment, to: "\(path)/data.mdb"), path)
+            if !isShrinking, run.dice.chance(run.mutant == .losesMovedRows ? 100 : 2) {
+                try directory.beginShrinking()
             }
-            if run.mutant == .losesMovedRows { _ = shrinking?.mover.journal.take() }
-            guard let path = shrinking?.path,
-                let progress = try shrinking?.mover.advance(bytesMax: run.dice.number(1...1_500)),
-                progress != .underWay
+            if run.mutant == .losesMovedRows { _ = directory.shrinkingJournal?.take() }
+            // Checkpoints go on between the last step and the change of files.
+            guard try directory.continueShrinking(), run.dice.chance(300),
+                let smaller = try directory.finishShrinking()
             else { return nil }
-            shrinking = nil
-            return progress == .complete ? try move(to: path) : nil
+            return try move(to: smaller)
         } catch {
             run.invariants.fail("node \(host.id.rawValue) cannot move its state: \(error)")
             return nil
         }
     }
 
-    private func move(to path: String) throws -> OpenState? {
-        let moved = try host.home.replaceState(by: path, host.levelMax)
+    private func move(to smaller: StateDirectory) throws -> OpenState? {
+        let moved = try host.home.open(smaller, host.levelMax)
         guard try StateRows(moved.environment) == StateRows(current.environment) else {
             run.invariants.fail("node \(host.id.rawValue): the moved state differs")
             return nil

@@ -21,7 +21,7 @@ struct NumberedSnapshot {
         let dice = run.dice
         let scope: RestoreScope = dice.pick([.everything, .everything, .consul, .zooKeeper])
         let storage = try NodeStorage(directory: "\(run.directory)/snapshot-\(number)", mutant: nil)
-        let state = try storage.open(.newest)
+        let state = try storage.openEmpty()
         let machine = state.machine
         try machine.forgetMembers(skippingTo: dice.pick([0, 300, UInt64(number) << 32]))
         var commands: [Command] = []

@@ -19,6 +19,9 @@ package struct Tally: Sendable {
     package var busySnapshots = 0
     /// States that were written anew.
     package var moved = 0
+    package var merges = 0
+    /// Processes that ended between two steps of a checkpoint.
+    package var checkpointsCut = 0
     package var transfers = 0
     package var transfersBroken = 0
     package var installed = 0
@@ -80,6 +83,8 @@ package struct Tally: Sendable {
         if installed == 0 { names.append("snapshots installed") }
         if busySnapshots == 0 { names.append("snapshots during writes") }
         if moved == 0 { names.append("states moved") }
+        if merges == 0 { names.append("checkpoints merged") }
+        if checkpointsCut == 0 { names.append("checkpoints cut short") }
         if joined == 0 { names.append("nodes joined") }
         if lossesFound == 0 { names.append("lost entries found") }
         if transfersForSpace == 0 { names.append("transfers for space") }
@@ -100,6 +105,7 @@ package struct Tally: Sendable {
             ("connections made", \.reached), ("processes found dead", \.died),
             ("leaders", \.leaders), ("entries", \.entries), ("snapshots", \.snapshots),
             ("snapshots during writes", \.busySnapshots), ("states moved", \.moved),
+            ("checkpoints merged", \.merges), ("checkpoints cut short", \.checkpointsCut),
             ("snapshot transfers", \.transfers),
             ("snapshot transfers broken", \.transfersBroken),
             ("snapshots installed", \.installed), ("states found equal", \.compared),

@@ -1,4 +1,6 @@
 import ArgumentParser
+import JSON
+import Platform
 import Raft
 import RaftStore
 
@@ -18,15 +20,19 @@ struct RecoverCommand: ParsableCommand {
             If the node's state is corrupt, the new state is rebuilt from an earlier snapshot and \
             the log; if that is impossible, use --use-diverged.
 
+            If the log is missing or unreadable, or begins after every intact state and snapshot, \
+            the newest of those is recovered without it. DIR may also name one snapshot.
+
             EXAMPLES
               roost-log recover --data-dir /var/lib/roost
               roost-log recover --data-dir /var/lib/roost --into /var/lib/roost-new --yes
+              roost-log recover /mnt/old/snapshots/9000-4.mdb --into /var/lib/roost-new --yes
               roost server --data-dir /var/lib/roost-new
 
             EXIT CODES
               0   success
               1   failed
-              3   damaged log
+              3   damaged log, or nothing intact
               7   nothing changed: --yes not given
               64  wrong usage
 
@@ -55,46 +61,98 @@ struct RecoverCommand: ParsableCommand {
     private var options: DirectoryOptions { place.options }
 
     func run() throws {
+        if let snapshot = place.snapshot {
+            return try rescue(snapshot, reason: "only a snapshot was named")
+        }
+        if let reason = try obstacleInLog() { return try rescue(options.path, reason: reason) }
         try options.inspect { directory, output in
-            guard !directory.isServed else {
-                throw StoreError.directoryInUse(path: directory.path)
+            let replay = try makeReplay(directory)
+            let preview = try RecoveryPreview(directory, replay, committedOnly: committedOnly)
+            show(rows: preview.rows, warnings: preview.warnings, output, json: preview.write)
+            return try create(name: preview.name, output) {
+                let base = try replay.base(for: preview.end)
+                return StateSource(
+                    try replay.state(at: preview.end, from: base),
+                    scratch: scratch.path
+                )
             }
-            let replay = try Replay(
-                directory,
+        }
+    }
+
+    private func makeReplay(_ directory: InspectedDirectory) throws -> Replay {
+        guard !directory.isServed else { throw StoreError.directoryInUse(path: directory.path) }
+        return try Replay(directory, scratch: scratch.path, usesDiverged: divergence.isUsed)
+    }
+
+    /// Why the log adds nothing to the directory's states; nil if it may. Other errors are reported
+    /// when they recur.
+    private func obstacleInLog() throws -> String? {
+        guard WriteAheadLog.exists(DataDirectory.logPath(options.path)) else {
+            let hasMore = ["state", "snapshots"].contains {
+                FileSystem.exists("\(options.path)/\($0)")
+            }
+            return hasMore ? "the log is missing" : nil
+        }
+        do {
+            let replay = try makeReplay(try InspectedDirectory(options.path))
+            let starts = try ReplayOrigin.all(of: replay.directory)
+            let isContinued = try starts.contains {
+                try $0.index.next >= replay.log.first && $0.damage().isEmpty
+            }
+            return isContinued ? nil : "the log begins at entry \(replay.log.first.rawValue)"
+        } catch StoreError.damaged(_, let damage) {
+            return "the log is unreadable (\(damage.first?.description ?? "damaged"))"
+        } catch InspectionFailure.noCommit {
+            return "the log is unreadable (its commit record is damaged)"
+        } catch { return nil }
+    }
+
+    private func rescue(_ path: String, reason: String) throws {
+        try options.run { output in
+            let rescue = try Rescue(
+                path,
+                reason: reason,
                 scratch: scratch.path,
                 usesDiverged: divergence.isUsed
             )
-            let preview = try RecoveryPreview(directory, replay, committedOnly: committedOnly)
-            show(preview, output)
-            guard yes else {
-                if !options.json {
-                    output.line("nothing was changed; use --yes to create \(target)")
-                }
-                return ExitCodes.unconfirmed
-            }
-            let base = try replay.base(for: preview.end)
-            let state = try replay.state(at: preview.end, from: base)
-            let source = StateSource(state, scratch: scratch.path)
-            _ = try StateExport(source).writeDirectory(target, name: name ?? preview.name)
-            if !options.json {
-                output.line("created \(target) with all entries up to \(preview.end.rawValue)")
-            }
-            return .success
+            show(rows: rescue.rows, warnings: rescue.warnings, output, json: rescue.write)
+            return try create(name: rescue.name, output) { rescue.source }
         }
+    }
+
+    private func create(
+        name found: String,
+        _ output: Output,
+        from source: () throws -> StateSource
+    ) throws -> ExitCode {
+        guard yes else {
+            if !options.json { output.line("nothing was changed; use --yes to create \(target)") }
+            return ExitCodes.unconfirmed
+        }
+        let manifest = try StateExport(source()).writeDirectory(target, name: name ?? found)
+        if !options.json {
+            output.line("created \(target) with all entries up to \(manifest.index.rawValue)")
+        }
+        return .success
     }
 
     private var target: String {
         into ?? String(options.path.reversed().drop { $0 == "/" }.reversed()) + "-recovered"
     }
 
-    private func show(_ preview: RecoveryPreview, _ output: Output) {
+    private func show(
+        rows: [[String]],
+        warnings: [String],
+        _ output: Output,
+        json write: (inout JSONWriter) -> Void
+    ) {
         guard options.json else {
-            output.table(["WHAT", "FOUND"], preview.rows)
-            for warning in preview.warnings { output.line("warning: \(warning)") }
+            output.table(["WHAT", "FOUND"], rows)
+            for warning in warnings { output.line("warning: \(warning)") }
             return
         }
         output.json { json in
-            preview.write(to: &json)
+            write(&json)
             json.member("into", target)
             json.member("done", yes)
         }

@@ -51,6 +51,12 @@ struct RecoveryPreview {
             "\($0.name) (\($0.address))"
         }
         try look(directory, contents, usesDiverged: replay.usesDiverged)
+        if let applied = directory.state?.applied?.position.index, applied > max(last, end) {
+            warnings.append(
+                "acknowledged entries are lost: the log ends at \(last.rawValue), and this "
+                    + "node had applied up to \(applied.rawValue)"
+            )
+        }
         if let received {
             warnings.append(
                 "using \(received.text) from a leader: the log ends before it, at "

@@ -176,8 +176,7 @@ struct Replay {
                 let committed = CommittedEntry(entry)
                 if isBreak(committed) {
                     try flush()
-                    let bytes = committed.payload.count
-                    try pause(try state.apply([committed], bytes: bytes), committed)
+                    try pause(try state.apply([committed]), committed)
                 } else {
                     pending.append(committed)
                     bytes += committed.payload.count
@@ -197,7 +196,7 @@ struct Replay {
 
         private mutating func flush() throws {
             guard !pending.isEmpty else { return }
-            try state.apply(pending, bytes: bytes)
+            try state.apply(pending)
             pending.removeAll(keepingCapacity: true)
             bytes = 0
         }

@@ -11,7 +11,7 @@ struct ReplayOrigin {
         /// An empty state, before the cluster's first entry.
         case nothing
         case snapshot(InspectedSnapshot)
-        /// The state that the server has applied.
+        /// The server's state, as of its last checkpoint.
         case state(InspectedState)
     }
 
@@ -45,25 +45,35 @@ struct ReplayOrigin {
     /// All starts of a directory with readable metadata, newest first. They are verified when they
     /// are used.
     static func all(of directory: InspectedDirectory) throws -> [ReplayOrigin] {
-        let equalAt = try directory.divergence?.equalAt
+        let stored = try stored(
+            state: directory.state,
+            snapshots: directory.snapshots(),
+            equalAt: directory.divergence?.equalAt
+        )
+        return (stored + [nothing(directory)]).sorted { $0.index > $1.index }
+    }
+
+    /// Those that need no log, newest first.
+    /// - Parameter equalAt: the last match of a state that was found corrupt.
+    static func stored(
+        state: InspectedState?,
+        snapshots: [InspectedSnapshot],
+        equalAt: LogIndex?
+    ) throws -> [ReplayOrigin] {
         var bases: [ReplayOrigin] = []
-        if let state = directory.state, state.trust.isTrusted || directory.isServed {
-            // A state without entries has no summary.
-            if let summary = try state.summary() {
-                var base = ReplayOrigin(source: .state(state), summary: summary)
-                base.isDoubtful = equalAt != nil
-                bases.append(base)
-            }
+        // A state has no summary before its first checkpoint.
+        if let state, !state.condition.mayBeTorn, let summary = try state.wholeSummary() {
+            var base = ReplayOrigin(source: .state(state), summary: summary)
+            base.isDoubtful = equalAt != nil
+            bases.append(base)
         }
-        for snapshot in try directory.snapshots()
-        where snapshot.damage.isEmpty && snapshot.fileBytes != nil {
+        for snapshot in snapshots where snapshot.damage.isEmpty && snapshot.fileBytes != nil {
             if let summary = try snapshot.wholeSummary() {
                 var base = ReplayOrigin(source: .snapshot(snapshot), summary: summary)
                 base.isDoubtful = equalAt.map { base.index > $0 } ?? false
                 bases.append(base)
             }
         }
-        bases.append(nothing(directory))
         return bases.sorted { $0.index > $1.index }
     }
 

@@ -9,8 +9,7 @@ import StateMachine
 final class ScratchState {
     let machine: Machine
     let tables: StateTables
-    var environment: Environment { state.environment }
-    private let state: StateDirectory
+    let environment: Environment
 
     /// - Parameters:
     ///   - base: the state to copy, or an empty one.
@@ -18,55 +17,33 @@ final class ScratchState {
     init(from base: ReplayOrigin, in place: String) throws {
         let directory = "\(place)/roost-log-\(UUID().uuidString)"
         defer { Self.removeNames(directory) }
-        var settings = StateSettings()
-        settings.tablesMax = StateTables.count
         switch base.source {
-        case .nothing:
-            state = try StateDirectory.scratch(directory, copyOf: nil, settings: settings)
+        case .nothing: environment = try ScratchFile.open(directory)
         case .snapshot(let snapshot):
-            state = try StateDirectory.scratch(directory, copyOf: snapshot.path, settings: settings)
-        case .state(let found):
-            try FileSystem.makeDirectory(directory)
-            try Self.copy(found, to: "\(directory)/copy.mdb")
-            state = try StateDirectory.scratch(
-                "\(directory)/state",
-                copyOf: "\(directory)/copy.mdb",
-                settings: settings
-            )
+            environment = try ScratchFile.open(directory, copyOf: snapshot.path)
+        case .state(let found): environment = try ScratchFile.open(directory, copying: found.open())
         }
-        tables = try StateTables.open(state.environment)
+        tables = try StateTables.open(environment)
         machine = try Machine(
-            environment: state.environment,
+            environment: environment,
             tables: tables,
-            beginning: base.summary.appliedIndex,
-            ensureRoom: nil
+            beginning: base.summary.appliedIndex
         )
     }
 
-    private static func copy(_ state: InspectedState, to path: String) throws {
-        let environment = try state.open()
-        let target = try File(path, .replace)
-        try environment.copy(to: target.descriptor, compact: true)
-    }
-
     private static func removeNames(_ directory: String) {
-        do {
-            try FileSystem.removeDirectory("\(directory)/state")
-            try FileSystem.removeDirectory(directory)
-        } catch { Output.printError("failed to delete \(directory): \(error)") }
+        do { try FileSystem.removeDirectory(directory) } catch {
+            Output.printError("failed to delete \(directory): \(error)")
+        }
     }
 
     /// Applies entries in one transaction.
     @discardableResult
-    func apply(_ entries: [CommittedEntry], bytes: Int) throws -> AppliedBatch {
-        // Writing to a map without disk space would end the process.
-        guard try state.ensureRoom(bytes + entries.count * Self.entryRoomBytes) else {
+    func apply(_ entries: [CommittedEntry]) throws -> AppliedBatch {
+        do { return try machine.apply(entries) } catch .storage(.diskFull) {
             throw InspectionFailure.other("no disk space for the rebuilt state; set --scratch")
         }
-        return try machine.apply(entries)
     }
-
-    private static let entryRoomBytes = 1_024
 
     /// Reads the current state.
     func read<Result>(_ body: (StateView) throws -> Result) throws -> Result {

@@ -22,12 +22,16 @@ struct StateSource {
     init(_ replay: Replay, at point: PointInTime?, usesState: Bool) throws {
         let scratch = replay.scratch
         if point == nil, usesState, let newest = try Self.ownState(of: replay) {
-            if replay.directory.isServed {
-                // Copied, since a long read would keep the server from reusing pages.
-                self.init(try ScratchState(from: newest, in: scratch), scratch: scratch)
-            } else {
+            // The entries since the last checkpoint are only in the log.
+            let applied = LogIndex(try replay.directory.stateSummary()?.appliedIndex ?? 0)
+            // Copied, since a long read would keep a running server from reusing pages.
+            guard replay.directory.isServed || applied > newest.index else {
                 self.init(base: newest, scratch: scratch)
+                return
             }
+            let state = try ScratchState(from: newest, in: scratch)
+            try replay.advance(state, through: min(applied, replay.committed))
+            self.init(state, scratch: scratch)
             return
         }
         let wanted = try point.map { try replay.index(of: $0) } ?? replay.committed
@@ -67,7 +71,7 @@ struct StateSource {
         )
     }
 
-    private init(base: ReplayOrigin, scratch: String) {
+    init(base: ReplayOrigin, scratch: String) {
         content = .base(base)
         summary = base.summary
         index = base.index

@@ -27,8 +27,9 @@ struct DirectoryCheck {
     /// What the findings mean, and what to do. A state is given up only if it can be rebuilt.
     var advice: String {
         guard worst == .stateMismatch, !canRebuildState else { return worst?.meaning ?? "clean" }
-        return "state is damaged or missing, and snapshots and log cannot rebuild it; "
-            + Finding.Class.replacement
+        return "state is damaged or missing, and snapshots and log cannot rebuild it; keep the "
+            + "directory, it may hold the only copy. A member of a cluster gets the leader's state "
+            + "when it starts; otherwise see what roost-log recover saves, or restore a backup"
     }
 
     private var canRebuildState: Bool {
@@ -64,12 +65,8 @@ struct DirectoryCheck {
             report.append(("state", "none"))
             return
         }
-        guard found.trust.isTrusted || directory.isServed else {
-            let trust = found.trust.text(
-                isServed: false,
-                remedy: "rebuilds it from snapshot and log"
-            )
-            report.append(("state", "not checked; \(trust)"))
+        guard !found.condition.mayBeTorn else {
+            report.append(("state", "not checked; \(found.condition.text(isServed: false))"))
             return
         }
         var damage: [Damage] = []

@@ -33,8 +33,8 @@ struct Finding {
             case .logDamage:
                 "acknowledged entries may be damaged; do not start the node; \(Self.replacement)"
             case .stateMismatch:
-                "state does not match the log; move the state folder away, and the node rebuilds "
-                    + "it from snapshot and log"
+                "state is damaged or does not match the log; stop the node and move the state "
+                    + "folder away, and its start rebuilds the state from snapshot and log"
             case .snapshotDamage:
                 "damaged snapshot; the node can run but not rebuild its state from it"
             case .tornTail:

@@ -8,8 +8,9 @@ struct VerifyCommand: ParsableCommand {
             "Check the log, snapshots and state for damage.",
         discussion: """
             Checks every page and entry of the log, the checksum and pages of each snapshot, the \
-            pages of the state, gaps between them, and the references between records (znodes, \
-            sessions, keys, access lists). Prints each damage with its entry or page. --replay \
+            pages and checksums of the state, \
+            gaps between them, and the references between records (znodes, sessions, keys, access \
+            lists). Prints each damage with its entry or page. --replay \
             also rebuilds the state from the oldest snapshot and the log and compares it.
 
             EXIT CODES (the most severe: 3, 5, 4, 2)
@@ -29,9 +30,8 @@ struct VerifyCommand: ParsableCommand {
               roost-log verify --snapshot backup/1200-3.mdb
 
             LIMITS
-              While this runs, the files of a running server may grow. State pages have no
-              checksums; use --replay to check their content. A state that the server would
-              rebuild is not checked.
+              While this runs, the files of a running server may grow. The state is checked as
+              of its last checkpoint; one that an older version left open is not checked.
             """
     )
 

@@ -125,15 +125,6 @@ public struct File: ~Copyable, Sendable {
         guard fsync(descriptor) == 0 else { throw DiskError(.sync, path, code: errno) }
     }
 
-    /// Starts to write dirty pages to the disk, and does not wait. They stay in the page cache.
-    /// Does nothing where the kernel or a sandbox lacks the call.
-    public borrowing func startWriteBack() throws(DiskError) {
-        guard cfilesystem_start_write_back(descriptor) != 0, errno != ENOSYS, errno != EPERM else {
-            return
-        }
-        throw DiskError(.write, path, code: errno)
-    }
-
     /// Drops the file's pages from the page cache, so that the next read comes from the disk. They
     /// may differ from it: after a failed flush Linux marks the unwritten pages as clean, and a
     /// read beside a direct write may leave the old content. Dirty and mapped pages stay.
@@ -178,7 +169,16 @@ public struct File: ~Copyable, Sendable {
     /// Allocates blocks behind the file's end for its next `count` bytes, and keeps its size.
     public borrowing func reserve(count: Int) throws(DiskError) {
         let end = try status().size
-        _ = try checked(.allocate, path) { fallocate(descriptor, FALLOC_FL_KEEP_SIZE, end, count) }
+        try Self.reserve(end..<(end + count), of: descriptor, path: path)
+    }
+
+    /// Allocates blocks for a range of an open file, and keeps its size.
+    public static func reserve(_ range: Range<Int>, of descriptor: Int32, path: String)
+        throws(DiskError)
+    {
+        _ = try checked(.allocate, path) {
+            fallocate(descriptor, FALLOC_FL_KEEP_SIZE, range.lowerBound, range.count)
+        }
     }
 
     /// Gives the blocks of a range back to the file system; it reads as zeros afterwards.

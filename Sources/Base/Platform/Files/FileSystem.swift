@@ -115,6 +115,10 @@ public enum FileSystem {
 
     public static func exists(_ path: String) -> Bool { unsafe access(path, F_OK) == 0 }
 
+    public static func isOnReadOnlyMount(_ path: String) -> Bool {
+        unsafe access(path, W_OK) != 0 && errno == EROFS
+    }
+
     /// A file's content, up to `bytesMax`; nil if it does not exist.
     public static func contents(
         _ path: String,

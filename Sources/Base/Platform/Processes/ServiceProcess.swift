@@ -33,6 +33,24 @@ package enum ServiceProcess {
         _ = mallopt(M_ARENA_MAX, Int32(arenas))
     }
 
+    /// Starts the program again with the same arguments, in this process, so that it needs no
+    /// supervisor. All threads end at once, as in a crash. Returns only if that fails.
+    package static func restart() {
+        // They close with the exec; closed before it, they would fail under the other threads.
+        for name in (try? FileSystem.list("/proc/self/fd")) ?? [] {
+            guard let descriptor = Int32(name), descriptor > STDERR_FILENO else { continue }
+            _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC)
+        }
+        var none = sigset_t()
+        unsafe sigemptyset(&none)
+        unsafe pthread_sigmask(SIG_SETMASK, &none, nil)
+        // By its path, which names the process, unless another version has taken that.
+        if let path = unsafe realpath("/proc/self/exe", nil) {
+            unsafe execv(path, CommandLine.unsafeArgv)
+        }
+        unsafe execv("/proc/self/exe", CommandLine.unsafeArgv)
+    }
+
     /// Delivers SIGINT, SIGTERM and SIGHUP, also if the process was started with them ignored: a
     /// shell ignores SIGINT for `&`, and nohup SIGHUP, which only reloads here.
     /// - Parameter report: called for SIGUSR1. As in Consul, SIGUSR2 does nothing.

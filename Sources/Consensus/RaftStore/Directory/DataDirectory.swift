@@ -4,7 +4,8 @@ internal import Platform
 ///
 ///     LOCK                        locked while a process serves (see `File.tryLock`)
 ///     wal/{data.mdb,lock.mdb,trust}
-///     state/{data.mdb,lock.mdb,trust}
+///     state/                      see `StateDirectory`
+///     state.damaged               the last damaged file of a state, if there was one
 ///     snapshots/INDEX-TERM.{mdb,manifest}
 package final class DataDirectory: Sendable {
     package let path: String
@@ -54,15 +55,6 @@ package final class DataDirectory: Sendable {
 
     package static func logPath(_ path: String) -> String { "\(path)/wal" }
     package static func snapshotsPath(_ path: String) -> String { "\(path)/snapshots" }
-
-    /// Marks the state as untrusted if the log's marker records a failed flush: both are on the
-    /// same disk, and the state's writes are not checked. Call it before the log is opened, which
-    /// resets that marker.
-    package func distrustStateOfUnsyncedLog() throws(StoreError) {
-        guard try IntegrityMarker(directory: logPath).isUnsynced else { return }
-        let state = IntegrityMarker(directory: statePath)
-        if FileSystem.exists("\(statePath)/data.mdb") { try state.markUnsynced() }
-    }
 
     /// A new directory is durable only when its parent is synced.
     private static func makeWithParents(_ path: String) throws(DiskError) {

@@ -1,7 +1,8 @@
 internal import Bytes
 internal import Platform
 
-/// Tells whether an environment's data file can be trusted without verification.
+/// Tells whether the log's data file can be trusted without verification. The state has one too,
+/// for older versions; see `ClosingMarker`.
 ///
 /// It can if the environment was closed cleanly (after a forced sync), or if the operating system
 /// has not stopped since it was opened: the page cache outlives a process. Otherwise writes may be
@@ -69,20 +70,31 @@ package struct IntegrityMarker: Sendable {
 
     package func verdict() throws(StoreError) -> Verdict { try read().verdict }
 
-    func read() throws(StoreError) -> Reading {
+    /// Nil if the marker is missing, and empty if it is unreadable.
+    private func lines() throws(StoreError) -> [Substring]? {
         let contents: [UInt8]?
-        let place: String
-        do {
-            contents = try FileSystem.contents(path)
-            place = try filePlace()
-        } catch { throw StoreError(error) }
-        guard let contents else {
+        do { contents = try FileSystem.contents(path) } catch { throw StoreError(error) }
+        guard let contents else { return nil }
+        let lines = String(decoding: contents, as: UTF8.self).split(separator: "\n")
+        return lines.count == 4 && lines[0] == "roost-trust 1" ? lines : []
+    }
+
+    /// Nil if the marker is missing or unreadable.
+    func writersBootID() throws(StoreError) -> String? {
+        try lines()?.dropFirst().first.map {
+            String(Self.parts(of: $0).text.dropFirst("boot ".count))
+        }
+    }
+
+    func read() throws(StoreError) -> Reading {
+        guard let lines = try lines() else {
             return Reading(verdict: .untrusted("integrity marker is missing"))
         }
-        let lines = String(decoding: contents, as: UTF8.self).split(separator: "\n")
-        guard lines.count == 4, lines[0] == "roost-trust 1" else {
+        guard !lines.isEmpty else {
             return Reading(verdict: .untrusted("integrity marker is unreadable"))
         }
+        let place: String
+        do { place = try filePlace() } catch { throw StoreError(error) }
         let (boot, last) = (Self.parts(of: lines[1]), Self.parts(of: lines[3]))
         let state = State(rawValue: last.text) ?? .open
         return Reading(
@@ -134,10 +146,6 @@ package struct IntegrityMarker: Sendable {
     /// - Returns: the error to throw.
     func commitFailed(_ error: StoreError) -> StoreError {
         error.isFatal ? flushFailed(error) : error
-    }
-
-    var isUnsynced: Bool {
-        get throws(StoreError) { try read().state == .unsynced }
     }
 
     /// Overwrites an existing marker in place, which needs no space: a node must start and stop on

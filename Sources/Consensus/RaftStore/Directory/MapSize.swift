@@ -22,21 +22,18 @@ package enum MapSize {
         SystemIdentity.addressSpaceBytesMax().map { max(0, $0 - programBytes) / addressSpaceParts }
     }
 
-    /// The size to try first, and the least that uses the whole disk.
-    /// - Parameter given: the only one, if a test sets it.
-    static func choices(
+    /// - Parameter given: the size, if a test sets it.
+    static func bytes(
         at directory: String,
         given: Int? = nil,
         isState: Bool = false
-    ) throws(StoreError) -> [Int] {
-        if let given { return [given] }
+    ) throws(StoreError) -> Int {
+        if let given { return given }
         let total: Int
         do { total = try FileSystem.space(at: directory).totalBytes } catch {
             throw StoreError(error)
         }
         let most = min(limitedBytes.map { $0 * (isState ? 1 : logParts) } ?? bytesMax, bytesMax)
-        return [min(total, bytesMax) * growth, total].map {
-            min(max(bytesMin, $0), most) & ~((1 << 20) - 1)
-        }
+        return min(max(bytesMin, min(total, bytesMax) * growth), most) & ~((1 << 20) - 1)
     }
 }

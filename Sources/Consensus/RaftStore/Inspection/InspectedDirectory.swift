@@ -36,8 +36,8 @@ package final class InspectedDirectory {
         let statePath = "\(path)/state"
         firstLockFile = try LockFile(in: statePath).identity
         state =
-            FileSystem.exists("\(statePath)/data.mdb")
-            ? try InspectedState(statePath, isServed: isServed, bootID: bootID) : nil
+            try StateFile.exists(in: statePath)
+            ? try InspectedState(statePath, isServed: isServed) : nil
         logTrust = try marker.verdict()
         log =
             try LogTableContents.isFirstFormat("\(logPath)/data.mdb")
@@ -64,7 +64,7 @@ package final class InspectedDirectory {
         return try log.newestTransaction() != firstTransaction
     }
 
-    private static func isServed(_ path: String) throws(StoreError) -> Bool {
+    package static func isServed(_ path: String) throws(StoreError) -> Bool {
         do throws(DiskError) {
             let lock = try File("\(path)/LOCK", .readOnly)
             return try lock.isLocked()
@@ -78,15 +78,25 @@ package final class InspectedDirectory {
 /// Reads the state's environment.
 package final class InspectedState {
     package let directory: String
-    /// The verdict at the next start of a server, which deletes an untrusted state.
-    package let trust: IntegrityMarker.Verdict
+    /// A server rebuilds a state that may be torn.
+    package let condition: StateCondition
+    /// The last entry that a server has applied; the file may have only earlier ones.
+    package let applied: AppliedMarker.Contents?
     package let fileBytes: Int
     private let file: InspectedFile
+    private var opened: Environment?
 
-    init(_ directory: String, isServed: Bool, bootID: String) throws(StoreError) {
+    init(_ directory: String, isServed: Bool) throws(StoreError) {
         self.directory = directory
         file = try InspectedFile(directory: directory, isServed: isServed)
-        trust = try IntegrityMarker(directory: directory, bootID: bootID).verdict()
+        do throws(StoreError) {
+            condition = isServed ? .open : try StateFile.condition(in: directory)
+        } catch {
+            // `verifyPages` reports it.
+            guard !error.damage.isEmpty else { throw error }
+            condition = .open
+        }
+        applied = try AppliedMarker.read(directory: directory)
         do { fileBytes = try FileSystem.status(file.path).allocatedBytes } catch {
             throw StoreError(error)
         }
@@ -94,25 +104,43 @@ package final class InspectedState {
 
     /// The state of a data directory on which no server runs; nil if it has none.
     package static func stopped(in path: String) throws(StoreError) -> InspectedState? {
-        guard FileSystem.exists("\(path)/state/data.mdb") else { return nil }
-        return try InspectedState("\(path)/state", isServed: false, bootID: SystemIdentity.bootID())
+        guard try StateFile.exists(in: "\(path)/state") else { return nil }
+        return try InspectedState("\(path)/state", isServed: false)
     }
 
-    /// The value of a key in a named table.
+    /// The summary's row, as of the last checkpoint.
     package func value(table: String, key: [UInt8]) throws(StoreError) -> [UInt8]? {
         try file.value(table: table, key: key)
     }
 
-    /// Checks the structure of every page.
+    /// Checks the structure of every page, and the rows against their sums.
     /// - Returns: the first damage; nil if there is none.
-    package func verifyPages() throws(StoreError) -> Damage? { try file.verifyPages() }
-
-    /// Opens the state with LMDB; call `verifyPages` first. A running server's pages are held only
-    /// while a read transaction is open.
-    package func open() throws(StoreError) -> Environment {
-        if let served = file.environment { return served }
-        do throws(SnapshotError) { return try SnapshotStore.open(file.path) } catch {
-            throw StoreError(error)
+    package func verifyPages() throws(StoreError) -> Damage? {
+        let marker = ClosingMarker(directory: directory)
+        if let damage = try file.verifyPages(closedSums: marker.sums) { return damage }
+        // A transaction loads the runs, which have checksums of their own.
+        let environment = try open()
+        do throws(LMDBError) { _ = try ReadTransaction(environment) } catch {
+            guard case .corrupted = error else { throw StoreError(error, file.path) }
+            return Damage(.record, "the changes that the last checkpoint saved are unreadable")
         }
+        return nil
+    }
+
+    /// Opens the state as of its last checkpoint with LMDB; call `verifyPages` first. A running
+    /// server's pages are held only while a read transaction is open.
+    package func open() throws(StoreError) -> Environment {
+        if let opened { return opened }
+        try file.checkIsProtected()
+        let plain: Environment
+        if let served = file.environment {
+            plain = served
+        } else {
+            do { plain = try SnapshotStore.open(file.path) } catch { throw StoreError(error) }
+        }
+        let whole: Environment
+        do { whole = try plain.withRuns() } catch { throw StoreError(error, file.path) }
+        opened = whole
+        return whole
     }
 }

@@ -10,6 +10,8 @@ final class InspectedFile {
     let path: String
     /// Nil if no server is running; then no file is opened for writing.
     let environment: Environment?
+    /// A server is running, and cannot be told to keep the pages that are read.
+    private var isUnprotected = false
 
     private static let attemptsMax = 1_000
 
@@ -23,11 +25,16 @@ final class InspectedFile {
         guard FileSystem.exists("\(directory)/lock.mdb") else {
             throw .system("\(directory): a server is starting; retry")
         }
+        // LMDB would read without its lock file (lmdb.h, "Caveats").
+        guard !FileSystem.isOnReadOnlyMount("\(directory)/lock.mdb") else {
+            (environment, isUnprotected) = (nil, true)
+            return
+        }
         var options = EnvironmentOptions()
         options.isReadOnly = true
-        options.tablesMax = StateSettings().tablesMax
+        options.tablesMax = StateSettings.tablesMax
         // LMDB would take the size that the file records, which is the largest that it ever had.
-        if MapSize.limitedBytes != nil { options.mapBytes = try MapSize.choices(at: directory)[0] }
+        if MapSize.limitedBytes != nil { options.mapBytes = try MapSize.bytes(at: directory) }
         do { environment = try Environment(path: directory, options: options) } catch {
             throw StoreError(error, directory)
         }
@@ -66,29 +73,58 @@ final class InspectedFile {
         throw .database("\(path): too many concurrent commits; retry")
     }
 
-    /// Checks the pages of the newest commit. Without a running server an unreadable meta page is
-    /// damage too, since it may be that of the newest commit.
-    /// - Returns: the first damage; nil if there is none.
-    func verifyPages() throws(StoreError) -> Damage? {
-        if environment == nil, let torn = try PageFile.metas(path).damage.first { return torn }
-        let held = try hold()
-        let file: PageFile
-        do { file = try PageFile(path) } catch { throw StoreError(error) }
-        guard try held.meta.fits(path) else {
-            return Damage(.meta, page: UInt64(held.meta.slot), "last page \(held.meta.lastPage)")
-        }
-        var walk = PageWalk(file, held.meta)
-        do throws(Damage) { try walk.run { _, _ in } } catch { return error }
-        return nil
+    /// Refuses a file whose pages a server may overwrite while they are read.
+    func checkIsProtected() throws(StoreError) {
+        guard isUnprotected else { return }
+        throw .system(
+            "\(path): a server is running, and through a read-only mount its state cannot be held "
+                + "still; mount the directory writable, stop the server, or use roost snapshot save"
+        )
     }
 
-    /// The value of a key in a named table.
+    /// Checks the pages of the newest commit, and its rows against their sums. Without a running
+    /// server an unreadable meta page is damage too, since it may be that of the newest commit.
+    /// - Parameter closedSums: those that a clean stop has left for a transaction.
+    /// - Returns: the first damage; nil if there is none.
+    func verifyPages(
+        closedSums: (UInt64) throws(StoreError) -> RowSums? = { _ in nil }
+    ) throws(StoreError) -> Damage? {
+        try checkIsProtected()
+        do throws(StoreError) {
+            if environment == nil { _ = try StateFile.newestMeta(path) }
+            let held = try hold()
+            var sums = try StateFile.record(at: path, held.meta)?.sums
+            if sums == nil { sums = try closedSums(held.meta.transaction) }
+            try StateFile.verify(path, held.meta, against: sums ?? RowSums())
+            extendLifetime(held)
+            return nil
+        } catch {
+            guard let damage = error.damage.first else { throw error }
+            return damage
+        }
+    }
+
+    /// The value of a key in a named table. Of a state that has runs, only the summary is known.
     func value(table: String, key: [UInt8]) throws(StoreError) -> [UInt8]? {
-        let held = try hold()
+        for _ in 0..<Self.attemptsMax {
+            let held = try hold()
+            let meta = held.meta
+            let found = Result { () throws(StoreError) in try value(table: table, key: key, meta) }
+            extendLifetime(held)
+            // The next commit leaves this one's pages alone.
+            if try !isUnprotected ? true : hold().meta == meta { return try found.get() }
+        }
+        throw .database("\(path): too many concurrent commits; retry")
+    }
+
+    private func value(table: String, key: [UInt8], _ meta: MetaPage) throws(StoreError) -> [UInt8]?
+    {
+        if let record = try StateFile.record(at: path, meta), !record.pieces.isEmpty {
+            return record.labelKey == key ? record.labelValue : nil
+        }
+        var scan = TreeScan(try StateFile.open(path), meta)
         do throws(Damage) {
-            var scan = try TreeScan(path, held.meta)
-            let name = Array(table.utf8)
-            guard let tree = try scan.table(name) else { return nil }
+            guard let tree = try scan.table(Array(table.utf8)) else { return nil }
             return try scan.value(key, in: tree)
         } catch { throw .damaged(path: path, [error]) }
     }

@@ -1,3 +1,4 @@
+internal import Bytes
 internal import LMDB
 internal import Platform
 
@@ -15,9 +16,11 @@ extension InspectedDirectory {
     package func copy(to target: String, progress: (String) -> Void) throws(StoreError) {
         guard isServed else {
             throw .system(
-                "\(path): no server is running; copy it with cp -a --sparse=always --reflink=never"
+                "\(path): no server is running; copy it with cp -a --reflink=never"
             )
         }
+        // Before anything is created, since it may refuse.
+        _ = try state?.open()
         let isFresh: Bool
         do {
             try FileSystem.makeDirectory(target)
@@ -31,14 +34,13 @@ extension InspectedDirectory {
             progress("state")
             // Read before and after: the state may be marked as corrupt or replaced meanwhile.
             let before = try divergence
-            try state.open().copy(to: "\(target)/state/data.mdb")
+            try state.copy(to: "\(target)/state")
             if let found = try divergence ?? before {
                 try DivergenceMarker(directory: "\(target)/state").write(
                     equalAt: found.equalAt,
                     differsAt: found.differsAt
                 )
             }
-            try Self.seal("\(target)/state")
         }
         let snapshots = "\(target)/snapshots"
         try copy(try openSnapshots(missingIn: snapshots), to: snapshots, progress)
@@ -111,6 +113,25 @@ extension InspectedDirectory {
             try FileSystem.syncDirectory(directory)
         } catch { throw StoreError(error) }
         try IntegrityMarker(directory: directory).markClean()
+    }
+}
+
+extension InspectedState {
+    /// Writes the state as of its last checkpoint as a clean stop leaves one, with the position up
+    /// to which the server has applied the log.
+    fileprivate func copy(to target: String) throws(StoreError) {
+        let (sums, transaction) = try ScratchFile.write(try open(), to: target)
+        do throws(DiskError) {
+            try File(StateFile.path(in: target), .readOnly).sync()
+            try FileSystem.remove("\(target)/lock.mdb")
+        } catch { throw StoreError(error) }
+        if let applied {
+            let (marker, last) = (try AppliedMarker(directory: target), applied.position)
+            try marker.advance(to: last.index, term: last.term) { $0.append(applied.summary) }
+        }
+        let marker = ClosingMarker(directory: target)
+        try marker.write(sums, ofTransaction: transaction)
+        try marker.markClosed()
     }
 }
 

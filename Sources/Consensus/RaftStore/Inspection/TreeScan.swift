@@ -15,22 +15,31 @@ struct TreeScan: ~Copyable {
         do { file = try PageFile(path) } catch { throw Damage(.page, error.description) }
     }
 
-    /// Passes the main table's records with keys from `start` on to `record`, the places of values
-    /// with pages of their own to `run`, and unreadable pages to `lost`, until one returns false.
+    init(_ file: consuming PageFile, _ meta: MetaPage) {
+        self.meta = meta
+        self.file = file
+    }
+
+    /// Passes a table's records with keys from `start` on to `record`, the places of values with
+    /// pages of their own to `run`, and unreadable pages to `lost`, until one returns false.
+    /// - Parameter table: nil for the main one.
     mutating func scan(
+        _ table: TreeRecord? = nil,
         from start: [UInt8],
         record: (_ key: RawSpan, _ value: RawSpan) -> Bool,
         run: (_ key: RawSpan, _ offset: Int, _ byteCount: Int) -> Bool,
         lost: (Damage, PageWalk.Bounds) -> Bool
     ) {
-        guard meta.main.root != TreeRecord.noPage else { return }
-        guard meta.main.depth >= 1, Int(meta.main.depth) <= PageWalk.depthMax else {
-            let damage = Damage(.meta, page: UInt64(meta.slot), "depth \(meta.main.depth)")
-            _ = lost(damage, PageWalk.Bounds())
+        let tree = table ?? meta.main
+        guard tree.root != TreeRecord.noPage else { return }
+        guard tree.depth >= 1, Int(tree.depth) <= PageWalk.depthMax else {
+            _ = lost(
+                Damage(.meta, page: UInt64(meta.slot), "depth \(tree.depth)"),
+                PageWalk.Bounds()
+            )
             return
         }
-        let levels = Int(meta.main.depth)
-        _ = scan(meta.main.root, levels, PageWalk.Bounds(), start, record, run, lost)
+        _ = scan(tree.root, Int(tree.depth), PageWalk.Bounds(), start, record, run, lost)
     }
 
     private mutating func scan(

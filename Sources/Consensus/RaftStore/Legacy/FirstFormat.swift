@@ -31,7 +31,7 @@ package enum FirstFormat {
         _ table: Table
     ) throws(LMDBError) -> UInt64 {
         var digest: UInt64 = 0
-        var cursor = try transaction.cursor(in: table)
+        var cursor = try transaction.reader.cursor(in: table)
         var isPlaced = try cursor.moveToFirst()
         while isPlaced, cursor.key[byte: 0] != StoreKey.logTag {
             if cursor.key[byte: 0] != StoreKey.commit[0] {
@@ -155,7 +155,7 @@ package enum FirstFormat {
         }
         do {
             var options = EnvironmentOptions()
-            options.mapBytes = try MapSize.choices(at: target)[0]
+            options.mapBytes = try MapSize.bytes(at: target)
             let environment = try Environment(path: target, options: options)
             let table = try environment.mainTable()
             var transaction = try WriteTransaction(environment)

@@ -251,7 +251,6 @@ extension WriteAheadLog {
         _ directory: DataDirectory,
         applied: AppliedPosition?
     ) throws(StoreError) {
-        try directory.distrustStateOfUnsyncedLog()
         try open(directory.logPath, applied: applied).close()
     }
 
@@ -270,7 +269,7 @@ extension WriteAheadLog {
     ) throws(StoreError) -> Environment {
         var options = EnvironmentOptions()
         options.isUnsynced = !settings.isSynced
-        options.mapBytes = try MapSize.choices(at: directory, given: settings.mapBytes)[0]
+        options.mapBytes = try MapSize.bytes(at: directory, given: settings.mapBytes)
         return try LockFile(in: directory).opening { () throws(StoreError) in
             do throws(LMDBError) { return try Environment(path: directory, options: options) } catch
             {

@@ -9,7 +9,7 @@ package struct AppliedPosition: Hashable, Sendable {
 
     package var index: LogIndex
     package var term: Term
-    /// Whether a power failure may have torn the state's pages.
+    /// Whether it was read from pages that may be torn or damaged.
     package var mayBeTorn: Bool
 
     package init(index: LogIndex, term: Term, mayBeTorn: Bool) {
@@ -26,6 +26,17 @@ package struct AppliedPosition: Hashable, Sendable {
         let entriesAhead = index.rawValue - min(index, commit.lastIndex).rawValue
         return term >= commit.lastTerm && index >= commit.firstIndex
             && termsAhead <= Self.termsAheadMax && entriesAhead <= UInt64(Self.entriesAheadMax)
+    }
+}
+
+extension RestoredState {
+    /// Raises the commit index, which the log stores only with its next write, to an entry that was
+    /// applied before this start.
+    package mutating func commit(through applied: AppliedPosition?, in log: any LogStorage) {
+        guard let applied, applied.index > hardState.commit,
+            (try? log.term(at: applied.index)) == applied.term
+        else { return }
+        hardState.commit = applied.index
     }
 }
 

@@ -12,7 +12,7 @@ internal import Platform
 /// Transaction N writes page N % 2; the higher number is newer. All fields are in the first 512
 /// bytes of the page, so a disk that writes whole sectors writes them atomically.
 struct MetaPage: Hashable {
-    static let byteCount = 152
+    static let recordBytes = 152
 
     var slot: Int
     var pageBytes: Int
@@ -23,7 +23,7 @@ struct MetaPage: Hashable {
     var transaction: UInt64
 
     init(_ bytes: [UInt8], slot: Int) throws(Damage) {
-        guard bytes.count >= MetaPage.byteCount else {
+        guard bytes.count >= MetaPage.recordBytes else {
             throw Damage(.meta, page: UInt64(slot), "beyond the end of the file")
         }
         let page = PageBytes(bytes)
@@ -47,6 +47,9 @@ extension MetaPage {
     /// Allowance for free pages at the end that were never written.
     private static let beyondEndBytesMax = 1 << 30
 
+    /// The file up to its last page.
+    var byteCount: Int { (Int(lastPage) + 1) * pageBytes }
+
     /// Whether the file is large enough for the meta page's last page; a torn one may hold any
     /// number.
     func fits(_ path: String) throws(StoreError) -> Bool {
@@ -58,10 +61,9 @@ extension MetaPage {
     /// Lengthens the file to its last page: LMDB may have freed a page at the end that it never
     /// wrote, and reading a map beyond the end of the file raises SIGBUS.
     func extend(_ path: String) throws(StoreError) {
-        let wanted = (Int(lastPage) + 1) * pageBytes
         do {
             let file = try File(path, .readWrite)
-            if try file.size() < wanted { try file.truncate(to: wanted) }
+            if try file.size() < byteCount { try file.truncate(to: byteCount) }
         } catch { throw StoreError(error) }
     }
 }
@@ -154,10 +156,16 @@ struct PageFile: ~Copyable {
 
     private borrowing func meta(_ slot: Int, at offset: Int) throws(Damage) -> MetaPage {
         let bytes: [UInt8]
-        do { bytes = try file.read(at: offset, count: MetaPage.byteCount) } catch {
+        do { bytes = try file.read(at: offset, count: MetaPage.recordBytes) } catch {
             throw Damage(.meta, page: UInt64(slot), error.description)
         }
         return try MetaPage(bytes, slot: slot)
+    }
+
+    borrowing func bytes(_ place: Range<Int>) throws(Damage) -> [UInt8] {
+        do { return try file.read(at: place.lowerBound, count: place.count) } catch {
+            throw Damage(.page, error.description)
+        }
     }
 
     /// Reads `count` pages from `number` on.

@@ -54,7 +54,11 @@ struct PageWalk: ~Copyable {
 
     /// Checks all pages, and passes the records of the main table and of its named tables to
     /// `visit`, table by table in key order.
-    mutating func run(visit: (RawSpan, RawSpan) throws(Damage) -> Void) throws(Damage) {
+    /// - Parameter beginTable: called before the records of each named table.
+    mutating func run(
+        beginTable: (String) -> Void = { _ in },
+        visit: (RawSpan, RawSpan) throws(Damage) -> Void
+    ) throws(Damage) {
         seen[0] = true
         seen[1] = true
         guard meta.main.flags == 0 else {
@@ -65,6 +69,7 @@ struct PageWalk: ~Copyable {
         }
         for (name, tree) in tables {
             guard tree.flags == 0 else { throw Damage(.page, "table \(name) has flags") }
+            beginTable(name)
             try walk(tree, name: "table \(name)", isFreeList: false) {
                 key,
                 value,
@@ -207,12 +212,13 @@ struct PageWalk: ~Copyable {
         guard first >= 2, first <= meta.lastPage, UInt64(count) <= meta.lastPage else {
             throw Damage(.page, page: first, "overflow run out of range")
         }
-        for place in 0..<UInt64(count) { try mark(first + place, .page) }
         let run = try file.pages(first, count: count, pageBytes: meta.pageBytes)
+        // LMDB keeps a run's pages if its value gets shorter within one transaction.
         guard run.number == first, run.flags == PageBytes.overflow,
-            run.overflowPages == UInt64(count)
+            run.overflowPages >= UInt64(count)
         else { throw Damage(.page, page: first, "not an overflow run of \(count)") }
-        counts.overflow += UInt64(count)
+        for place in 0..<run.overflowPages { try mark(first + place, .page) }
+        counts.overflow += run.overflowPages
         let value = run.bytes.rawSpan.extracting(
             PageBytes.headerBytes..<(PageBytes.headerBytes + node.dataBytes)
         )

@@ -17,6 +17,8 @@ package enum SnapshotError: Error, Hashable, Sendable {
     case damagedCopy(path: String, reason: String)
     /// The copy was given up, since the server stops or its state is about to be replaced.
     case cancelled
+    /// The state that was copied could not be checked for damage.
+    case unverified
     /// The copy has no applied index.
     case undescribed(path: String, reason: String)
     /// Snapshots exist, but none is intact.
@@ -40,6 +42,7 @@ extension SnapshotError: CustomStringConvertible {
             "\(path): SHA-256 is \(found), expected \(wanted)"
         case .damagedCopy(let path, let reason): "\(path): damaged on the disk: \(reason)"
         case .cancelled: "the server stops"
+        case .unverified: "the state cannot be verified while its disk is full or the server stops"
         case .undescribed(let path, let reason): "\(path): \(reason)"
         case .noneVerifies(let directory): "\(directory): no valid snapshot"
         }

@@ -19,16 +19,17 @@ package final class SnapshotStore: Sendable {
         }
     }
 
-    /// Removes temporary files and copies without a manifest. Only for the server that owns the
-    /// directory, at its start.
-    package func removeLeftovers() throws(SnapshotError) {
+    /// Removes temporary files. Only for the server that owns the directory, at its start.
+    /// - Parameter hasState: the state is open, so copies without a manifest are removed too. Until
+    ///   then one of them may be all that is left.
+    package func removeLeftovers(hasState: Bool = true) throws(SnapshotError) {
         do {
             let names = try FileSystem.list(directory)
             let manifests = Set(names.filter { $0.hasSuffix(".manifest") })
             for name in names {
                 let isLeftover =
                     name.hasSuffix(".tmp")
-                    || name.hasSuffix(".mdb")
+                    || hasState && name.hasSuffix(".mdb")
                         && !manifests.contains("\(name.dropLast(".mdb".count)).manifest")
                 if isLeftover { try FileSystem.remove("\(directory)/\(name)") }
             }

@@ -12,7 +12,7 @@ struct StoredCopy {
         rows: RowDigest,
         pace: (Int) throws(SnapshotError) -> Void
     ) throws(SnapshotError) {
-        do throws(StoreError) { try Self.newestMeta(path).extend(path) } catch {
+        do throws(StoreError) { try StateFile.newestMeta(path).extend(path) } catch {
             throw .damagedCopy(path: path, reason: "\(error)")
         }
         do throws(DiskError) {
@@ -32,21 +32,13 @@ struct StoredCopy {
         }
     }
 
-    private static func newestMeta(_ path: String) throws(StoreError) -> MetaPage {
-        let (metas, damage) = try PageFile.metas(path)
-        guard damage.isEmpty, let newest = metas.first, try newest.fits(path) else {
-            throw .damaged(path: path, damage)
-        }
-        return newest
-    }
-
     /// Reads without LMDB, which would crash on a damaged page.
     private static func rows(
         at path: String,
         pace: (Int) throws(SnapshotError) -> Void
     ) throws(SnapshotError) -> RowDigest {
         let meta: MetaPage
-        do { meta = try newestMeta(path) } catch {
+        do { meta = try StateFile.newestMeta(path) } catch {
             throw .damagedCopy(path: path, reason: "\(error)")
         }
         let file: PageFile

@@ -52,24 +52,23 @@ enum ExportedState {
         }
         let start = try newestIntactState(of: directory)
         if let start, try !continues(start.summary, in: directory, log) { return start.environment }
+        let environment: Environment
         if let start {
             let release = try MapRelease(start.environment)
             defer { extendLifetime(release) }
-            let copy = try File("\(scratch)/data.mdb", .replace)
-            try start.environment.copy(to: copy.descriptor, compact: true)
+            environment = try ScratchFile.open(scratch, copying: start.environment)
+        } else {
+            environment = try ScratchFile.open(scratch)
         }
-        var settings = StateSettings()
-        settings.tablesMax = StateTables.count
-        let state = try StateDirectory.scratch(scratch, copyOf: nil, settings: settings)
-        try replay(directory, log, into: state)
-        return state.environment
+        try replay(directory, log, into: environment)
+        return environment
     }
 
     private static func newestIntactState(
         of directory: InspectedDirectory
     ) throws -> (environment: Environment, summary: StateSummary)? {
         var own: (environment: Environment, summary: StateSummary)?
-        if let state = directory.state, [.closedCleanly, .sameBoot].contains(state.trust),
+        if let state = directory.state, !state.condition.mayBeTorn,
             try state.verifyPages() == nil,
             try state.value(table: StateTables.summaryPlace.table, key: summaryKey) != nil
         {
@@ -116,27 +115,16 @@ enum ExportedState {
     private static func replay(
         _ directory: InspectedDirectory,
         _ log: LogCommit,
-        into state: StateDirectory
+        into environment: Environment
     ) throws {
-        let full = StoreError.diskFull(
-            path: directory.path,
-            reason: "no space for its state's copy"
-        )
-        guard try state.ensureRoom(ImportLimits.exportBatchBytesMax) else { throw full }
         let machine = try Machine(
-            environment: state.environment,
-            tables: try StateTables.open(state.environment),
+            environment: environment,
+            tables: try StateTables.open(environment),
             beginning: log.beginning.rawValue
-        ) { page throws(StateError) in
-            guard (try? state.ensureRoom(behindPage: page)) == true else {
-                throw .file("no space for a copy of the state")
-            }
-        }
+        )
         while machine.summary.appliedIndex < log.lastIndex.rawValue {
             let next = LogIndex(machine.summary.appliedIndex + 1)
             let entries = try batch(of: directory, next...log.lastIndex, first: log.firstIndex)
-            let bytes = entries.reduce(ImportLimits.exportBatchBytesMax) { $0 + $1.payload.count }
-            guard try state.ensureRoom(bytes) else { throw full }
             _ = try machine.apply(entries)
         }
     }

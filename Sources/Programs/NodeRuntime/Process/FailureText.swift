@@ -1,6 +1,8 @@
 import Daemon
 import Glibc
+import LMDB
 import Logging
+import Platform
 import ProcessOutputs
 import Raft
 import RaftStore
@@ -25,6 +27,9 @@ enum FailureText {
 /// nothing more may reach the data directory.
 struct FatalExit: Sendable {
     let logger: Logger
+    let suspect: SuspectMarker
+    /// Whether this start has verified the state after a failure, and found it intact.
+    let isStateCleared: Bool
 
     /// EX_IOERR of sysexits.h.
     static let exitCode: Int32 = 74
@@ -32,6 +37,34 @@ struct FatalExit: Sendable {
     func end(_ text: String) -> Never {
         logger.critical("\(text)")
         HostProcess.finish(milliseconds: DaemonLimits.fatalFlushMilliseconds)
+        _exit(Self.exitCode)
+    }
+
+    /// An entry that fails again on a verified state would fail after any restart.
+    func end(_ error: ReplicaError) -> Never {
+        switch error {
+        case .state(.damaged), .state(.storage(.corrupted)):
+            restart(FailureText.replica(error), isHopeless: isStateCleared)
+        default: end(FailureText.replica(error))
+        }
+    }
+
+    /// For an error of a checkpoint or of the scan.
+    func end(stateFailure error: StoreError) -> Never {
+        if case .damaged = error { restart("\(error)", isHopeless: false) }
+        end(
+            "failed to write the state: \(error); exiting. Acknowledged writes are safe; "
+                + "check the disk"
+        )
+    }
+
+    /// Only a start rebuilds a damaged state.
+    private func restart(_ text: String, isHopeless: Bool) -> Never {
+        do { try suspect.write() } catch { end("\(text); failed to mark the state: \(error)") }
+        guard !isHopeless else { end(text) }
+        logger.critical("\(text); restarting to verify and rebuild the state; check the disk")
+        HostProcess.finish(milliseconds: DaemonLimits.fatalFlushMilliseconds)
+        ServiceProcess.restart()
         _exit(Self.exitCode)
     }
 }

@@ -1,5 +1,4 @@
 import Foundation
-import LMDB
 import Platform
 
 /// Memory available to this process, and how much of it mapped files use.
@@ -7,23 +6,6 @@ enum MachineMemory {
     /// Whether the page cache can hold the state beside the server's own memory.
     static func fits(_ stateBytes: Int, in memoryBytes: Int) -> Bool {
         stateBytes <= memoryBytes / 4 * 3
-    }
-
-    /// With huge pages all of a state soon counts as dirty, so they are only for one that stays
-    /// below the tenth of the memory at which the kernel writes without pause.
-    static func paging(of stateBytes: Int, in memoryBytes: Int, allowsHuge: Bool) -> MapPaging {
-        guard fits(stateBytes, in: memoryBytes) else { return .singlePages }
-        let isLarge = stateBytes >= RuntimeLimits.hugePagesStateBytesMin
-        return allowsHuge && isLarge && stateBytes <= memoryBytes / 12 ? .hugePages : .readAhead
-    }
-
-    /// Whether the kernel reads mapped files in huge pages of 2 MiB: the state allocates its blocks
-    /// for none that are larger.
-    static var hasHugePages: Bool {
-        let version = text("/proc/sys/kernel/osrelease").split { !$0.isNumber }.compactMap {
-            Int($0)
-        }
-        return sysconf(Int32(_SC_PAGESIZE)) == 4_096 && !version.lexicographicallyPrecedes([5, 18])
     }
 
     /// The machine's memory, or the limit of the process's control groups if that is lower.

@@ -1,11 +1,13 @@
+import Bytes
+import LMDB
 import Platform
 import Raft
 import Replica
 import StateMachine
 import Synchronization
 
-/// Reads the rows of a batch on several threads before the batch is applied, while applying waits
-/// for the disk. One thread applies, and would otherwise ask the disk for one page at a time.
+/// Reads rows on several threads before a batch is applied or a step of a merge is taken, while
+/// that waits for the disk. One thread does either, and would ask the disk for one page at a time.
 struct RowPrefetcher {
     private var schedule = PrefetchSchedule()
     /// Of the threads that have ended.
@@ -13,20 +15,49 @@ struct RowPrefetcher {
 
     /// Returns when the rows are read. Only the apply thread gets batches that are large enough.
     mutating func prefetch(_ entries: [Entry], from state: StateSource) {
-        guard entries.count >= RuntimeLimits.prefetchEntriesMin else { return }
-        let isDue = schedule.isDue(entryCount: entries.count) { [readerFaults] in
-            threadMajorFaults() + readerFaults
+        guard entries.count >= RuntimeLimits.prefetchEntriesMin, isDue(count: entries.count) else {
+            return
         }
-        guard isDue else { return }
         let rows = Self.rows(of: entries.lazy.filter { $0.kind == .normal }.map(\.payload))
-        let work = Work(rows, state)
-        let wanted = rows.count / RuntimeLimits.prefetchRowsPerThreadMin
+        read(rowCount: rows.count) { work in
+            try state.read { view throws(StateError) in
+                while let number = work.take() { _ = try view.contains(rows[number]) }
+            }
+        }
+    }
+
+    /// Returns when the pages of the merge's next rows are read.
+    mutating func prefetch(rowCount: Int, for checkpointer: Checkpointer) {
+        guard isDue(count: rowCount),
+            let (table, keys) = checkpointer.upcomingKeys(countMax: rowCount)
+        else { return }
+        read(rowCount: keys.count) { [file = checkpointer.file] work in
+            let reading = try ReadTransaction(file)
+            while let number = work.take() {
+                let key = keys[number]
+                _ = try reading.get(key.rawSpan, in: table)
+            }
+        }
+    }
+
+    private mutating func isDue(count: Int) -> Bool {
+        schedule.isDue(entryCount: count) { [readerFaults] in threadMajorFaults() + readerFaults }
+    }
+
+    private mutating func read(rowCount: Int, by reader: @escaping @Sendable (Work) throws -> Void)
+    {
+        let work = Work(rowCount: rowCount)
+        let wanted = rowCount / RuntimeLimits.prefetchRowsPerThreadMin
         // The others do the share of a thread that cannot be started.
         let threads = (0..<min(wanted, RuntimeLimits.prefetchThreadsMax)).compactMap { _ in
             try? BlockingThread(
                 named: "roost-prefetch",
                 stackBytes: RuntimeLimits.prefetchStackBytes
-            ) { work.run() }
+            ) {
+                // The caller reads these rows again, and reports what is wrong with one.
+                try? reader(work)
+                work.faults.add(threadMajorFaults(), ordering: .relaxed)
+            }
         }
         for thread in threads { thread.join() }
         readerFaults += work.faults.load(ordering: .relaxed)
@@ -44,25 +75,15 @@ struct RowPrefetcher {
 
     private final class Work: Sendable {
         let faults = Atomic<Int>(0)
-        private let rows: [NamedRow]
-        private let state: StateSource
+        private let rowCount: Int
         private let next = Atomic<Int>(0)
 
-        init(_ rows: [NamedRow], _ state: StateSource) {
-            self.rows = rows
-            self.state = state
-        }
+        init(rowCount: Int) { self.rowCount = rowCount }
 
-        func run() {
-            // Applying the batch reads these rows again, and reports what is wrong with one.
-            try? state.read { view throws(StateError) in
-                while true {
-                    let number = next.add(1, ordering: .relaxed).oldValue
-                    guard number < rows.count else { return }
-                    _ = try view.contains(rows[number])
-                }
-            }
-            faults.add(threadMajorFaults(), ordering: .relaxed)
+        /// The number of a row that no other thread reads.
+        func take() -> Int? {
+            let number = next.add(1, ordering: .relaxed).oldValue
+            return number < rowCount ? number : nil
         }
     }
 }

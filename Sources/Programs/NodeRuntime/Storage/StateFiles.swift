@@ -2,76 +2,75 @@ import Bytes
 import LMDB
 import Logging
 import MetricTypes
-package import Raft
+import Raft
 import RaftStore
 import Replica
 import ServerMetrics
-package import StateMachine
+import StateMachine
 import Synchronization
 
-/// The state's files in a server, with metrics and log lines of what is applied to them. Used by
-/// one thread at a time.
+/// The state in a server, as the apply thread sees it, with metrics and log lines of what is
+/// applied. Used by one thread at a time.
 final class StateFiles: ApplySurroundings {
-    private var directory: StateDirectory
+    /// Whether the last batch has filled the buffer faster than the checkpoints empty it.
+    private(set) var isHeldBack = false
+    private var state: OpenState
     private var source: StateSource
+    private var marker: AppliedMarker
     private var prefetcher = RowPrefetcher()
-    private let currentState: CurrentState
+    private let path: String
+    private let snapshots: SnapshotStore
+    private let checkpoints: CheckpointThread
     private let counters: NodeCounters
     private let logger: Logger
     /// When the present batch began, in microseconds.
     private var applyBegan: Int64 = 0
     /// When the present installation began, in milliseconds.
     private var installBegan: Int64 = 0
-    private var nextShrinkCheck: Int64 = 0
-    private var shrinkBegan: Int64?
     private var quotaLines = LogLineLimiter()
 
-    /// - Parameter directory: that of `currentState`.
     init(
-        _ directory: StateDirectory,
-        _ tables: StateTables,
-        _ currentState: CurrentState,
-        _ counters: NodeCounters,
-        _ logger: Logger
-    ) {
-        self.directory = directory
-        source = StateSource(environment: directory.environment, tables: tables)
-        self.currentState = currentState
+        _ storage: Storage,
+        checkpoints: CheckpointThread,
+        counters: NodeCounters,
+        logger: Logger
+    ) throws(StoreError) {
+        state = (storage.machine, storage.tables, storage.state.environment)
+        source = StateSource(environment: state.environment, tables: state.tables)
+        path = storage.state.path
+        marker = try AppliedMarker(directory: path)
+        snapshots = storage.snapshots
+        self.checkpoints = checkpoints
         self.counters = counters
         self.logger = logger
     }
 
-    func close() throws(StoreError) { try directory.close() }
-
-    /// Allocates blocks for about so many bytes. False if the disk is full.
-    func ensureRoom(_ bytes: Int) throws(ReplicaError) -> Bool {
-        do { return try directory.ensureRoom(bytes) } catch { throw .log(error) }
-    }
-
-    /// Keeps blocks for deletes. False if the disk is full.
-    func ensureReserve() throws(ReplicaError) -> Bool {
-        do { return try directory.ensureReserve(RuntimeLimits.stateReserveBytes) } catch {
-            throw .log(error)
-        }
-    }
-
-    func prepare(_ task: ApplyTask) throws(ReplicaError) -> Bool {
+    func prepare(_ task: ApplyTask) -> Bool {
         guard case .apply(let batch) = task else { return true }
-        var bytes = 0
-        for entry in batch.entries { bytes += entry.payload.count + RuntimeLimits.entryStateBytes }
-        guard try ensureRoom(bytes) else { return false }
+        if isHeldBack { isHeldBack = checkpoints.holdsWriterBack(state.environment) }
+        guard !isHeldBack else { return false }
         applyBegan = HostClock.microseconds()
         counters.applying(batch.entries, at: applyBegan)
         prefetcher.prefetch(batch.entries, from: source)
         return true
     }
 
-    func performed(_ task: ApplyTask) {
+    func performed(_ task: ApplyTask) throws(ReplicaError) {
         switch task {
-        case .apply(let batch): counters.applied(batch.entries, since: applyBegan)
+        case .apply(let batch):
+            counters.applied(batch.entries, since: applyBegan)
+            if let last = batch.entries.last { try applied(through: last) }
         case .install(let manifest), .refill(let manifest): installed(manifest)
         case .barrier, .chores: break
         }
+    }
+
+    private func applied(through last: Entry) throws(ReplicaError) {
+        let summary = state.machine.summary
+        do throws(StoreError) {
+            try marker.advance(to: last.index, term: last.term) { summary.encode(into: &$0) }
+        } catch { throw .state(.file("\(error)")) }
+        isHeldBack = checkpoints.applied(through: last.index, to: state.environment)
     }
 
     func exceeded(_ excess: QuotaExcess) {
@@ -101,79 +100,34 @@ final class StateFiles: ApplySurroundings {
         )
     }
 
-    func install(
-        _ manifest: SnapshotManifest
-    ) throws(ReplicaError) -> OpenState {
+    func install(_ manifest: SnapshotManifest) throws(ReplicaError) -> OpenState {
         installBegan = HostClock.monotonic()
+        let environment: Environment
         do throws(StoreError) {
-            try directory.stopShrinking()
-            directory = try currentState.install(manifest)
+            environment = try checkpoints.install(manifest)
+            marker = try AppliedMarker(directory: path)
         } catch { throw .log(error) }
-        return try open()
+        return try open(environment)
     }
 
-    var isShrinking: Bool { directory.isShrinking }
-
-    /// Deletes the part of a smaller file that was written so far.
-    func stopShrinking() throws(ReplicaError) {
-        do { try directory.stopShrinking() } catch { throw .log(error) }
+    /// The same state in a smaller file, if the checkpoint thread has one ready.
+    func takeShrunk() throws(ReplicaError) -> OpenState? {
+        let environment: Environment?
+        do { environment = try checkpoints.takeShrunk() } catch { throw .log(error) }
+        guard let environment else { return nil }
+        return try open(environment)
     }
 
-    /// Takes a step towards a smaller file, if much of this one is free.
-    /// - Returns: the same state in that file, after the last step.
-    func shrinkIfDue() throws(ReplicaError) -> OpenState? {
-        let now = HostClock.monotonic()
-        do throws(StoreError) {
-            if !directory.isShrinking {
-                guard now >= nextShrinkCheck else { return nil }
-                let isRecent = shrinkBegan.map { now - $0 < RuntimeLimits.shrinkPauseMilliseconds }
-                try directory.beginShrinkingIfDue(onlyIfUrgent: isRecent == true)
-                if directory.isShrinking { shrinkBegan = now }
-            }
-            nextShrinkCheck = now + RuntimeLimits.shrinkCheckMilliseconds
-            guard let smaller = try currentState.shrink(directory) else { return nil }
-            directory = smaller
-        } catch {
-            if error.isFatal { throw .log(error) }
-            logger.error("failed to shrink the state, will retry: \(error)")
-            nextShrinkCheck = HostClock.monotonic() + RuntimeLimits.shrinkRetryMilliseconds
-            return nil
-        }
-        let milliseconds = HostClock.monotonic() - (shrinkBegan ?? now)
-        logger.notice("\(directory.origin)", metadata: ["milliseconds": "\(milliseconds)"])
-        return try open()
-    }
-
-    private func open() throws(ReplicaError) -> OpenState {
+    private func open(_ environment: Environment) throws(ReplicaError) -> OpenState {
         do throws(StateError) {
-            let tables = try StateTables.open(directory.environment)
-            source = StateSource(environment: directory.environment, tables: tables)
-            return (try directory.machine(tables), tables, directory.environment)
+            let tables = try StateTables.open(environment)
+            state = (try Machine(environment: environment, tables: tables), tables, environment)
         } catch { throw .state(error) }
+        source = StateSource(environment: environment, tables: state.tables)
+        return state
     }
 
     func keepOnly(_ manifest: SnapshotManifest) throws(ReplicaError) {
-        do throws(StoreError) { try currentState.keepOnly(manifest) } catch { throw .log(error) }
-    }
-}
-
-extension StateDirectory {
-    /// A `Machine` that allocates disk space before it touches new pages.
-    /// - Parameter beginning: the index before the first entry, if the state is empty.
-    package func machine(
-        _ tables: StateTables,
-        beginning: LogIndex = .zero
-    ) throws(StateError) -> Machine {
-        try Machine(
-            environment: environment,
-            tables: tables,
-            beginning: beginning.rawValue
-        ) { page throws(StateError) in
-            let hasRoom: Bool
-            do throws(StoreError) { hasRoom = try self.ensureRoom(behindPage: page) } catch {
-                throw .file("\(error)")
-            }
-            if !hasRoom { throw .storage(.diskFull(.put)) }
-        }
+        do { try snapshots.keepOnly(manifest) } catch { throw .log(StoreError(error)) }
     }
 }

@@ -24,6 +24,8 @@ package struct Storage {
     let spare: SpareSpace?
     /// Whether the state was marked as corrupt before this start, which may have replaced it.
     private var wasCorrupt = false
+    /// The last entry that was applied before this start, if that is known.
+    private var lastApplied: AppliedPosition?
     private(set) var recovery = RecoveryFigures()
 
     /// Opens a directory that has a log.
@@ -36,8 +38,7 @@ package struct Storage {
             try warn(of: directory, logger)
             // A start writes its markers.
             try SpareSpace(directory)?.adjust(stateBytes: 0)
-            try directory.distrustStateOfUnsyncedLog()
-            // Before the state is opened, which may delete it.
+            CrashMarker.install(path: SuspectMarker(directory: directory.statePath).path)
             let applied = try AppliedPosition.read(dataDirectory: directory.path)
             let log = try WriteAheadLog.open(directory.logPath, applied: applied)
             logger.info("\(log.recovery)", metadata: ["log": "\(directory.logPath)"])
@@ -47,22 +48,67 @@ package struct Storage {
             do throws(DiskError) { try UploadPlace(dataDirectory: directory.path).remove() } catch {
                 logger.warning("failed to delete an uploaded snapshot: \(error)")
             }
-            let snapshots: SnapshotStore
-            do throws(SnapshotError) {
-                snapshots = try SnapshotStore(directory: directory.snapshotsPath)
-                try snapshots.removeLeftovers()
-            } catch { throw .database("\(directory.snapshotsPath): \(error)") }
+            let snapshots = try openSnapshots(directory)
             let wasCorrupt = try DivergenceMarker(directory: directory.statePath).read() != nil
             let stateBegan = HostClock.microseconds()
             let storage = try openState(directory, log, snapshots)
-            logger.info("\(storage.state.origin)", metadata: ["state": "\(directory.statePath)"])
+            storage.logOrigin(logger)
             var repaired = try storage.repaired(logger)
             repaired.wasCorrupt = wasCorrupt
+            if applied?.mayBeTorn == false { repaired.lastApplied = applied }
             try repaired.measureRecovery(since: began, stateSince: stateBegan)
             return repaired
         } catch {
             throw .storage(error)
         }
+    }
+
+    private static func openSnapshots(_ directory: DataDirectory) throws(StoreError)
+        -> SnapshotStore
+    {
+        do throws(SnapshotError) {
+            let snapshots = try SnapshotStore(directory: directory.snapshotsPath)
+            try snapshots.removeLeftovers(hasState: false)
+            return snapshots
+        } catch { throw .database("\(directory.snapshotsPath): \(error)") }
+    }
+
+    private func logOrigin(_ logger: Logger) {
+        let level: Logger.Level =
+            switch state.origin {
+            case .awaitsLeader, .cleared: .warning
+            default: .info
+            }
+        logger.log(level: level, "\(state.origin)", metadata: ["state": "\(directory.statePath)"])
+        let damaged = StateDirectory.damagedPath(of: directory.statePath)
+        guard FileSystem.exists(damaged) else { return }
+        logger.warning(
+            "a damaged state was put aside; check the disk, and delete it once the server is ready",
+            metadata: ["path": "\(damaged)"]
+        )
+    }
+
+    /// Call when the log is known to continue the state.
+    func removeCopiesWithoutManifest() throws(StartupError) {
+        guard !state.origin.awaitsLeader else { return }
+        do { try snapshots.removeLeftovers() } catch {
+            throw .storage(.database("\(directory.snapshotsPath): \(error)"))
+        }
+    }
+
+    /// What Raft starts with.
+    var restoredState: RestoredState {
+        var restored = log.restoredState(applied: applied.index)
+        restored.commit(through: lastApplied, in: log)
+        return restored
+    }
+
+    func fatalExit(logger: Logger) -> FatalExit {
+        FatalExit(
+            logger: logger,
+            suspect: SuspectMarker(directory: state.path),
+            isStateCleared: state.origin == .cleared
+        )
     }
 
     private mutating func measureRecovery(since began: Int64, stateSince: Int64) throws(StoreError)
@@ -91,6 +137,7 @@ package struct Storage {
     /// Repairs state and log if the process stopped while it replaced them by the leader's
     /// snapshot.
     private func repaired(_ logger: Logger) throws(StoreError) -> Storage {
+        guard !state.origin.awaitsLeader else { return self }
         switch try dueRepair {
         case .keep: return self
         case .beginBehind(let newest):
@@ -173,9 +220,13 @@ package struct Storage {
         return history
     }
 
-    package static var stateSettings: StateSettings {
-        var settings = StateSettings()
-        settings.tablesMax = StateTables.count
+    static var stateSettings: StateSettings {
+        var settings = StateSettings.ofStateMachine
+        // A limit of virtual memory leaves the heap as much as one state.
+        settings.memoryBytes = min(
+            MachineMemory.bytes(),
+            MapSize.limitedBytes.map { 2 * $0 } ?? .max
+        )
         return settings
     }
 
@@ -184,9 +235,16 @@ package struct Storage {
         _ log: WriteAheadLog,
         _ snapshots: SnapshotStore
     ) throws(StoreError) -> Storage {
+        let own = log.identity.node
+        let sources = RebuildSources(
+            snapshots: snapshots,
+            log: log,
+            beginning: log.beginning,
+            hasPeers: log.memberships.last?.membership.isQuorum { $0 != own } ?? false
+        )
         let state = try StateDirectory.open(
             directory.statePath,
-            snapshots: snapshots,
+            sources: sources,
             settings: stateSettings
         )
         return try Storage(directory, log, snapshots, state)
@@ -203,14 +261,24 @@ package struct Storage {
         self.snapshots = snapshots
         self.state = state
         spare = try SpareSpace(directory)
+        var beginning = log.beginning
+        // The empty state that waits for the leader's stands where the log begins.
+        do { if state.origin.awaitsLeader { beginning = try log.firstIndex().previous } } catch {
+            throw .database("\(directory.logPath): \(error)")
+        }
         do throws(StateError) {
             tables = try StateTables.open(state.environment)
-            machine = try state.machine(tables, beginning: log.beginning)
+            machine = try Machine(
+                environment: state.environment,
+                tables: tables,
+                beginning: beginning.rawValue
+            )
         } catch { throw .database("\(directory.statePath): \(error)") }
     }
 
     /// Checks that state and log have no gap between them.
     package func checkContinuity() throws(StartupError) {
+        guard !state.origin.awaitsLeader else { return }
         let applied = LogIndex(machine.summary.appliedIndex)
         let first: LogIndex
         let last: LogIndex
@@ -253,8 +321,8 @@ package struct Storage {
     /// Of the state, as clients see it.
     package var lastIndex: UInt64 { machine.summary.clientIndex }
 
-    /// Whether the cluster is at a level at which a member can change its name. A state that was
-    /// rebuilt learns its level only from the log.
+    /// Whether the cluster is at a level at which a member can change its name. The state may
+    /// learn its level only from the log.
     package func allowsRenaming() throws(StartupError) -> Bool {
         if machine.summary.level >= .five { return true }
         do throws(LogStorageError) {

@@ -1,6 +1,5 @@
 import Bytes
 import LogCommands
-import Logging
 import Platform
 import Raft
 import Replica
@@ -10,16 +9,13 @@ import Synchronization
 /// The thread that applies committed entries to the state while the Raft thread waits for the disk.
 /// The Raft thread applies small batches itself, which saves waking this one.
 ///
-/// `@unchecked Sendable`: `driver`, `state` and `isDiskFull` are used only under `turn`, by `start`
-/// before either thread runs, and by `stop` after both have ended; `start` writes `thread` before
-/// the value is shared.
+/// `@unchecked Sendable`: `driver` and `state` are used only under `turn`, and by `start` before
+/// either thread runs; `start` writes `thread` before the value is shared.
 final class ApplyThread: @unchecked Sendable {
     struct Dependencies: Sendable {
         let tasks: Mailbox<ApplyTask>
         let wakeup: AutoResetEvent
-        let replica: Mailbox<ReplicaInput>
         let counters: NodeCounters
-        let logger: Logger
         let failure: FatalExit
     }
 
@@ -30,7 +26,6 @@ final class ApplyThread: @unchecked Sendable {
     /// Held while tasks are taken and performed.
     private let turn = Mutex(())
     private var thread: BlockingThread?
-    private var isDiskFull = false
 
     init(driver: consuming ApplyDriver, state: StateFiles, dependencies: Dependencies) {
         self.driver = driver
@@ -43,25 +38,22 @@ final class ApplyThread: @unchecked Sendable {
         thread = try BlockingThread(named: "roost-apply") { self.run() }
     }
 
-    /// Applies the remaining tasks and closes the state. The Raft thread must have ended.
-    func stop() throws {
+    /// Applies the remaining tasks, unless they must wait: their entries are in the log, and are
+    /// applied after the next start. The Raft thread must have ended.
+    func stop() {
         isStopping.store(true, ordering: .releasing)
         dependencies.wakeup.signal()
         thread?.join()
-        try state.close()
     }
 
     /// Performs a small task at once if no other is pending, else leaves it to the thread. Only the
     /// holder of the `ReplicaLock` calls this, so an empty mailbox, seen under `turn`, means that
     /// all earlier tasks are done.
     func submit(_ task: ApplyTask) throws(ReplicaError) {
-        if task.isSmall {
+        // On a full disk a checkpoint may hold the buffer for long.
+        if task.isSmall, !dependencies.counters.isStateFull.load(ordering: .relaxed) {
             let isDone = try turn.withLockIfAvailable { _ throws(ReplicaError) in
-                guard dependencies.tasks.isEmpty, try driver.performAlone(task, state) else {
-                    return false
-                }
-                try keepReserve()
-                return true
+                dependencies.tasks.isEmpty ? try driver.performAlone(task, state) : false
             }
             if isDone == true { return }
         }
@@ -72,58 +64,22 @@ final class ApplyThread: @unchecked Sendable {
         do throws(ReplicaError) {
             while true {
                 let isLast = isStopping.load(ordering: .acquiring)
-                let (isDone, pause) = try turn.withLock { _ throws(ReplicaError) in
-                    (try performAll(), pauseMilliseconds)
-                }
-                if isLast || !isDone { return }
+                let pause = try turn.withLock { _ throws(ReplicaError) in try performAll() }
+                if isLast { return }
                 dependencies.wakeup.wait(milliseconds: pause)
             }
         } catch {
-            dependencies.failure.end(FailureText.replica(error))
+            dependencies.failure.end(error)
         }
     }
 
-    /// The longest sleep without a task.
-    private var pauseMilliseconds: Int64 {
-        if state.isShrinking { return RuntimeLimits.shrinkStepMilliseconds }
-        return isDiskFull
-            ? RuntimeLimits.diskFullRetryMilliseconds : RuntimeLimits.shrinkCheckMilliseconds
-    }
-
-    /// Retries while the state's disk is full. False if the process ends before a task found space:
-    /// the entries are in the log and are applied after the next start.
-    private func performAll() throws(ReplicaError) -> Bool {
+    /// - Returns: the longest sleep without a new task.
+    private func performAll() throws(ReplicaError) -> Int64 {
         driver.add(dependencies.tasks.takeAll(), entriesMax: RuntimeLimits.appliedEntriesMax)
-        while true {
-            if let smaller = try state.shrinkIfDue() { try driver.move(to: smaller) }
-            if try driver.performAll(state) { break }
-            // Writes need the space more than a copy that began while the disk had room.
-            if state.isShrinking { try state.stopShrinking() }
-            report(isDiskFull: true)
-            if isStopping.load(ordering: .acquiring) { return false }
-            dependencies.wakeup.wait(milliseconds: RuntimeLimits.diskFullRetryMilliseconds)
-        }
-        try keepReserve()
-        return true
-    }
-
-    /// Refuses writes while the reserve cannot be allocated.
-    private func keepReserve() throws(ReplicaError) {
-        report(isDiskFull: try !state.ensureReserve())
-    }
-
-    private func report(isDiskFull: Bool) {
-        guard isDiskFull != self.isDiskFull else { return }
-        self.isDiskFull = isDiskFull
-        dependencies.counters.isStateFull.store(isDiskFull, ordering: .relaxed)
-        if isDiskFull {
-            let reason = "no disk space for the state"
-            dependencies.logger.error("\(reason); refusing writes until space is free")
-            dependencies.replica.post(.stateRoom(reason))
-        } else {
-            dependencies.logger.notice("disk space for the state is free again; accepting writes")
-            dependencies.replica.post(.stateRoom(nil))
-        }
+        if let smaller = try state.takeShrunk() { try driver.move(to: smaller) }
+        if try driver.performAll(state) { return RuntimeLimits.shrinkCheckMilliseconds }
+        return state.isHeldBack
+            ? RuntimeLimits.heldBackMilliseconds : RuntimeLimits.diskFullRetryMilliseconds
     }
 }
 

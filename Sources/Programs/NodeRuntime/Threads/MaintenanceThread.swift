@@ -23,6 +23,7 @@ final class MaintenanceThread: @unchecked Sendable {
         let logMetadata: RaftLogMetadata
         let snapshots: SnapshotStore
         let currentState: CurrentState
+        let checkpoints: CheckpointRequests
         let counters: NodeCounters
         let sharedStatus: SharedStatus
         let logger: Logger
@@ -187,14 +188,12 @@ final class MaintenanceThread: @unchecked Sendable {
         let manifest = try dependencies.snapshots.create(
             of: dependencies.currentState.environment,
             bytesPerSecondMax: RuntimeLimits.snapshotBytesPerSecond,
-            betweenSteps: { () throws(SnapshotError) in
-                // The leader's snapshot needs the disk, and the address space, that this one takes.
-                if isStopping.load(ordering: .acquiring) || !isStateValid { throw .cancelled }
-                if HostClock.monotonic() >= nextUpkeep { keepUp() }
-            },
+            betweenSteps: betweenSteps,
             describe: { copy throws(SnapshotError) in
                 // Before the snapshot exists: a start from it does not yield these records again.
                 dependencies.history.flush()
+                // A snapshot lets the log go, which the state's file must not need any more.
+                try dependencies.checkpoints.awaitVerification(meanwhile: betweenSteps)
                 return try dependencies.logMetadata.coverage(
                     of: copy,
                     at: dependencies.snapshots.directory
@@ -213,6 +212,12 @@ final class MaintenanceThread: @unchecked Sendable {
         dependencies.logger.info("created snapshot", metadata: ["snapshot": "\(manifest.name)"])
         replica.post(.snapshotTaken(manifest))
         isSnapshotFailing = false
+    }
+
+    private func betweenSteps() throws(SnapshotError) {
+        // The leader's snapshot needs the disk, and the address space, that this one takes.
+        if isStopping.load(ordering: .acquiring) || !isStateValid { throw .cancelled }
+        if HostClock.monotonic() >= nextUpkeep { keepUp() }
     }
 
     /// History gives way to a snapshot, without which the log would grow. What cannot be read here

@@ -4,16 +4,14 @@ import Platform
 import RaftStore
 import Synchronization
 
-/// The thread that fits the state's map to memory: it asks for huge pages for a large state, turns
-/// them and the kernel's read-ahead off when the state outgrows memory, and releases mapped pages
-/// above `residentBytesMax`.
+/// The thread that fits the state's map to memory: it turns the kernel's read-ahead off when the
+/// state outgrows memory, and releases mapped pages above `residentBytesMax`.
 ///
 /// `@unchecked Sendable`: mutable state is used only by `run` on its thread; `start` writes
 /// `thread` before the value is shared.
 final class MemoryThread: @unchecked Sendable {
     private let currentState: CurrentState
     private let residentBytesMax: Int?
-    private let allowsHuge: Bool
     private let logger: Logger
     private let wakeup = AutoResetEvent()
     private let isStopping = Atomic<Bool>(false)
@@ -28,7 +26,6 @@ final class MemoryThread: @unchecked Sendable {
     init(currentState: CurrentState, residentBytesMax: Int?, logger: Logger) {
         self.currentState = currentState
         self.residentBytesMax = residentBytesMax
-        allowsHuge = residentBytesMax == nil && MachineMemory.hasHugePages
         self.logger = logger
     }
 
@@ -66,14 +63,14 @@ final class MemoryThread: @unchecked Sendable {
         let environment = currentState.environment
         let stateBytes = try environment.usedBytes()
         let memoryBytes = MachineMemory.bytes()
-        let paging = MachineMemory.paging(of: stateBytes, in: memoryBytes, allowsHuge: allowsHuge)
+        let fits = MachineMemory.fits(stateBytes, in: memoryBytes)
+        let paging: MapPaging = fits ? .readAhead : .singlePages
         let isSameMap = applied?.environment === environment
         let old = applied?.paging ?? .readAhead
         if isSameMap, paging == old { return }
-        try environment.setPaging(paging, after: isSameMap ? old : .readAhead)
+        try environment.setPaging(paging)
         applied = (environment, paging)
-        let fits = paging != .singlePages
-        guard fits != (old != .singlePages) else { return }
+        guard paging != old else { return }
         logger.notice(
             fits
                 ? "the state fits into memory" : "the state outgrows memory: reads go to the disk",

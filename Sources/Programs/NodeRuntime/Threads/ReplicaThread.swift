@@ -69,7 +69,7 @@ final class ReplicaThread: @unchecked Sendable {
     /// An error ends the process under the lock, so that the other thread does not go on.
     private func locked(_ body: () throws(ReplicaError) -> Void) {
         lock.hold {
-            do throws(ReplicaError) { try body() } catch { failure.end(FailureText.replica(error)) }
+            do throws(ReplicaError) { try body() } catch { failure.end(error) }
         }
     }
 

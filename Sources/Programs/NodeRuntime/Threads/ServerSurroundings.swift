@@ -19,6 +19,7 @@ final class ServerSurroundings: ReplicaSurroundings {
     struct Dependencies {
         let applier: ApplyThread
         let maintenance: MaintenanceThread
+        let checkpoints: CheckpointRequests
         let history: History
         let cluster: Cluster
         let logMetadata: RaftLogMetadata
@@ -69,11 +70,16 @@ final class ServerSurroundings: ReplicaSurroundings {
 
     func address(of node: NodeID?) -> String { dependencies.cluster.members.address(of: node) }
 
-    func membersChanged(_ records: [MemberRecord]) { dependencies.cluster.update(records) }
+    /// A start reads the members and the level from the state before it applies the log.
+    func membersChanged(_ records: [MemberRecord]) {
+        dependencies.cluster.update(records)
+        dependencies.checkpoints.requestCheckpoint()
+    }
 
     /// Peers that cannot apply the level are rejected from now on.
     func levelChanged(_ level: ClusterLevel) {
         dependencies.cluster.raise(to: level)
+        dependencies.checkpoints.requestCheckpoint()
         logger.info("cluster level", metadata: ["level": "\(level)"])
     }
 

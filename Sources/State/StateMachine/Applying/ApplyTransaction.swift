@@ -21,25 +21,15 @@ struct ApplyTransaction: ~Copyable {
     private var spare = ByteWriter(reserving: 4_096)
     /// The highest level that this version applies.
     let levelMax: ClusterLevel
-    private let ensureRoom: Machine.EnsureRoom?
-    /// Records written or deleted in this batch.
-    private var touched = 0
-
-    /// Records for which there is always room when a batch starts, whatever its entries are.
-    private static let touchedAtFirst = 256
-    /// Records between two checks for room. Each may take a few pages: half of the margin.
-    private static let touchedBetween = 64
 
     init(
         _ environment: Environment,
         _ tables: StateTables,
         _ summary: StateSummary,
         _ caches: ApplyCaches,
-        levelMax: ClusterLevel,
-        ensureRoom: Machine.EnsureRoom?
+        levelMax: ClusterLevel
     ) throws(StateError) {
         self.levelMax = levelMax
-        self.ensureRoom = ensureRoom
         do throws(LMDBError) {
             transaction = try WriteTransaction(environment)
         } catch {
@@ -134,7 +124,6 @@ struct ApplyTransaction: ~Copyable {
         in table: Table,
         append: Bool = false
     ) throws(StateError) {
-        try touch()
         if undo != nil { try remember(key, table) }
         effect = XXH64.hash(value, seed: XXH64.hash(key, seed: effect))
         do throws(LMDBError) {
@@ -146,7 +135,6 @@ struct ApplyTransaction: ~Copyable {
 
     @discardableResult
     mutating func delete(_ key: RawSpan, in table: Table) throws(StateError) -> Bool {
-        try touch()
         if undo != nil { try remember(key, table) }
         effect = XXH64.hash(key, seed: ~effect)
         do throws(LMDBError) {
@@ -161,26 +149,6 @@ struct ApplyTransaction: ~Copyable {
         do throws(LMDBError) { try transaction.removeAll(in: table) } catch {
             throw .storage(error)
         }
-    }
-
-    /// For an entry that knows how much it will write, so that it fails before the work.
-    func reserve(bytes: Int) throws(StateError) {
-        guard let check = ensureRoom else { return }
-        let environment = transaction.environment
-        let used: Int
-        do throws(LMDBError) { used = try environment.usedBytes() } catch { throw .storage(error) }
-        try check((used + bytes) / environment.pageBytes)
-    }
-
-    private mutating func touch() throws(StateError) {
-        touched += 1
-        guard touched > Self.touchedAtFirst, touched % Self.touchedBetween == 0, let ensureRoom
-        else { return }
-        let page: Int
-        do throws(LMDBError) { page = try transaction.endPage(in: tables.meta) } catch {
-            throw .storage(error)
-        }
-        try ensureRoom(page)
     }
 
     /// A reusable writer, to be returned with `giveBack`. Nested calls get a new one.
@@ -206,7 +174,7 @@ struct ApplyTransaction: ~Copyable {
         var value: [UInt8]?
     }
 
-    /// What `rollBack` restores. LMDB has no nested transactions with a write map.
+    /// What `rollBack` restores. The buffer has no nested transactions.
     struct Savepoint {
         fileprivate var summary: StateSummary
         fileprivate var changeCount: Int

@@ -13,29 +13,20 @@ public final class Machine {
     public var recording: Recording?
     private var caches = ApplyCaches()
     private let levelMax: ClusterLevel
-    private let ensureRoom: EnsureRoom?
-
-    /// Ensures that a transaction which has reached this page of the file can use more. Throws
-    /// `storage` if there is no room; the transaction is then aborted.
-    public typealias EnsureRoom = (_ page: Int) throws(StateError) -> Void
 
     /// Writes the initial znodes if the state is empty.
     /// - Parameters:
     ///   - beginning: the index before the first entry, if the state is empty.
     ///   - levelMax: the highest level to apply; lower than `newest` only in tests of upgrades.
-    ///   - ensureRoom: called during entries that may write much more than their own length
-    ///     (closing a session, deleting a tree); nil: there is always room.
     public init(
         environment: Environment,
         tables: StateTables,
         beginning: UInt64 = 0,
-        levelMax: ClusterLevel = .newest,
-        ensureRoom: EnsureRoom?
+        levelMax: ClusterLevel = .newest
     ) throws(StateError) {
         self.levelMax = levelMax
         self.environment = environment
         self.tables = tables
-        self.ensureRoom = ensureRoom
         summary = try Self.readSummary(environment, tables)
         guard summary.level <= levelMax else {
             throw .newerLevel(found: summary.level, newest: levelMax)
@@ -46,7 +37,7 @@ public final class Machine {
     /// Applies the entries in one transaction: all of them or, on an error, none. They must follow
     /// the applied index without a gap.
     ///
-    /// - Parameter willCommit: called with the complete result, right before LMDB's commit.
+    /// - Parameter willCommit: called with the complete result, right before the commit.
     public func apply(
         _ entries: [CommittedEntry],
         willCommit: (AppliedBatch) -> Void = { _ in }
@@ -68,7 +59,7 @@ public final class Machine {
             caches.sessions.count == ApplyCaches.slotCount,
             "the last batch gave the caches back"
         )
-        var batch = try begin(ensureRoom: ensureRoom)
+        var batch = try begin()
         // Leaves one reference to the caches, so that the batch changes them without copying.
         caches = .none
         batch.recorder = recording.map { ChangeRecorder($0, entries: entries) }
@@ -129,7 +120,7 @@ public final class Machine {
     /// - Parameter appliedIndex: where the new cluster's log continues, if not at the state's
     ///   index.
     public func forgetMembers(skippingTo appliedIndex: UInt64? = nil) throws(StateError) {
-        var batch = try begin(ensureRoom: nil)
+        var batch = try begin()
         if let appliedIndex { batch.summary.appliedIndex = appliedIndex }
         try batch.dropStaging()
         for member in try batch.view.members {
@@ -143,20 +134,13 @@ public final class Machine {
         (summary, caches) = try batch.finish {}
     }
 
-    private func begin(ensureRoom: EnsureRoom?) throws(StateError) -> ApplyTransaction {
-        try ApplyTransaction(
-            environment,
-            tables,
-            summary,
-            caches,
-            levelMax: levelMax,
-            ensureRoom: ensureRoom
-        )
+    private func begin() throws(StateError) -> ApplyTransaction {
+        try ApplyTransaction(environment, tables, summary, caches, levelMax: levelMax)
     }
 
     /// Writes the initial znodes.
     private func writeInitialState(_ beginning: UInt64) throws(StateError) {
-        var batch = try begin(ensureRoom: nil)
+        var batch = try begin()
         batch.summary.appliedIndex = beginning
         try batch.writeFirstZnodes()
         (summary, caches) = try batch.finish {}

@@ -75,9 +75,9 @@ private struct ScrubberWalk {
     ) throws(StateError) {
         var cursor = try view.cursor(in: opened)
         let start = key.isEmpty ? [0] : key
-        var isPlaced = try StateView.seek(&cursor, atOrAfter: start.rawSpan)
+        var isPlaced = try view.seek(&cursor, atOrAfter: start.rawSpan)
         if isPlaced, cursor.key.hasSameBytes(as: key.rawSpan) {
-            isPlaced = try StateView.next(&cursor)
+            isPlaced = try view.next(&cursor)
         }
         while isPlaced, hasRoom {
             let (name, value) = (cursor.key, cursor.value)
@@ -88,7 +88,7 @@ private struct ScrubberWalk {
                 records += 1
                 bytes += name.byteCount + value.byteCount
             }
-            isPlaced = try StateView.next(&cursor)
+            isPlaced = try view.next(&cursor)
         }
         guard !isPlaced else { return }
         records += 1

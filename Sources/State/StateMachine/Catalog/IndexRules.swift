@@ -41,11 +41,11 @@ extension ApplyTransaction {
         let view = self.view
         var rows: [Row] = []
         var cursor = try view.cursor(in: tables.catalog)
-        var isPlaced = try StateView.seek(&cursor, atOrAfter: start.rawSpan)
+        var isPlaced = try view.seek(&cursor, atOrAfter: start.rawSpan)
         while isPlaced, cursor.key[byte: 0] == tag {
             if rows.count == Self.rowsPerStep { return (rows, cursor.key.copiedBytes()) }
             rows.append(try StateView.decoded(cursor.value))
-            isPlaced = try StateView.next(&cursor)
+            isPlaced = try view.next(&cursor)
         }
         return (rows, nil)
     }

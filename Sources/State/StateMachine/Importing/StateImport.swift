@@ -26,7 +26,6 @@ package final class StateImport {
     private let environment: Environment
     private let tables: StateTables
     private let reserve: Reserve
-    private let ensureRoom: Machine.EnsureRoom
     private var batch: ApplyTransaction?
     private var caches = ApplyCaches()
     private var pendingBytes = 0
@@ -41,15 +40,13 @@ package final class StateImport {
         environment: Environment,
         tables: StateTables,
         blobRange: BlobRange,
-        reserve: @escaping Reserve,
-        ensureRoom: @escaping Machine.EnsureRoom
+        reserve: @escaping Reserve
     ) throws(StateError) {
         self.environment = environment
         self.tables = tables
         self.reserve = reserve
-        self.ensureRoom = ensureRoom
         try reserve(Self.transactionBytes)
-        summary = try Machine(environment: environment, tables: tables, ensureRoom: nil).summary
+        summary = try Machine(environment: environment, tables: tables).summary
         entry.index = blobRange.index
         entry.hasResponse = false
         try write(bytes: 0) { batch throws(StateError) in
@@ -107,14 +104,7 @@ package final class StateImport {
     private func takeBatch(bytes: Int) throws(StateError) -> ApplyTransaction {
         if let open = batch.take() { return open }
         try reserve(max(bytes, Self.transactionBytes))
-        return try ApplyTransaction(
-            environment,
-            tables,
-            summary,
-            caches,
-            levelMax: .newest,
-            ensureRoom: ensureRoom
-        )
+        return try ApplyTransaction(environment, tables, summary, caches, levelMax: .newest)
     }
 }
 
@@ -129,12 +119,11 @@ extension ApplyTransaction {
 extension StateView {
     /// Blobs are appended, so those of a second import must follow those of the first.
     fileprivate func nextBlobOrdinal() throws(StateError) -> UInt32 {
-        var cursor = try cursor(in: tables.blobs)
-        do throws(LMDBError) {
-            guard try cursor.moveToLast() else { return 0 }
-        } catch { throw .storage(error) }
+        let last: [UInt8]
+        do { last = try reader.highestKey(in: tables.blobs) } catch { throw .storage(error) }
+        guard !last.isEmpty else { return 0 }
         do throws(BytesError) {
-            var reader = SpanReader(cursor.key)
+            var reader = SpanReader(last.rawSpan)
             _ = try reader.integer(as: UInt64.self)
             return try reader.integer(as: UInt32.self) + 1
         } catch { throw .damaged(table: "blobs", detail: "\(error)") }

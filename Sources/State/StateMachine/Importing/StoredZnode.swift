@@ -52,12 +52,12 @@ extension StateView {
         _ body: (_ path: [UInt8], StoredZnode, _ isInOrder: Bool) throws -> Void
     ) throws {
         var cursor = try cursor(in: tables.znodes)
-        var isPlaced = try Self.seek(&cursor, atOrAfter: RawSpan())
+        var isPlaced = try seek(&cursor, atOrAfter: RawSpan())
         while isPlaced {
             let path = try name(.znode, cursor.key, cursor.value)
             let znode = try stored(ZnodeView(try Self.znodeRecord(cursor.value), cursor.value))
             try body(path, znode, !NameKey.isShortened(path.count))
-            isPlaced = try Self.next(&cursor)
+            isPlaced = try next(&cursor)
         }
     }
 

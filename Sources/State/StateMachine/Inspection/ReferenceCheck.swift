@@ -64,12 +64,12 @@ public struct ReferenceCheck: ~Escapable {
     private mutating func checkZnodes() throws(StateError) -> Bool {
         let view = self.view
         var cursor = try view.cursor(in: view.tables.znodes)
-        var isPlaced = try StateView.seek(&cursor, atOrAfter: RawSpan())
+        var isPlaced = try view.seek(&cursor, atOrAfter: RawSpan())
         while isPlaced {
             let record = try StateView.znodeRecord(cursor.value)
             let path = try view.name(.znode, cursor.key, cursor.value)
             guard try check(path, record) else { return false }
-            isPlaced = try StateView.next(&cursor)
+            isPlaced = try view.next(&cursor)
         }
         return true
     }

@@ -55,8 +55,8 @@ extension StateView {
     ) throws(StateError) -> Bool {
         var lefts = try left.cursor(in: tables.left)
         var rights = try right.cursor(in: tables.right)
-        var isLeft = try seek(&lefts, atOrAfter: RawSpan())
-        var isRight = try seek(&rights, atOrAfter: RawSpan())
+        var isLeft = try left.seek(&lefts, atOrAfter: RawSpan())
+        var isRight = try right.seek(&rights, atOrAfter: RawSpan())
         while isLeft || isRight {
             let order = isLeft && isRight ? Self.order(lefts.key, rights.key) : isLeft ? -1 : 1
             if order != 0 || !lefts.value.hasSameBytes(as: rights.value) {
@@ -73,8 +73,8 @@ extension StateView {
                     guard body(found) else { return false }
                 }
             }
-            if order <= 0 { isLeft = try next(&lefts) }
-            if order >= 0 { isRight = try next(&rights) }
+            if order <= 0 { isLeft = try left.next(&lefts) }
+            if order >= 0 { isRight = try right.next(&rights) }
         }
         return true
     }

@@ -273,14 +273,16 @@ extension ApplyTransaction {
     /// whose index is the table's.
     mutating func deleteTree(_ prefix: RawSpan) throws(StateError) {
         var erased = false
+        // From the prefix, each round would pass the marks of all keys that are erased.
+        var start: [UInt8] = []
         while true {
             var keys: [[UInt8]] = []
-            try view.forEachKey(prefix: prefix) { entry throws(StateError) in
+            try view.forEachKey(prefix: prefix, from: start) { entry throws(StateError) in
                 keys.append(entry.key.copiedBytes())
                 return keys.count < Self.keysAtOnce ? .next : .stop
             }
-            if keys.isEmpty { break }
-            erased = true
+            guard let last = keys.last else { break }
+            (erased, start) = (true, last)
             for key in keys {
                 var stored = KeyBuffer()
                 NameKey.append(key.rawSpan, to: &stored)

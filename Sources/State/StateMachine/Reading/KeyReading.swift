@@ -98,9 +98,9 @@ extension StateView {
         _ body: (borrowing KeyEntryView) throws(StateError) -> ScanStep
     ) throws(StateError) {
         let shared = prefix.extracting(first: min(prefix.byteCount, NameKey.sharedBytes))
-        var cursor = try cursor(in: tables.keys)
+        var cursor = try cursor(in: tables.keys, prefixBytes: shared.byteCount)
         let first = start.isEmpty ? shared.copiedBytes() : Array(start.prefix(NameKey.sharedBytes))
-        var isPlaced = try Self.seek(&cursor, atOrAfter: first.rawSpan)
+        var isPlaced = try seek(&cursor, atOrAfter: first.rawSpan)
         while isPlaced, cursor.key.hasPrefix(shared) {
             try spend(rowBytes: cursor.key.byteCount + cursor.value.byteCount)
             let step: ScanStep
@@ -111,11 +111,11 @@ extension StateView {
             } else {
                 let key = cursor.key
                 step = try body(KeyEntryView(try Self.keyRow(cursor.value), cursor.value, key: key))
-                if step == .next { isPlaced = try Self.next(&cursor) }
+                if step == .next { isPlaced = try next(&cursor) }
                 if case .skip(let prefixBytes) = step {
                     let skipped = key.extracting(first: prefixBytes).copiedBytes()
                     guard let target = Self.successor(of: skipped) else { return }
-                    isPlaced = try Self.seek(&cursor, atOrAfter: target.rawSpan)
+                    isPlaced = try seek(&cursor, atOrAfter: target.rawSpan)
                 }
             }
             if step == .stop { return }
@@ -137,7 +137,7 @@ extension StateView {
             let row = try Self.keyRow(cursor.value)
             let key = try bytes(of: row.blob, in: cursor.value, 0..<row.keyBytes)
             if key.rawSpan.hasPrefix(prefix) { group.append(key) }
-            isPlaced = try Self.next(&cursor)
+            isPlaced = try next(&cursor)
         }
         return group.sorted { $0.lexicographicallyPrecedes($1) }
     }

@@ -107,8 +107,8 @@ extension StateView {
         let first =
             start.lexicographicallyPrecedes(prefix)
             ? prefix : Array(start.prefix(NameKey.shortenedBytes))
-        var cursor = try cursor(in: table)
-        var isPlaced = try Self.seek(&cursor, atOrAfter: first.rawSpan)
+        var cursor = try cursor(in: table, prefixBytes: prefix.count)
+        var isPlaced = try seek(&cursor, atOrAfter: first.rawSpan)
         var previous: [UInt8]?
         while isPlaced, cursor.key.hasPrefix(prefix.rawSpan) {
             switch try body(cursor.key, cursor.value) {
@@ -120,7 +120,7 @@ extension StateView {
                 if let previous, previous != position { return position }
                 previous = position
             }
-            isPlaced = try Self.next(&cursor)
+            isPlaced = try next(&cursor)
         }
         return nil
     }

@@ -5,6 +5,8 @@ internal import Synchronization
 package final class ReadBudget: Hashable, Sendable {
     /// A row takes these, and one for each of its bytes.
     static let stepsPerRow = 100
+    /// A row that was deleted since the last merge of the state's buffer.
+    static let stepsPerMark = 20
 
     private let left: Atomic<Int>
     private let isWanted: (@Sendable () -> Bool)?

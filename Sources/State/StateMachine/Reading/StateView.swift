@@ -59,41 +59,54 @@ extension StateView {
         in table: Table,
         _ body: (_ key: RawSpan, _ value: RawSpan) throws(StateError) -> Bool
     ) throws(StateError) {
-        var cursor = try cursor(in: table)
-        var isPlaced = try Self.seek(&cursor, atOrAfter: prefix)
+        var cursor = try cursor(in: table, prefixBytes: prefix.byteCount)
+        var isPlaced = try seek(&cursor, atOrAfter: prefix)
         while isPlaced, cursor.key.hasPrefix(prefix) {
             try spend(rowBytes: cursor.value.byteCount)
             guard try body(cursor.key, cursor.value) else { return }
-            isPlaced = try Self.next(&cursor)
+            isPlaced = try next(&cursor)
         }
     }
 
+    /// - Parameter prefixBytes: see `Reader.cursor`.
     @_lifetime(copy self)
-    func cursor(in table: Table) throws(StateError) -> Cursor {
+    func cursor(in table: Table, prefixBytes: Int = 0) throws(StateError) -> Cursor {
         try spend(rowBytes: 0)
         do throws(LMDBError) {
-            return try reader.cursor(in: table)
+            return try reader.cursor(in: table, prefixBytes: prefixBytes)
         } catch {
             throw .storage(error)
         }
     }
 
     @_lifetime(cursor: copy cursor)
-    static func seek(_ cursor: inout Cursor, atOrAfter key: RawSpan) throws(StateError) -> Bool {
-        do throws(LMDBError) {
-            return try cursor.seek(atOrAfter: key)
-        } catch {
-            throw .storage(error)
-        }
+    func seek(_ cursor: inout Cursor, atOrAfter key: RawSpan) throws(StateError) -> Bool {
+        let marks = allowMarks(&cursor)
+        let isPlaced: Bool
+        do { isPlaced = try cursor.seek(atOrAfter: key) } catch { throw .storage(error) }
+        if let marks { try spend(steps: (marks - cursor.marksLeft) * ReadBudget.stepsPerMark) }
+        return isPlaced
     }
 
     @_lifetime(cursor: copy cursor)
-    static func next(_ cursor: inout Cursor) throws(StateError) -> Bool {
-        do throws(LMDBError) {
-            return try cursor.moveToNext()
-        } catch {
-            throw .storage(error)
-        }
+    func next(_ cursor: inout Cursor) throws(StateError) -> Bool {
+        let marks = allowMarks(&cursor)
+        let isPlaced: Bool
+        do { isPlaced = try cursor.moveToNext() } catch { throw .storage(error) }
+        if let marks { try spend(steps: (marks - cursor.marksLeft) * ReadBudget.stepsPerMark) }
+        return isPlaced
+    }
+
+    /// Lets the cursor pass as many marks of deleted rows as the budget pays for. It stops at the
+    /// next one, which exceeds the budget.
+    /// - Returns: their number; nil if nothing is counted.
+    @inline(__always)
+    @_lifetime(cursor: copy cursor)
+    private func allowMarks(_ cursor: inout Cursor) -> Int? {
+        guard let budget, cursor.mayPassMarks else { return nil }
+        let marks = max(0, budget.stepsLeft) / ReadBudget.stepsPerMark
+        cursor.marksLeft = marks
+        return marks
     }
 }
 

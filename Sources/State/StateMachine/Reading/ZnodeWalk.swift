@@ -78,8 +78,8 @@ extension StateView {
         } else {
             start.append(shared)
         }
-        var cursor = try cursor(in: tables.znodes)
-        var isPlaced = try Self.seek(&cursor, atOrAfter: start.span)
+        var cursor = try cursor(in: tables.znodes, prefixBytes: shared.byteCount)
+        var isPlaced = try seek(&cursor, atOrAfter: start.span)
         while isPlaced, cursor.key.hasPrefix(shared) {
             // Paths that share their first 479 bytes are all passed, and copied.
             if NameKey.isShortened(key: cursor.key) {
@@ -90,7 +90,7 @@ extension StateView {
             {
                 return child
             }
-            isPlaced = try Self.next(&cursor)
+            isPlaced = try next(&cursor)
         }
         return nil
     }

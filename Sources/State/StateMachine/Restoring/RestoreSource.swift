@@ -58,13 +58,13 @@ public struct RestoreSource: Sendable {
     ) throws(StateError) -> [UInt8]? {
         let first = start
         var cursor = try view.cursor(in: table.table(in: tables))
-        var isPlaced = try StateView.seek(&cursor, atOrAfter: first.rawSpan)
+        var isPlaced = try view.seek(&cursor, atOrAfter: first.rawSpan)
         while isPlaced {
             if writer.count >= pieceBytes { return cursor.key.copiedBytes() }
             if table.takes(cursor.key, in: scope) {
                 RestoredRow.append(cursor.key, cursor.value, of: table, to: &writer)
             }
-            isPlaced = try StateView.next(&cursor)
+            isPlaced = try view.next(&cursor)
         }
         return nil
     }

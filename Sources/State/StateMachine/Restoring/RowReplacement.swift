@@ -7,7 +7,6 @@ internal import LogCommands
 extension ApplyTransaction {
     mutating func replaceRows(by staging: Staging) throws(StateError) {
         assert(staging.snapshot.level == summary.level, "the rows are of the state's level")
-        try reserve(bytes: RestoreLimits.finishCopies * Int(staging.byteCount))
         let scope = staging.scope
         let living = scope.hasConsulData ? try view.livingNodes() : []
         let wasBootstrapped = try view.tokenTable.bootstrapIndex > 0
@@ -156,13 +155,13 @@ extension StateView {
         _ body: (_ key: RawSpan, _ value: RawSpan) throws(StateError) -> Void
     ) throws(StateError) -> [UInt8]? {
         var cursor = try cursor(in: table)
-        var isPlaced = try Self.seek(&cursor, atOrAfter: start.rawSpan)
+        var isPlaced = try seek(&cursor, atOrAfter: start.rawSpan)
         var count = 0
         while isPlaced, cursor.key.hasPrefix(prefix.rawSpan) {
             if count == RestoreLimits.rowsPerStep { return cursor.key.copiedBytes() }
             try body(cursor.key, cursor.value)
             count += 1
-            isPlaced = try Self.next(&cursor)
+            isPlaced = try next(&cursor)
         }
         return nil
     }

@@ -1,4 +1,4 @@
-internal import Bytes
+package import Bytes
 public import LogCommands
 
 /// Totals of the whole state, written once a batch in the same transaction.
@@ -113,7 +113,7 @@ extension TableIndexes {
 }
 
 extension StateSummary {
-    func encode(into writer: inout ByteWriter) {
+    package func encode(into writer: inout ByteWriter) {
         writer.integer(UInt64(format))
         for field in fields { writer.integer(field) }
     }

@@ -26,7 +26,7 @@ public import LMDB
 /// Integers in keys are big-endian, so that they sort. A layout changes only with the cluster's
 /// level, which `StateSummary` has.
 public struct StateTables: Sendable {
-    static let names = [
+    public static let names = [
         "meta", "znodes", "ephemerals", "acls", "sessions", "keys", "held", "tombstones", "delays",
         "catalog", "leases", "blobs",
     ]

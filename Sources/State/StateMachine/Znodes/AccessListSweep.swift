@@ -127,9 +127,9 @@ extension StateView {
     ) throws(StateError) -> (last: [UInt8], isAtEnd: Bool) {
         var cursor = try cursor(in: table)
         let start = last.isEmpty ? [0] : last
-        var isPlaced = try Self.seek(&cursor, atOrAfter: start.rawSpan)
+        var isPlaced = try self.seek(&cursor, atOrAfter: start.rawSpan)
         if isPlaced, cursor.key.hasSameBytes(as: last.rawSpan) {
-            isPlaced = try Self.next(&cursor)
+            isPlaced = try self.next(&cursor)
         }
         var last = last
         var count = 0
@@ -137,7 +137,7 @@ extension StateView {
             try body(cursor.key, cursor.value)
             last = cursor.key.copiedBytes()
             count += 1
-            isPlaced = try Self.next(&cursor)
+            isPlaced = try self.next(&cursor)
         }
         return (last, !isPlaced)
     }

@@ -17,7 +17,6 @@ enum recorder_kind {
     RECORDER_SYNC_DIRECTORY,  // path
     RECORDER_MARK,       // offset = the test's number
     RECORDER_MAKE_DIRECTORY,  // path
-    RECORDER_SYNC_MAP,   // count; of any map of the process
     RECORDER_SYNC_WRITE, // inode; of its last write alone
 };
 

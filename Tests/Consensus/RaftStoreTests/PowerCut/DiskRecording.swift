@@ -11,8 +11,6 @@ enum DiskOperation {
     case rename(from: String, to: String)
     case remove(path: String)
     case syncDirectory(path: String)
-    /// `msync` of a map; which file it shows is not known.
-    case syncMap
     /// The test's own: everything up to here was acknowledged.
     case mark(Int)
 }
@@ -61,7 +59,6 @@ enum DiskRecording {
         case RECORDER_CREATE.rawValue: return .create(path: path, inode: inode)
         case RECORDER_MAKE_DIRECTORY.rawValue: return .makeDirectory(path: path)
         case RECORDER_SYNC_DIRECTORY.rawValue: return .syncDirectory(path: path)
-        case RECORDER_SYNC_MAP.rawValue: return .syncMap
         case RECORDER_MARK.rawValue: return .mark(Int(unsafe raw.offset))
         default: return nil
         }

@@ -12,14 +12,10 @@ struct SmallNode {
     static let keys = 61
     static let applied = Array("applied".utf8)
 
-    /// Not write-mapped: what is written through a map passes no recorder.
     static let stateSettings: StateSettings = {
-        var settings = StateSettings()
-        settings.isWriteMapped = false
-        settings.tablesMax = 1
+        var settings = StateSettings(tables: ["rows"])
         settings.mapBytes = 256 << 20
-        settings.shrinkingBytesMin = 0
-        settings.shrinkingStepBytes = stepBytes
+        settings.shrinkingStepBytes = 2 * stepBytes
         return settings
     }()
 
@@ -53,9 +49,8 @@ struct SmallNode {
         try snapshots.removeLeftovers()
         state = try StateDirectory.open(
             directory.statePath,
-            snapshots: snapshots,
-            settings: Self.stateSettings,
-            bootID: bootID
+            sources: RebuildSources(snapshots: snapshots, log: log),
+            settings: Self.stateSettings
         )
         rows = try state.environment.openTables(["rows"])[0]
     }
@@ -107,6 +102,16 @@ struct SmallNode {
         return rows
     }
 
+    /// Begins a run or a merge if none is under way, and takes two steps.
+    func continueCheckpoint(merges: Bool) throws {
+        let checkpointer = state.checkpointer
+        if !checkpointer.isSaving {
+            try merges && !checkpointer.isMerging
+                ? checkpointer.beginMerge() : checkpointer.beginRun()
+        }
+        for _ in 0..<2 { try checkpointer.advance(bytesMax: Self.stepBytes) }
+    }
+
     /// Does nothing while a snapshot is under way.
     mutating func beginSnapshot() throws {
         guard copier == nil else { return }
@@ -120,6 +125,7 @@ struct SmallNode {
         guard let copier, try copier.advance(bytesMax: Self.stepBytes) else { return false }
         self.copier = nil
         let manifest = try copier.finish(describe: Self.coverage, pace: { _ in })
+        _ = try state.checkpointer.mergeAll(bytesPerStep: Self.stepBytes)
         try snapshots.adopt(snapshots.copyPath, as: manifest)
         try log.record(manifest)
         try log.compact(upTo: manifest.index)
@@ -130,7 +136,7 @@ struct SmallNode {
 
     /// - Returns: whether the state is in a new file now.
     mutating func continueShrinking() throws -> Bool {
-        guard let shrunk = try state.continueShrinking() else { return false }
+        guard let shrunk = try state.finishShrinking() else { return false }
         state = shrunk
         rows = try shrunk.environment.openTables(["rows"])[0]
         return true
@@ -158,7 +164,7 @@ struct SmallNode {
 }
 
 /// What a node went through: all its entries, and where each was acknowledged. Between its writes
-/// it takes snapshots and rewrites its state's file, a step at a time.
+/// it takes checkpoints and snapshots and rewrites its state's file, a step at a time.
 struct NodeHistory {
     private(set) var operations: [DiskOperation] = []
     private(set) var entries: [Entry] = []
@@ -167,15 +173,14 @@ struct NodeHistory {
 
     /// - Parameters:
     ///   - path: where the node's directory is to be, below `directory`.
-    ///   - trusts: the integrity marker says "clean" while it is not: for a canary.
-    init(seed: UInt64, in directory: String, path: String, trusts: Bool = false) throws {
+    ///   - lies: the checkpoints' flushes do nothing: for a canary.
+    init(seed: UInt64, in directory: String, path: String, lies: Bool = false) throws {
         var generator = SeededGenerator(seed: seed)
         var made: [Entry] = []
         var (snapshots, rewrites) = (0, 0)
         operations = try DiskRecording.operations(below: directory) {
             for round in 0..<3 {
                 var node = try SmallNode(path, bootID: LogHistory.bootID)
-                if trusts { try IntegrityMarker(directory: node.directory.statePath).markClean() }
                 if round == 0 { DiskRecording.mark(0) }
                 for step in 1...18 {
                     let next = Self.next(after: made.count, &generator)
@@ -190,13 +195,14 @@ struct NodeHistory {
                     made += next
                     DiskRecording.mark(made.count)
                     try node.catchUp()
+                    DiskRecording.lie(lies)
+                    try node.continueCheckpoint(merges: step % 3 == 0)
+                    DiskRecording.lie(false)
                     if try node.continueSnapshot() { snapshots += 1 }
                     if try node.continueShrinking() { rewrites += 1 }
                     if step % 7 == 5 { try node.beginSnapshot() }
                     // The later one is cut short by the end of the round.
-                    if step == 11 || step == 17 {
-                        try node.state.beginShrinkingIfDue(onlyIfUrgent: false)
-                    }
+                    if step == 6 || step == 17 { try node.state.beginShrinking() }
                 }
                 if round != 1 { try node.close() }
             }

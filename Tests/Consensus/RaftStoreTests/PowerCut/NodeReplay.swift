@@ -1,3 +1,4 @@
+import LMDB
 import Platform
 
 @testable import Raft
@@ -43,7 +44,8 @@ struct NodeReplay {
         guard applied + 1 >= first, applied <= last else {
             throw Mismatch(what: "applied up to \(applied), the log is \(first)...\(last)")
         }
-        try note(node.state.origin, applied)
+        try note(node.state.origin, last: last)
+        if node.state.checkpointer.isMerging { origins["with runs", default: 0] += 1 }
         // Before the rest of the log too, which would hide rows that a snapshot took too late.
         try compareState(of: node, withEntriesUpTo: applied)
         try node.catchUp()
@@ -57,18 +59,15 @@ struct NodeReplay {
         else { throw Mismatch(what: "the state is not that of \(last) entries") }
     }
 
-    private mutating func note(_ origin: StateOrigin, _ applied: Int) throws {
+    private mutating func note(_ origin: StateOrigin, last: Int) throws {
         switch origin {
-        case .rebuilt(let manifest, _):
-            origins["rebuilt", default: 0] += 1
-            guard applied == Int(manifest.index.rawValue) else {
-                throw Mismatch(what: "\(origin), but applied up to \(applied)")
-            }
-        case .begunAnew, .new:
-            origins["anew", default: 0] += 1
-            guard applied == 0 else { throw Mismatch(what: "\(origin), at \(applied)") }
+        case .crash: origins["crash", default: 0] += 1
         case .closedCleanly: origins["closed", default: 0] += 1
-        case .processCrash, .installed, .shrunk: throw Mismatch(what: "\(origin)")
+        // Only a state that was being created has no record, or is torn.
+        case .begunAnew, .new:
+            guard last == 0 else { throw Mismatch(what: "\(origin), with \(last) entries") }
+        case .rebuilt, .cleared, .awaitsLeader, .installed, .shrunk:
+            throw Mismatch(what: "\(origin)")
         }
     }
 }

@@ -129,7 +129,7 @@ import Testing
     private static func replayNode(
         seed: UInt64,
         casesMax: Int?,
-        trusts: Bool = false
+        lies: Bool = false
     ) throws -> NodeReplay {
         var result: NodeReplay?
         try scratch { path in
@@ -137,7 +137,7 @@ import Testing
                 seed: seed,
                 in: "\(path)/recorded",
                 path: "\(path)/recorded/var/node",
-                trusts: trusts
+                lies: lies
             )
             var replay = NodeReplay(history, seed: seed)
             replay.casesMax = casesMax
@@ -160,41 +160,15 @@ import Testing
         )
         #expect(history.snapshotCount > 2)
         #expect(history.rewriteCount > 0)
-        #expect(replay.origins["rebuilt", default: 0] > 10)
-        #expect(replay.origins["anew", default: 0] > 10)
+        #expect(replay.origins["crash", default: 0] > 10)
+        #expect(replay.origins["with runs", default: 0] > 10)
         for violation in replay.violations.prefix(5) {
             Issue.record("seed \(seed): \(violation)\n\(Self.repeating(seed))")
         }
     }
 
-    /// A canary: a state that is marked as closed while it is written to. A torn map may end the
-    /// process, which counts as found; that the same cuts do no harm without the lie is seen here.
-    @Test func `a false integrity marker is detected`() async throws {
-        #expect(try Self.replayNode(seed: 7, casesMax: 300).violations.isEmpty)
-        await #expect(processExitsWith: .failure) {
-            do {
-                let replay = try PowerCutTests.replayNode(seed: 7, casesMax: 300, trusts: true)
-                exit(replay.violations.isEmpty ? 0 : 17)
-            } catch { exit(0) }
-        }
-    }
-
-    /// The state is written through a map, which no recorder sees; that it is flushed before it
-    /// is marked as closed, the recorder does see.
-    @Test func `a write-mapped state is flushed before it is marked as closed`() throws {
-        try Self.scratch { path in
-            let directory = "\(path)/recorded/state"
-            let snapshots = try SnapshotStore(directory: "\(path)/snapshots")
-            var settings = StateSettings()
-            settings.mapBytes = 64 << 20
-            let state = try StateDirectory.open(directory, snapshots: snapshots, settings: settings)
-            let operations = try DiskRecording.operations(below: directory) { try state.close() }
-            let flush = operations.firstIndex { if case .syncMap = $0 { true } else { false } }
-            let mark = operations.firstIndex {
-                guard case .write(_, _, let bytes) = $0 else { return false }
-                return bytes.suffix(7).elementsEqual("\nclean\n".utf8)
-            }
-            #expect(try #require(flush) < #require(mark))
-        }
+    /// The canary: were this not found, the test above could not fail.
+    @Test func `a checkpoint whose flushes do not reach the disk is detected`() throws {
+        #expect(try !Self.replayNode(seed: 7, casesMax: 100, lies: true).violations.isEmpty)
     }
 }

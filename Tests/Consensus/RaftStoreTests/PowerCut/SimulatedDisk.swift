@@ -103,7 +103,7 @@ struct SimulatedDisk {
             guard let number = node(at: path) else { return }
             nodes[number].durableNames = nodes[number].names
             nodes[number].pendingNames = []
-        case .syncMap, .mark: break
+        case .mark: break
         }
     }
 

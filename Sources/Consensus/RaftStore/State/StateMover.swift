@@ -2,13 +2,13 @@ internal import Bytes
 package import LMDB
 internal import Platform
 
-/// Writes the state anew without its free pages, in steps between its write transactions. Each step
-/// repeats what those have changed in the part that is copied, and copies more. So after the last
-/// one the new file equals the state, and no write has waited for more than a step.
+/// Writes the state's file anew without its free pages, in steps between its write transactions.
+/// Each step repeats what those have changed in the part that is copied, and copies more. So after
+/// the last one the new file equals the old one, and no write has waited for more than a step.
 package final class StateMover {
     package enum Progress: Sendable {
         case underWay
-        /// The file equals the state until its next write.
+        /// The file is durable, and equals the state's until its next write.
         case complete
         /// A write was too large to be repeated; the file is useless.
         case overtaken
@@ -65,8 +65,8 @@ package final class StateMover {
             throw .database("\(file.path): \(error)")
         }
         journal.advance(to: position)
-        // ext4 would write all of it at once when the file takes the old one's name.
-        do { try file.startWriteBack() } catch { throw StoreError(error) }
+        // At each step, so that no flush of the log waits for more than one.
+        do { try file.sync() } catch { throw .database("\(error)") }
         return position.table < journal.tables.count ? .underWay : .complete
     }
 

@@ -1,8 +1,7 @@
 internal import Bytes
 internal import LMDB
 
-/// A new data file with the tables of a journal's environment, which a copy fills in steps. It is
-/// not write-mapped, so a full disk is an error and no signal.
+/// A new data file with the tables of a journal's environment, which a copy fills in steps.
 struct CopyTarget {
     /// Limit of a journal's rows that a copy has not taken yet.
     static let journalBytesMax = 64 << 20

@@ -10,6 +10,8 @@ package import Raft
 ///     roost-diverged 1
 ///     equal INDEX
 ///     different INDEX
+///
+/// Both are 0 if the state is lost: it was damaged, and only a leader's can replace it.
 package struct DivergenceMarker: Sendable {
     private let directory: String
 
@@ -30,9 +32,19 @@ package struct DivergenceMarker: Sendable {
             let different = Self.index(lines[2], "different ")
         else {
             // An unreadable marker still marks the state.
-            return (LogIndex.zero, LogIndex.zero)
+            return (LogIndex.zero, LogIndex(1))
         }
         return (equal, different)
+    }
+
+    var isLost: Bool {
+        get throws(StoreError) { try read()?.differsAt == .zero }
+    }
+
+    func markLost() throws(StoreError) { try write(equalAt: .zero, differsAt: .zero) }
+
+    func remove() throws(StoreError) {
+        do { try FileSystem.remove(path) } catch { throw StoreError(error) }
     }
 
     private static func index(_ line: Substring, _ name: String) -> LogIndex? {

@@ -1,0 +1,76 @@
+internal import Bytes
+
+/// The part of a `WriteTransaction` that writes to a buffer. It holds the buffer's write lock.
+///
+/// The frozen layer cannot be dropped meanwhile, and hides every row that a merge changes. So any
+/// snapshot of the file since `before` serves.
+@safe
+final class BufferedWrite {
+    private let buffer: ChangeBuffer
+    private let before: Moment
+    private let frozen: Layer
+    private var draft: LayerDraft
+    /// Nil once the transaction has ended.
+    private var file: ReadTransaction?
+    /// LMDB's handle of `file`.
+    let fileHandle: OpaquePointer
+
+    init(
+        to buffer: ChangeBuffer,
+        after before: Moment,
+        draft: LayerDraft,
+        file: consuming ReadTransaction
+    ) {
+        self.buffer = buffer
+        self.before = before
+        self.draft = draft
+        frozen = before.layers.frozen
+        unsafe fileHandle = file.handle
+        self.file = consume file
+    }
+
+    var id: UInt64 { before.id + 1 }
+    var layers: Layers { Layers(active: draft.layer, frozen: frozen) }
+
+    func commit() { buffer.commit(draft, after: before) }
+
+    /// Call once, after `commit` or instead of it.
+    func end() { buffer.end(file.take()) }
+
+    func put(_ key: RawSpan, _ value: RawSpan, in table: Table) throws(LMDBError) {
+        try Self.check(key)
+        try draft.put(key, value, in: table)
+    }
+
+    /// Leaves a mark only if something is left to hide. Locks and queues create and delete rows all
+    /// day, and a list of their parent's children would walk over every mark.
+    /// - Returns: whether the row existed.
+    func delete(_ key: RawSpan, in table: Table) throws(LMDBError) -> Bool {
+        guard key.byteCount > 0 else { throw .badKeySize(bytes: 0) }
+        let own = draft.layer.find(key, hash: KeyFilter.hash(key, in: table), in: table)
+        if own?.isDeleted == true { return false }
+        let isSaved = own?.isSaved(before: draft.owned.run) == true
+        if try isSaved ? true : isBelow(key, in: table) {
+            try draft.put(key, nil, in: table)
+            return true
+        }
+        guard let own else { return false }
+        try draft.forget(own, in: table)
+        return true
+    }
+
+    func removeAll(in table: Table) throws(LMDBError) { try draft.empty(table) }
+
+    private func isBelow(_ key: RawSpan, in table: Table) throws(LMDBError) -> Bool {
+        guard !draft.layer.emptied.contains(table) else { return false }
+        let below = unsafe Reader(fileHandle, layers: Layers(frozen: frozen), of: self)
+        return try below.get(key, in: table) != nil
+    }
+
+    /// A key that LMDB refuses would stop the merge.
+    private static func check(_ key: RawSpan) throws(LMDBError) {
+        guard (1...KeyBuffer.capacity).contains(key.byteCount) else {
+            throw .badKeySize(bytes: key.byteCount)
+        }
+    }
+}

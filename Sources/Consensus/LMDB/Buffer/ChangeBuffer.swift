@@ -1,0 +1,208 @@
+internal import Glibc
+internal import Synchronization
+
+/// The buffer after one commit. Whoever holds it can read its layers.
+///
+/// `@unchecked Sendable`: it is constant, and so are the nodes and rows that its layers reach,
+/// until `ChangeBuffer` holds the last reference to it.
+final class Moment: @unchecked Sendable {
+    /// The number of the commit.
+    let id: UInt64
+    let active: OwnedLayer
+    /// Below `active`; being merged into the file.
+    let frozen: OwnedLayer?
+
+    init(id: UInt64, active: OwnedLayer, frozen: OwnedLayer?) {
+        self.id = id
+        self.active = active
+        self.frozen = frozen
+    }
+
+    var layers: Layers { Layers(active: active.layer, frozen: frozen?.layer ?? .none) }
+}
+
+/// What a reader sees above the file.
+struct Layers {
+    var active = Layer.none
+    var frozen = Layer.none
+
+    func concern(_ table: Table) -> Bool { active.concerns(table) || frozen.concerns(table) }
+
+    func hideFile(in table: Table) -> Bool {
+        active.emptied.contains(table) || frozen.emptied.contains(table)
+    }
+
+    /// The newest version of the row, or its mark; nil if no layer has one.
+    func find(_ key: RawSpan, in table: Table) -> BufferedRow? {
+        let hash = KeyFilter.hash(key, in: table)
+        if let row = active.find(key, hash: hash, in: table) { return row }
+        return active.emptied.contains(table) ? nil : frozen.find(key, hash: hash, in: table)
+    }
+}
+
+/// The rows of a buffered environment that its file does not have yet.
+///
+/// One writer at a time makes the next `Moment`, under the write lock. Readers take the newest one.
+/// Nodes that a commit has replaced are used again when no reader holds an earlier moment.
+///
+/// `@unchecked Sendable`: `newest` has its own lock, and all other mutable state is used only under
+/// `writeLock`.
+@safe
+final class ChangeBuffer: @unchecked Sendable {
+    private let newest: Mutex<Moment>
+    /// Held from the beginning of a transaction to its end, which no closure can span.
+    private let writeLock: UnsafeMutablePointer<pthread_mutex_t>
+    private let options: BufferOptions
+    private var draftCount: UInt64
+    /// Earlier moments of the active layer, oldest first, and how many of `retired` each is the
+    /// last to have.
+    private var earlier: [(moment: Moment, retiredCount: Int)] = []
+    private var retired: [RowNode] = []
+    /// The writer's view of the file, between two transactions.
+    private var fileReading: ReadTransaction?
+
+    convenience init(frozen: OwnedLayer?, options: BufferOptions) throws(LMDBError) {
+        let first = Moment(id: 1, active: try OwnedLayer(options), frozen: frozen)
+        self.init(first, options: options, draftCount: 0)
+    }
+
+    private init(_ first: Moment, options: BufferOptions, draftCount: UInt64) {
+        newest = Mutex(first)
+        self.options = options
+        self.draftCount = draftCount
+        unsafe writeLock = .allocate(capacity: 1)
+        unsafe pthread_mutex_init(writeLock, nil)
+    }
+
+    deinit {
+        unsafe pthread_mutex_destroy(writeLock)
+        unsafe writeLock.deallocate()
+    }
+
+    var moment: Moment { newest.withLock { $0 } }
+
+    // MARK: Transactions
+
+    /// Takes the write lock, which `end` releases.
+    func begin(over file: Environment) throws(LMDBError) -> BufferedWrite {
+        unsafe pthread_mutex_lock(writeLock)
+        do throws(LMDBError) {
+            let before = moment
+            return BufferedWrite(
+                to: self,
+                after: before,
+                draft: makeDraft(before),
+                file: try read(file)
+            )
+        } catch {
+            unsafe pthread_mutex_unlock(writeLock)
+            throw error
+        }
+    }
+
+    private func read(_ file: Environment) throws(LMDBError) -> ReadTransaction {
+        guard var kept = fileReading.take() else { return try ReadTransaction(file) }
+        try kept.renew()
+        return kept
+    }
+
+    /// Publishes a transaction's changes; the write lock is held.
+    func commit(_ draft: LayerDraft, after before: Moment) {
+        retired += draft.retired
+        let next = Moment(id: before.id + 1, active: draft.owned, frozen: before.frozen)
+        publish(next, retiredCount: draft.retired.count)
+    }
+
+    func end(_ file: consuming ReadTransaction?) {
+        file?.reset()
+        fileReading = file
+        unsafe pthread_mutex_unlock(writeLock)
+    }
+
+    private func makeDraft(_ before: Moment) -> LayerDraft {
+        reclaim()
+        draftCount += 1
+        var draft = LayerDraft(before.active, transaction: draftCount)
+        draft.retired.reserveCapacity(16)
+        return draft
+    }
+
+    private func publish(_ next: Moment, retiredCount: Int) {
+        earlier.append((newest.withLock { exchange(&$0, with: next) }, retiredCount))
+    }
+
+    /// No reader can get an earlier moment, so one that only `earlier` holds is read no more.
+    private func reclaim() {
+        var (momentCount, nodeCount) = (0, 0)
+        while momentCount < earlier.count, isKnownUniquelyReferenced(&earlier[momentCount].moment) {
+            nodeCount += earlier[momentCount].retiredCount
+            momentCount += 1
+        }
+        guard momentCount > 0 else { return }
+        atomicMemoryFence(ordering: .acquiring)
+        earlier[0].moment.active.arena.reuse(retired[..<nodeCount])
+        retired.removeFirst(nodeCount)
+        earlier.removeFirst(momentCount)
+    }
+
+    // MARK: Checkpoints
+
+    private func betweenWrites<Result>(
+        _ body: () throws(LMDBError) -> Result
+    ) throws(LMDBError) -> Result {
+        unsafe pthread_mutex_lock(writeLock)
+        defer { unsafe pthread_mutex_unlock(writeLock) }
+        return try body()
+    }
+
+    /// Ends the active layer's run: rows that change from now on belong to the next.
+    /// - Returns: the last moment of the run.
+    func endRun() throws(LMDBError) -> Moment {
+        try betweenWrites {
+            let last = moment
+            var active = last.active
+            active.beginNextRun()
+            publish(Moment(id: last.id, active: active, frozen: last.frozen), retiredCount: 0)
+            return last
+        }
+    }
+
+    /// Freezes the active layer, joined with the frozen one if there is one, and begins another.
+    /// - Returns: the new moment.
+    func freeze(tables: [Table]) throws(LMDBError) -> Moment {
+        try betweenWrites { () throws(LMDBError) in
+            let last = moment
+            var joined = makeDraft(last)
+            if let below = last.frozen {
+                for table in tables { try joined.absorb(table, of: below.layer) }
+            }
+            let next = Moment(id: last.id, active: try OwnedLayer(options), frozen: joined.owned)
+            publish(next, retiredCount: 0)
+            // Those nodes are of the frozen layer's arena.
+            (earlier, retired) = ([], [])
+            return next
+        }
+    }
+
+    /// Call when the file has all rows of the frozen layer.
+    func dropFrozen() throws(LMDBError) {
+        try betweenWrites {
+            let last = moment
+            publish(Moment(id: last.id, active: last.active, frozen: nil), retiredCount: 0)
+        }
+    }
+
+    /// Lets go of the moments that no reader holds, as the next transaction would.
+    func releaseEarlierMoments() throws(LMDBError) { try betweenWrites { reclaim() } }
+
+    /// A buffer that goes on from the newest moment, over an equal file. This one stays readable,
+    /// and must not be written to.
+    func handOver() throws(LMDBError) -> ChangeBuffer {
+        try betweenWrites {
+            let next = ChangeBuffer(moment, options: options, draftCount: draftCount)
+            swap(&next.earlier, &earlier)
+            swap(&next.retired, &retired)
+            return next
+        }
+    }
+}

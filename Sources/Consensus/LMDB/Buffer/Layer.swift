@@ -1,0 +1,61 @@
+/// Changed rows of all tables as of one moment, which hide the rows of the layers below and of the
+/// file. It points into a `RowArena`, which its user must hold.
+struct Layer {
+    static var none: Layer { Layer() }
+
+    /// Nil if it has never had a row.
+    var top: RowNode?
+    var filter: KeyFilter?
+    /// Tables in which nothing below this layer counts.
+    var emptied = TableSet()
+
+    func root(of table: Table) -> RowNode? { top?[root: table] }
+
+    /// Whether the layer has any effect on the table.
+    func concerns(_ table: Table) -> Bool { root(of: table) != nil || emptied.contains(table) }
+
+    /// - Parameter hash: the key's `KeyFilter.hash`.
+    func find(_ key: RawSpan, hash: UInt64, in table: Table) -> BufferedRow? {
+        guard let root = root(of: table), filter?.mayContain(hash) == true else { return nil }
+        return root.find(key)
+    }
+
+    /// At the first row that is not below the key.
+    func cursor(in table: Table, from key: RawSpan = RawSpan()) -> LayerCursor {
+        var cursor = LayerCursor(root: root(of: table))
+        cursor.seek(atOrAfter: key)
+        return cursor
+    }
+}
+
+/// Tables whose handles are slots of a layer's top node.
+struct TableSet: Equatable {
+    private var bits: UInt32 = 0
+
+    static func admits(_ table: Table) -> Bool { table.handle < RowNode.slotCount }
+
+    var isEmpty: Bool { bits == 0 }
+    func contains(_ table: Table) -> Bool { bits >> table.handle & 1 == 1 }
+    mutating func insert(_ table: Table) { bits |= 1 << table.handle }
+}
+
+/// Iterates over one table of a layer, with the marks of deleted rows.
+struct LayerCursor {
+    private let root: RowNode?
+    private var position: (leaf: RowNode, place: Int)?
+
+    init(root: RowNode?) { self.root = root }
+
+    /// Nil behind the last one.
+    var row: BufferedRow? { position.map { $0.leaf[row: $0.place] } }
+
+    mutating func seek(atOrAfter key: RawSpan) {
+        position = root?.first(from: key, isInclusive: true)
+    }
+
+    mutating func advance() {
+        guard let (leaf, place) = position else { return }
+        guard place + 1 == leaf.count else { return position = (leaf, place + 1) }
+        position = root?.first(from: leaf[row: place].key, isInclusive: false)
+    }
+}

@@ -1,0 +1,207 @@
+/// How much a layer holds.
+package struct LayerSize: Equatable, Sendable {
+    /// With the marks of deleted rows.
+    package var rowCount = 0
+    package var deletedCount = 0
+    /// What the rows take in pages.
+    package var byteCount = 0
+    /// Rows that changed since the last run began.
+    package var unsavedCount = 0
+    package var unsavedBytes = 0
+    /// What the layer's runs take in the file.
+    package var savedBytes = 0
+    /// With rows that were replaced since.
+    package var memoryBytes = 0
+    package var hasEmptiedTable = false
+
+    package init() {}
+
+    package var isEmpty: Bool { memoryBytes == 0 }
+
+    fileprivate mutating func add(_ row: BufferedRow, sign: Int, run: UInt32) {
+        rowCount += sign
+        byteCount += sign * row.byteCount
+        if row.isDeleted { deletedCount += sign }
+        guard row.run == run else { return }
+        unsavedCount += sign
+        unsavedBytes += sign * row.byteCount
+    }
+}
+
+/// A layer with its memory, and what a checkpoint needs to know of it.
+struct OwnedLayer {
+    let arena: RowArena
+    var layer = Layer()
+    var size = LayerSize()
+    /// The run that will save the rows which change now.
+    var run: UInt32 = 0
+    var emptiedInRun = TableSet()
+
+    init(_ options: BufferOptions) throws(LMDBError) {
+        arena = try RowArena(options)
+        layer.filter = arena.filter
+    }
+
+    mutating func beginNextRun() {
+        run += 1
+        emptiedInRun = TableSet()
+        size.savedBytes += size.unsavedBytes
+        (size.unsavedCount, size.unsavedBytes) = (0, 0)
+    }
+}
+
+/// The next version of a layer. It copies the nodes that it changes, so readers of earlier versions
+/// are not disturbed, and dropping it rolls it back.
+struct LayerDraft {
+    private(set) var owned: OwnedLayer
+    /// Nodes of earlier versions that this one does not have.
+    var retired: [RowNode] = []
+    /// Marks the nodes that are this draft's own. No other draft of the arena has the same.
+    private let transaction: UInt64
+
+    init(_ owned: OwnedLayer, transaction: UInt64) {
+        self.owned = owned
+        self.transaction = transaction
+    }
+
+    var layer: Layer { owned.layer }
+
+    /// - Parameter value: nil puts the mark of a deleted row.
+    mutating func put(_ key: RawSpan, _ value: RawSpan?, in table: Table) throws(LMDBError) {
+        let row = try BufferedRow(key: key, value: value, run: owned.run, in: owned.arena)
+        owned.layer.filter?.insert(KeyFilter.hash(key, in: table))
+        let leaf = try leafWithRoom(for: row, in: table)
+        let (place, isFound) = leaf.search(key)
+        if isFound {
+            let old = leaf[row: place]
+            if old.isSaved(before: owned.run) { row.noteThatItReplacesSaved() }
+            owned.size.add(old, sign: -1, run: owned.run)
+            leaf[row: place] = row
+        } else {
+            leaf.insert(row, child: nil, at: place)
+        }
+        owned.size.add(row, sign: 1, run: owned.run)
+        owned.size.memoryBytes = owned.arena.byteCount
+    }
+
+    /// Takes out a row that the layer has, and leaves no mark.
+    mutating func forget(_ row: BufferedRow, in table: Table) throws(LMDBError) {
+        let top = try ownTop()
+        guard let root = top[root: table] else { preconditionFailure("the layer has the row") }
+        top[root: table] = try removing(row.key, from: root)
+        owned.size.add(row, sign: -1, run: owned.run)
+    }
+
+    mutating func empty(_ table: Table) throws(LMDBError) {
+        var cursor = layer.cursor(in: table)
+        while let row = cursor.row {
+            owned.size.add(row, sign: -1, run: owned.run)
+            cursor.advance()
+        }
+        try ownTop()[root: table] = nil
+        owned.layer.emptied.insert(table)
+        owned.emptiedInRun.insert(table)
+        owned.size.hasEmptiedTable = true
+        owned.size.memoryBytes = owned.arena.byteCount
+    }
+
+    /// Adds what shows of a table of the layer below, so that this layer can take its place.
+    mutating func absorb(_ table: Table, of below: Layer) throws(LMDBError) {
+        guard !layer.emptied.contains(table) else { return }
+        if below.emptied.contains(table) {
+            owned.layer.emptied.insert(table)
+            owned.size.hasEmptiedTable = true
+        }
+        var cursor = below.cursor(in: table)
+        while let row = cursor.row {
+            if layer.root(of: table)?.find(row.key) == nil {
+                try put(row.key, row.value, in: table)
+            }
+            cursor.advance()
+        }
+    }
+
+    // MARK: The tree
+
+    /// Splits full nodes on the way down, so that a parent always has room for another child.
+    private mutating func leafWithRoom(
+        for row: BufferedRow,
+        in table: Table
+    ) throws(LMDBError) -> RowNode {
+        let top = try ownTop()
+        var node: RowNode
+        if let root = top[root: table] {
+            node = try own(root)
+        } else {
+            node = try makeNode(isLeaf: true)
+        }
+        if node.isFull {
+            let parent = try makeNode(isLeaf: false)
+            parent.insert(row, child: node, at: 0)
+            node = parent
+        }
+        top[root: table] = node
+        while !node.isLeaf {
+            let place = node.childPlace(for: row.key)
+            var child = try own(node[child: place])
+            node[child: place] = child
+            if child.isFull {
+                let right = try makeNode(isLeaf: child.isLeaf)
+                child.split(into: right)
+                node.insert(right[row: 0], child: right, at: place + 1)
+                if right[row: 0].order(against: row.key) <= 0 { child = right }
+            }
+            node = child
+        }
+        return node
+    }
+
+    /// Nodes are not joined, since the layer lives only until its merge.
+    /// - Returns: the node without the row; nil if that was its last.
+    private mutating func removing(
+        _ key: RawSpan,
+        from shared: RowNode
+    ) throws(LMDBError) -> RowNode? {
+        let node = try own(shared)
+        if node.isLeaf {
+            let (place, isFound) = node.search(key)
+            precondition(isFound, "the layer has the row")
+            node.remove(at: place)
+        } else {
+            let place = node.childPlace(for: key)
+            if let child = try removing(key, from: node[child: place]) {
+                node[child: place] = child
+            } else {
+                node.remove(at: place)
+            }
+        }
+        guard node.count == 0 else { return node }
+        retired.append(node)
+        return nil
+    }
+
+    private mutating func ownTop() throws(LMDBError) -> RowNode {
+        let top: RowNode
+        if let shared = layer.top {
+            top = try own(shared)
+        } else {
+            top = try makeNode(isLeaf: true)
+        }
+        owned.layer.top = top
+        return top
+    }
+
+    private mutating func own(_ node: RowNode) throws(LMDBError) -> RowNode {
+        guard node.transaction != transaction else { return node }
+        let copy = try owned.arena.makeNode()
+        copy.copy(from: node, for: transaction)
+        retired.append(node)
+        return copy
+    }
+
+    private func makeNode(isLeaf: Bool) throws(LMDBError) -> RowNode {
+        let node = try owned.arena.makeNode()
+        node.makeEmpty(isLeaf: isLeaf, for: transaction)
+        return node
+    }
+}

@@ -1,0 +1,76 @@
+internal import Bytes
+internal import CLMDB
+
+/// Joins the rows of two layers with those of a file's cursor. Of equal keys the uppermost counts.
+///
+/// The layers' cursors are always behind the current record. The file's is on it if the record is
+/// the file's, and behind it otherwise.
+struct OverlayCursor {
+    /// The current record, unless that is the file's.
+    private(set) var row: BufferedRow?
+    var marksLeft = Int.max
+    private var active: LayerCursor
+    private var frozen: LayerCursor
+    private let hidesFile: Bool
+    private let prefixBytes: Int
+
+    init(_ layers: Layers, _ table: Table, prefixBytes: Int) {
+        let showsFrozen = !layers.active.emptied.contains(table)
+        active = LayerCursor(root: layers.active.root(of: table))
+        frozen = LayerCursor(root: showsFrozen ? layers.frozen.root(of: table) : nil)
+        hidesFile = layers.hideFile(in: table)
+        self.prefixBytes = prefixBytes
+    }
+
+    mutating func seek(atOrAfter key: RawSpan, _ file: inout CursorPosition) throws(LMDBError)
+        -> Bool
+    {
+        active.seek(atOrAfter: key)
+        frozen.seek(atOrAfter: key)
+        if !hidesFile { _ = try file.seek(atOrAfter: key) }
+        return try settle(from: key, &file)
+    }
+
+    mutating func moveToNext(_ file: inout CursorPosition) throws(LMDBError) -> Bool {
+        if let row { return try settle(from: row.key, &file) }
+        guard file.isPlaced else { return false }
+        let key = unsafe file.key.span
+        _ = try file.move(MDB_NEXT)
+        return try settle(from: key, &file)
+    }
+
+    /// Finds the first record that no mark hides.
+    /// - Parameter origin: the key that was sought, or that of the last record.
+    private mutating func settle(
+        from origin: RawSpan,
+        _ file: inout CursorPosition
+    ) throws(LMDBError) -> Bool {
+        row = nil
+        while let next = firstOfLayers() {
+            let order = file.isPlaced ? next.row.order(against: unsafe file.key.span) : -1
+            if order > 0 { return true }
+            if order == 0 { _ = try file.move(MDB_NEXT) }
+            if next.isActive { active.advance() } else { frozen.advance() }
+            guard next.row.isDeleted else {
+                row = next.row
+                return true
+            }
+            marksLeft -= 1
+            guard marksLeft >= 0, next.row.key.hasPrefix(origin.extracting(first: prefixBytes))
+            else {
+                file.isPlaced = false
+                return false
+            }
+        }
+        return file.isPlaced
+    }
+
+    /// Passes a row of the frozen layer that the active one hides.
+    private mutating func firstOfLayers() -> (row: BufferedRow, isActive: Bool)? {
+        guard let lower = frozen.row else { return active.row.map { ($0, true) } }
+        guard let upper = active.row else { return (lower, false) }
+        let order = lower.order(against: upper.key)
+        if order == 0 { frozen.advance() }
+        return order < 0 ? (lower, false) : (upper, true)
+    }
+}

@@ -1,0 +1,103 @@
+internal import Glibc
+
+/// The memory of one layer: its rows, the nodes of its trees, and its filter. Rows are never freed
+/// or changed once a reader can see them, so a pointer into the arena is valid while the arena is.
+///
+/// `@unchecked Sendable`: only the holder of the buffer's write lock calls its methods. Other
+/// threads only hold it, so that its memory stays mapped.
+@safe
+final class RowArena: @unchecked Sendable {
+    let filter: KeyFilter
+    /// Handed out so far, for rows that were replaced since too.
+    private(set) var byteCount = 0
+
+    private let options: BufferOptions
+    private var chunks: [UnsafeMutableRawBufferPointer]
+    /// The unused end of the last chunk.
+    private var rest: UnsafeMutableRawBufferPointer
+    private var freeNodes: [RowNode] = []
+
+    private static let chunkBytes = (16 << 10)...(1 << 20)
+    /// A filter of this share of the rows' memory has about 16 bits for a row of 256 bytes.
+    private static let bytesPerFilterByte = 128
+    private static let filterBytes = (4 << 10)...(2 << 20)
+
+    init(_ options: BufferOptions) throws(LMDBError) {
+        let wanted = options.memoryBytes / Self.bytesPerFilterByte
+        let bytes = min(max(wanted, Self.filterBytes.lowerBound), Self.filterBytes.upperBound)
+        let memory = try unsafe Self.map(byteCount: bytes, flags: MAP_PRIVATE | MAP_ANONYMOUS)
+        self.options = options
+        filter = unsafe KeyFilter(zeroed: memory)
+        unsafe chunks = [memory]
+        unsafe rest = UnsafeMutableRawBufferPointer(start: nil, count: 0)
+    }
+
+    deinit {
+        while let chunk = unsafe chunks.popLast() { unsafe munmap(chunk.baseAddress, chunk.count) }
+    }
+
+    /// Memory that is aligned for pointers.
+    func allocate(byteCount wanted: Int) throws(LMDBError) -> UnsafeMutableRawPointer {
+        let bytes = (wanted + 7) & ~7
+        if unsafe rest.count < bytes { try addChunk(byteCountMin: bytes) }
+        guard let start = unsafe rest.baseAddress else { throw .io(.put, errno: ENOMEM) }
+        unsafe rest = UnsafeMutableRawBufferPointer(start: start + bytes, count: rest.count - bytes)
+        byteCount += bytes
+        return unsafe start
+    }
+
+    /// A node with undefined content.
+    func makeNode() throws(LMDBError) -> RowNode {
+        if let node = freeNodes.popLast() { return node }
+        return unsafe RowNode(at: try allocate(byteCount: RowNode.byteCount))
+    }
+
+    /// Takes back nodes that no reader can reach.
+    func reuse(_ nodes: ArraySlice<RowNode>) { freeNodes += nodes }
+
+    private func addChunk(byteCountMin: Int) throws(LMDBError) {
+        let usual = min(max(byteCount, Self.chunkBytes.lowerBound), Self.chunkBytes.upperBound)
+        let bytes = max(usual, byteCountMin)
+        // One call that maps all pages costs less than a fault for each.
+        let flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_POPULATE
+        if let chunk = unsafe overflowChunk(byteCountMin: bytes) {
+            unsafe rest = chunk
+        } else {
+            unsafe rest = try Self.map(byteCount: bytes, flags: flags)
+        }
+        unsafe chunks.append(rest)
+    }
+
+    /// A chunk in a file without a name, which the kernel can evict, once one transaction has
+    /// changed more than fits into memory. Nil before that, and if the disk has no room.
+    private func overflowChunk(byteCountMin: Int) -> UnsafeMutableRawBufferPointer? {
+        guard byteCount > options.memoryBytes, let open = options.openOverflowFile else {
+            return nil
+        }
+        let bytes = max(byteCountMin, options.memoryBytes / 8)
+        guard let descriptor = open(bytes) else { return nil }
+        defer { close(descriptor) }
+        return unsafe try? Self.map(byteCount: bytes, flags: MAP_SHARED, descriptor: descriptor)
+    }
+
+    private static func map(
+        byteCount: Int,
+        flags: Int32,
+        descriptor: Int32 = -1
+    ) throws(LMDBError) -> UnsafeMutableRawBufferPointer {
+        let start = unsafe mmap(nil, byteCount, PROT_READ | PROT_WRITE, flags, descriptor, 0)
+        guard unsafe start != MAP_FAILED else { throw .io(.put, errno: errno) }
+        return unsafe UnsafeMutableRawBufferPointer(start: start, count: byteCount)
+    }
+}
+
+/// How a buffer gets its memory.
+package struct BufferOptions: Sendable {
+    /// The most that one layer keeps in anonymous memory, if it can use files beyond that.
+    package var memoryBytes = 1 << 20
+    /// Returns the descriptor of a temporary file with blocks for so many bytes, which the caller
+    /// closes; nil if there is no room.
+    package var openOverflowFile: (@Sendable (_ byteCount: Int) -> Int32?)?
+
+    package init() {}
+}

@@ -1,0 +1,295 @@
+internal import Bytes
+
+/// Gives a file a buffer, and moves the buffer's rows into the file in small durable steps. After a
+/// crash between any two of them, the file with its complete runs has exactly the rows of one
+/// commit of the buffered environment.
+///
+/// - A **run** saves the rows that changed since the last one, in the `CheckpointTable`. That is
+///   quick, since it writes only their bytes. Its last commit makes it complete.
+/// - A **merge** freezes the active layer, saves its last run, and writes its rows to their tables
+///   in key order, which costs a page for each row that has no changed neighbour. Meanwhile the
+///   runs hide the tables' mixture of old and new rows. Its last commit drops them.
+/// - A layer that one step can merge needs no run.
+///
+/// Complete runs that are found at the start become the frozen layer. One thread at a time uses a
+/// checkpointer, which has no clock: its owner decides when to begin, and takes the steps.
+package final class Checkpointer {
+    /// For readers and for the writer; its commits are in memory.
+    package let environment: Environment
+    /// Only this class may write to it.
+    package let file: Environment
+    /// The newest commit of `environment` that survives a crash.
+    package private(set) var durableID: UInt64
+
+    private struct Run {
+        var walk: LayerWalk
+        /// Holds the layer's nodes.
+        let moment: Moment
+        let isWhole: Bool
+        /// Whether it is the last run of the frozen layer.
+        let isOfFrozen: Bool
+        var nextPiece: UInt64
+    }
+
+    private struct Merge {
+        var walk: LayerWalk
+        /// The piece after the layer's runs.
+        var endPiece: UInt64
+    }
+
+    private let buffer: ChangeBuffer
+    private let table: CheckpointTable
+    private let labelRow: (table: Table, key: [UInt8])?
+    private let map: Range<Int>
+    /// As committed, but for the sums of scans.
+    private var record: CheckpointRecord
+    private var run: Run?
+    /// Set while there is a frozen layer; it waits for that layer's run.
+    private var merge: Merge?
+    private var mayHaveGarbage = true
+    /// Arenas of merged layers. Unmapping one takes milliseconds, which no reader should spend.
+    private var spent: [RowArena] = []
+
+    /// - Parameters:
+    ///   - file: must not have opened a table yet.
+    ///   - tables: are created if they are missing.
+    ///   - sums: of a file that has no record.
+    ///   - label: the row for `CheckpointRecord.labelKey`.
+    package init(
+        _ file: Environment,
+        tables: [String],
+        sums: RowSums = RowSums(),
+        label: (table: String, key: [UInt8])? = nil,
+        options: BufferOptions = BufferOptions()
+    ) throws(LMDBError) {
+        guard let table = try CheckpointTable(in: file, creating: tables) else {
+            throw .tableMissing(name: CheckpointRecord.tableName)
+        }
+        let reading = try ReadTransaction(file)
+        let stored = try table.record(reading.reader)
+        record = stored ?? CheckpointRecord()
+        if stored == nil { record.sums = sums }
+        let frozen = try table.load(record.pieces, reading.reader, options: options)
+        self.file = file
+        self.table = table
+        buffer = try ChangeBuffer(frozen: frozen, options: options)
+        environment = Environment(over: file, tables: table.tables, overlay: .buffer(buffer))
+        durableID = buffer.moment.id
+        map = try file.mapAddresses()
+        labelRow = label.flatMap { label in
+            table.tables.first { $0.name == label.table }.map { ($0.table, label.key) }
+        }
+        if let frozen {
+            let walk = LayerWalk(frozen, tables: table.tables)
+            merge = Merge(walk: walk, endPiece: record.pieces.upperBound)
+        }
+    }
+
+    /// Goes on in a file that has the same rows as that of `old`, whose environment stays readable
+    /// and must not be written to.
+    package init(_ file: Environment, continuing old: Checkpointer) throws(LMDBError) {
+        guard let table = try CheckpointTable(in: file, creating: nil),
+            table.tables == old.table.tables
+        else { throw .tablesUnopened }
+        self.file = file
+        self.table = table
+        map = try file.mapAddresses()
+        buffer = try old.buffer.handOver()
+        environment = Environment(over: file, tables: table.tables, overlay: .buffer(buffer))
+        (durableID, labelRow, record) = (old.durableID, old.labelRow, old.record)
+        (run, merge) = (old.run, old.merge)
+    }
+
+    /// Of the file's tables. What a scan adds is stored with the next step.
+    package var sums: RowSums {
+        get { record.sums }
+        set { record.sums = newValue }
+    }
+
+    package var tableNames: [String] { table.tables.compactMap(\.name) }
+    package var isSaving: Bool { run != nil }
+    package var isMerging: Bool { merge != nil }
+    /// Whether `advance` has something to do.
+    package var hasWork: Bool { run != nil || merge != nil || mayHaveGarbage }
+
+    /// The share of the frozen layer's rows that are merged.
+    package var mergedShare: Double {
+        guard let walk = merge?.walk else { return 1 }
+        return Double(walk.rowCount) / Double(max(1, walk.owned.size.rowCount))
+    }
+
+    /// The keys that the next step will look up in the file, if it is one of a merge.
+    package func upcomingKeys(countMax: Int) -> (table: Table, keys: [[UInt8]])? {
+        run == nil ? merge?.walk.upcomingKeys(countMax: countMax) : nil
+    }
+
+    // MARK: Beginning
+
+    /// Begins to save what has changed since the last run. No other run may be under way.
+    package func beginRun() throws(LMDBError) {
+        precondition(run == nil, "one run is saved at a time")
+        let moment = try buffer.endRun()
+        run = makeRun(of: moment.active, at: moment, isWhole: false, isOfFrozen: false)
+    }
+
+    /// Freezes the active layer. A run or merge that is under way is given up, and its rows become
+    /// part of the new one: so deletes reach the file although earlier rows find no room in it.
+    package func beginMerge() throws(LMDBError) {
+        let isWhole = run != nil || merge != nil
+        let moment = try buffer.freeze(tables: table.tables.map(\.table))
+        // A reader that has an earlier moment must not open the file after the next commit.
+        file.commitCount.increment()
+        guard let frozen = moment.frozen else { preconditionFailure("a layer was frozen") }
+        if let dropped = merge { spent.append(dropped.walk.owned.arena) }
+        if run != nil { mayHaveGarbage = true }
+        run = makeRun(of: frozen, at: moment, isWhole: isWhole, isOfFrozen: true)
+        merge = Merge(
+            walk: LayerWalk(frozen, tables: table.tables),
+            endPiece: record.pieces.upperBound
+        )
+    }
+
+    private func makeRun(
+        of owned: OwnedLayer,
+        at moment: Moment,
+        isWhole: Bool,
+        isOfFrozen: Bool
+    ) -> Run {
+        Run(
+            walk: LayerWalk(owned, tables: table.tables),
+            moment: moment,
+            isWhole: isWhole,
+            isOfFrozen: isOfFrozen,
+            nextPiece: record.pieces.upperBound
+        )
+    }
+
+    // MARK: Steps
+
+    /// Takes one step, which is one commit that writes about so many bytes. After an error nothing
+    /// has changed, and the step can be repeated.
+    package func advance(bytesMax: Int) throws(LMDBError) {
+        if let run {
+            // Each row may cost a page.
+            let isSmall = run.walk.owned.size.rowCount <= bytesMax / file.pageBytes
+            if run.isOfFrozen, isSmall, run.walk.owned.size.byteCount <= bytesMax {
+                return try mergeAtOnce()
+            }
+            return try save(run, bytesMax: bytesMax)
+        }
+        // First, so that the merge can use the pages of earlier runs.
+        if mayHaveGarbage, try collectGarbage(bytesMax: bytesMax) { return }
+        if let merge { try advance(merge, bytesMax: bytesMax) }
+    }
+
+    /// Merges the layer that `beginMerge` has frozen by one commit, and without a run. Deleting
+    /// adjacent rows takes next to no room that way.
+    package func mergeAtOnce() throws(LMDBError) {
+        guard let run, run.isOfFrozen, var whole = merge else { return }
+        whole.endPiece = record.pieces.upperBound
+        // The pages of a run that was given up may be all the room that there is. LMDB uses pages
+        // again from the second commit after the one that freed them.
+        if mayHaveGarbage, run.nextPiece == whole.endPiece, try collectGarbage(bytesMax: .max) {
+            while try collectGarbage(bytesMax: .max) {}
+            try storeSums()
+        }
+        try advance(whole, bytesMax: .max)
+        self.run = nil
+        durableID = run.moment.id
+    }
+
+    private func save(_ before: Run, bytesMax: Int) throws(LMDBError) {
+        var (run, record) = (before, record)
+        let stream = run.walk.encode(bytesMax: bytesMax, isWhole: run.isWhole)
+        var writing = try WriteTransaction(file)
+        run.nextPiece = try table.put(stream: stream.rawSpan, from: run.nextPiece, &writing)
+        if run.walk.isAtEnd {
+            record.pieces = record.pieces.lowerBound..<run.nextPiece
+            if let (table, key) = labelRow,
+                let row = run.walk.owned.layer.root(of: table)?.find(key.rawSpan)
+            {
+                (record.labelKey, record.labelValue) = (key, row.value?.copiedBytes() ?? [])
+            }
+        }
+        try commit(writing, with: record)
+        guard run.walk.isAtEnd else { return self.run = run }
+        self.run = nil
+        durableID = run.moment.id
+        if run.isOfFrozen { merge?.endPiece = run.nextPiece }
+    }
+
+    private func advance(_ before: Merge, bytesMax: Int) throws(LMDBError) {
+        var (merge, record) = (before, record)
+        var writing = try WriteTransaction(file)
+        try merge.walk.merge(bytesMax: bytesMax, into: &writing, sums: &record.sums, map: map)
+        if merge.walk.isAtEnd { record.pieces = merge.endPiece..<record.pieces.upperBound }
+        try commit(writing, with: record)
+        guard merge.walk.isAtEnd else { return self.merge = merge }
+        try buffer.dropFrozen()
+        spent.append(merge.walk.owned.arena)
+        self.merge = nil
+        mayHaveGarbage = true
+    }
+
+    /// - Returns: false if there was none.
+    private func collectGarbage(bytesMax: Int) throws(LMDBError) -> Bool {
+        var writing = try WriteTransaction(file)
+        // Freeing a page writes 8 bytes, but reads its header.
+        let countMax = max(1, min(bytesMax / 256, 4_096))
+        let garbage = try table.keys(outside: record.pieces, countMax: countMax, writing.reader)
+        mayHaveGarbage = !garbage.isEmpty
+        guard mayHaveGarbage else { return false }
+        for key in garbage where try !writing.delete(key.rawSpan, in: table.table) {
+            throw .corrupted(.delete)
+        }
+        try commit(writing, with: record)
+        return true
+    }
+
+    private func commit(
+        _ writing: consuming WriteTransaction,
+        with record: CheckpointRecord
+    ) throws(LMDBError) {
+        try table.put(record, &writing)
+        try writing.commit()
+        self.record = record
+    }
+
+    /// Stores the sums, which the first scan of a file has found.
+    package func storeSums() throws(LMDBError) { try commit(WriteTransaction(file), with: record) }
+
+    /// Frees the memory of merged layers that no reader holds any more.
+    package func releaseMemory() throws(LMDBError) {
+        guard !spent.isEmpty else { return }
+        try buffer.releaseEarlierMoments()
+        for place in spent.indices.reversed() where isKnownUniquelyReferenced(&spent[place]) {
+            spent.remove(at: place)
+        }
+    }
+
+    // MARK: Ending
+
+    /// Merges all rows; nothing may be written meanwhile.
+    /// - Parameter mayGoOn: asked before each step once all rows are durable.
+    /// - Returns: false if that has ended it.
+    package func mergeAll(bytesPerStep: Int, mayGoOn: () -> Bool = { true }) throws(LMDBError)
+        -> Bool
+    {
+        while run != nil { try advance(bytesMax: bytesPerStep) }
+        if merge != nil, buffer.moment.id > durableID { try beginRun() }
+        while run != nil || merge != nil || !buffer.moment.active.size.isEmpty {
+            if run == nil, merge == nil { try beginMerge() }
+            guard run != nil || mayGoOn() else { return false }
+            try advance(bytesMax: bytesPerStep)
+        }
+        return true
+    }
+
+    /// Leaves a plain file, after `mergeAll`. No step may follow.
+    package func removeTable() throws(LMDBError) {
+        precondition(run == nil && merge == nil, "the tables have all rows")
+        var writing = try WriteTransaction(file)
+        try writing.remove(table.table)
+        try writing.commit()
+    }
+}

@@ -1,0 +1,153 @@
+internal import Bytes
+internal import CLMDB
+
+/// The way of a checkpoint through the rows of a layer, table by table, in steps. It is a value, so
+/// a step whose commit fails is repeated from the copy that was kept.
+struct LayerWalk {
+    let owned: OwnedLayer
+    private let tables: [NamedTable]
+    /// The place in `tables`.
+    private var place = 0
+    /// Nil before that table is begun.
+    private var cursor: LayerCursor?
+    private(set) var rowCount = 0
+
+    init(_ owned: OwnedLayer, tables: [NamedTable]) {
+        self.owned = owned
+        self.tables = tables.filter { owned.layer.concerns($0.table) }
+    }
+
+    var isAtEnd: Bool { place == tables.count }
+
+    /// The keys of the next rows of the present table.
+    func upcomingKeys(countMax: Int) -> (table: Table, keys: [[UInt8]])? {
+        guard !isAtEnd else { return nil }
+        var rows = cursor ?? owned.layer.cursor(in: tables[place].table)
+        var keys: [[UInt8]] = []
+        while keys.count < countMax, let row = rows.row {
+            keys.append(row.key.copiedBytes())
+            rows.advance()
+        }
+        return (tables[place].table, keys)
+    }
+
+    private mutating func keep(_ rows: LayerCursor) {
+        cursor = rows.row == nil ? nil : rows
+        if cursor == nil { place += 1 }
+    }
+
+    // MARK: Saving
+
+    /// The next part of a run's stream; see `CheckpointTable`.
+    /// - Parameter isWhole: the run has all rows of the layer, not only those of its last run.
+    mutating func encode(bytesMax: Int, isWhole: Bool) -> [UInt8] {
+        var stream = ByteWriter(reserving: min(bytesMax, owned.size.byteCount) + 4_096)
+        // A row of an earlier run costs time too.
+        var bytesMax = bytesMax
+        while !isAtEnd, stream.count < bytesMax {
+            let table = tables[place].table
+            if cursor == nil {
+                stream.integer(CheckpointTable.Tag.table.rawValue)
+                stream.varText(tables[place].name ?? "")
+                let emptied = isWhole ? owned.layer.emptied : owned.emptiedInRun
+                if emptied.contains(table) { stream.integer(CheckpointTable.Tag.emptied.rawValue) }
+            }
+            var rows = cursor ?? owned.layer.cursor(in: table)
+            while let row = rows.row, stream.count < bytesMax {
+                if isWhole || row.run == owned.run {
+                    Self.encode(row, into: &stream)
+                } else {
+                    bytesMax -= 4
+                }
+                rows.advance()
+            }
+            keep(rows)
+        }
+        return stream.bytes
+    }
+
+    private static func encode(_ row: BufferedRow, into stream: inout ByteWriter) {
+        stream.integer((row.isDeleted ? CheckpointTable.Tag.delete : .put).rawValue)
+        stream.varBytes(row.key)
+        if let value = row.value { stream.varBytes(value) }
+    }
+
+    // MARK: Merging
+
+    /// Writes the next rows to their tables, until about so many bytes of pages have changed.
+    /// - Parameter map: the addresses of the file's map.
+    mutating func merge(
+        bytesMax: Int,
+        into writing: inout WriteTransaction,
+        sums: inout RowSums,
+        map: Range<Int>
+    ) throws(LMDBError) {
+        var budget = bytesMax
+        while !isAtEnd, budget > 0 {
+            let (name, table) = (tables[place].name ?? "", tables[place].table)
+            if cursor == nil, owned.layer.emptied.contains(table) {
+                try writing.removeAll(in: table)
+                sums.empty(name)
+            }
+            var rows = cursor ?? owned.layer.cursor(in: table)
+            var merge = try TableMerge(table, of: writing, map: map)
+            let scanned = sums.scan.flatMap { $0.table == name ? $0.lastKey : nil } ?? []
+            var (change, scannedChange): (UInt64, UInt64) = (0, 0)
+            while let row = rows.row, budget > 0 {
+                try writing.note(row.key, in: table)
+                let merged = try merge.write(row)
+                change &+= merged.sumChange
+                if row.order(against: scanned.rawSpan) <= 0 { scannedChange &+= merged.sumChange }
+                budget -= merged.byteCount
+                rowCount += 1
+                rows.advance()
+            }
+            sums.byTable[name]? &+= change
+            sums.scan?.sum &+= scannedChange
+            keep(rows)
+        }
+    }
+}
+
+/// Writes ascending rows to one table of a file. It must end before its transaction does.
+private struct TableMerge: ~Copyable {
+    private var position: CursorPosition
+    private let pageBytes: Int
+    private let map: Range<Int>
+    private var lastPage: Int?
+    private var hasLargeRows = false
+
+    init(_ table: Table, of writing: borrowing WriteTransaction, map: Range<Int>) throws(LMDBError)
+    {
+        position = try unsafe CursorPosition(writing.handle, table)
+        pageBytes = writing.environment.pageBytes
+        self.map = map
+    }
+
+    /// - Returns: what the table's sum changes by, and about how much more the commit writes.
+    mutating func write(_ row: BufferedRow) throws(LMDBError) -> (sumChange: UInt64, byteCount: Int)
+    {
+        let isAtEnd = try !position.seek(atOrAfter: row.key)
+        let isThere = unsafe !isAtEnd && row.order(against: position.key.span) == 0
+        let byteCount = row.byteCount + (!isAtEnd && isOnNewPage() ? pageBytes : 0)
+        let old = isThere ? RowSums.hash(row.key, unsafe position.value.span) : 0
+        guard let value = row.value else {
+            if isThere { try position.delete() }
+            return (0 &- old, byteCount)
+        }
+        // A start merges rows again that were merged before the crash.
+        if isThere, unsafe value.hasSameBytes(as: position.value.span) { return (0, byteCount) }
+        // Large rows fill their pages; small ones leave LMDB's room for growing by a few bytes.
+        hasLargeRows = hasLargeRows || row.byteCount > pageBytes / 6
+        try position.put(row.key, value, append: isAtEnd && hasLargeRows)
+        return (RowSums.hash(row.key, value) &- old, byteCount)
+    }
+
+    /// LMDB copies a page out of the map when the transaction first changes it.
+    private mutating func isOnNewPage() -> Bool {
+        let address = Int(bitPattern: unsafe position.key.mv_data)
+        guard map.contains(address), address / pageBytes != lastPage else { return false }
+        lastPage = address / pageBytes
+        return true
+    }
+}

@@ -1,0 +1,115 @@
+package import LMDB
+
+/// Decides when a checkpoint begins, how large its steps are, and when the writer must wait for it.
+///
+/// A merge costs a page for each row without a changed neighbour, so it gains by a large buffer. A
+/// start must apply again what no run has saved, so runs are short.
+package struct CheckpointPolicy: Sendable {
+    package enum Checkpoint: Sendable {
+        case run, merge
+    }
+
+    /// What is known beside the buffer's size.
+    package struct Inputs: Sendable {
+        /// Since the active layer got its first row.
+        package var ageMilliseconds: Int64 = 0
+        /// Applied since the last run or merge began.
+        package var unsavedEntries = 0
+        /// Whether somebody waits for the newest rows to be durable.
+        package var isRequested = false
+
+        package init() {}
+    }
+
+    /// A merge begins at this age of the active layer, or when the one before it has ended.
+    package static let ageMillisecondsMax: Int64 = 60_000
+    /// What a start applies again: each row may have to be read from the disk first.
+    package static let unsavedRowsMax = 40_000
+    package static let unsavedEntriesMax = 200_000
+    /// A flush of the log waits for at most one step. They are larger if the merge falls behind.
+    package static let stepBytes = 256 << 10
+    package static let urgentStepBytes = 2 << 20
+    /// The runs of two layers are in the file at a time, each up to this share of it.
+    private static let fileBytesPerLayerByte = 9
+    private static let layerBytesMin = 8 << 20
+    /// Writers are not held back for less, however small the state is.
+    private static let burstBytes = 32 << 20
+    /// For rows that were overwritten since, which keep their memory.
+    private static let memoryBytesMin = 64 << 20
+    /// Cursors pass marks of deleted rows, and their space is free only after the merge.
+    private static let deletedRowsMax = 2_048
+    private static let deletedAgeMilliseconds: Int64 = 1_000
+
+    private let layerBytes: Int
+    private let burstBytes: Int
+    private let memoryBytes: Int
+    private let spareBytes: Int
+
+    /// The memory that one layer is to stay within.
+    package static func layerBytesMax(memoryBytes: Int) -> Int {
+        min(max(memoryBytes / 16, 4 << 20), 384 << 20)
+    }
+
+    /// - Parameter memoryBytes: of the machine or container.
+    package init(room: StateRoom, memoryBytes: Int) {
+        let memoryMax = Self.layerBytesMax(memoryBytes: memoryBytes)
+        // Two layers, each in its runs and in the tables, and both may overshoot.
+        let most = max(min(memoryMax / 3 * 2, room.spareBytes / 6), 256 << 10)
+        layerBytes = min(max(room.fileBytes / Self.fileBytesPerLayerByte, Self.layerBytesMin), most)
+        burstBytes = min(max(layerBytes, Self.burstBytes), most)
+        self.memoryBytes = min(max(layerBytes / 2 * 3, Self.memoryBytesMin), memoryMax)
+        spareBytes = room.spareBytes
+    }
+
+    /// Whether the disk can take the buffer's rows. If not, only deletes may be written.
+    package func hasRoom(for use: BufferUse) -> Bool { use.byteCount <= spareBytes }
+
+    /// What to begin now, if no run is being saved.
+    package func due(_ use: BufferUse, _ inputs: Inputs) -> Checkpoint? {
+        let size = use.active
+        guard !size.isEmpty else { return nil }
+        let isLong =
+            size.unsavedCount >= Self.unsavedRowsMax
+            || inputs.unsavedEntries >= Self.unsavedEntriesMax
+        let needsRun = isLong || inputs.isRequested
+        guard use.frozen == nil else { return needsRun ? .run : nil }
+        let hasDeletes = size.deletedCount >= Self.deletedRowsMax || size.hasEmptiedTable
+        let ageMax = hasDeletes ? Self.deletedAgeMilliseconds : Self.ageMillisecondsMax
+        if fill(size, of: layerBytes) >= 1 || inputs.ageMilliseconds >= ageMax || !hasRoom(for: use)
+        {
+            return .merge
+        }
+        guard needsRun else { return nil }
+        // Few rows take one commit either way.
+        return size.byteCount <= Self.stepBytes / 16 ? .merge : .run
+    }
+
+    /// Whether a merge that is so far would end only after the active layer is full.
+    package func isBehind(_ use: BufferUse, mergedShare: Double) -> Bool {
+        use.active.unsavedCount >= Self.unsavedRowsMax / 2
+            || fill(use.active, of: layerBytes) > 0.1 + 0.6 * mergedShare
+    }
+
+    /// The active layer may grow as the merge advances, so a writer that is too fast waits a little
+    /// at each step, and not for long at the end.
+    package func holdsWriterBack(_ use: BufferUse, mergedShare: Double) -> Bool {
+        let allowed = 0.5 + 0.75 * (use.frozen == nil ? 1 : mergedShare)
+        return fill(use.active, of: burstBytes) > allowed
+            || use.active.unsavedCount > 2 * Self.unsavedRowsMax
+    }
+
+    /// Whether a run would take what is kept for deletes. Few rows need none.
+    package func endangersReserve(_ use: BufferUse) -> Bool {
+        spareBytes < 0 && use.byteCount > Self.stepBytes / 16
+    }
+
+    /// While the disk is full, deletes go on into memory, up to here.
+    package func exhaustsMemory(_ use: BufferUse) -> Bool {
+        use.active.memoryBytes > 4 * memoryBytes
+    }
+
+    private func fill(_ size: LayerSize, of bytesMax: Int) -> Double {
+        let inFile = Double(size.savedBytes + size.unsavedBytes) / Double(bytesMax)
+        return max(inFile, Double(size.memoryBytes) / Double(memoryBytes))
+    }
+}

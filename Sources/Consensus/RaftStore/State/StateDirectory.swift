@@ -1,0 +1,206 @@
+internal import Glibc
+package import LMDB
+internal import Platform
+
+/// The state's file, open with its buffer. One thread at a time uses it; `environment` may be read
+/// and written by others.
+///
+///     data.mdb, lock.mdb   LMDB's; every commit is flushed, and `Checkpointer` makes them
+///     applied              `AppliedMarker`
+///     trust, sums          `ClosingMarker`
+///     suspect              `SuspectMarker`
+///     diverged             `DivergenceMarker`
+package final class StateDirectory {
+    package let path: String
+    package let checkpointer: Checkpointer
+    /// How the state was opened or rebuilt, for the log message.
+    package let origin: StateOrigin
+    /// False if its rows were not read when it was opened.
+    package let isVerified: Bool
+    let settings: StateSettings
+    var space: StateSpace
+    var mover: StateMover?
+    var isShrinkingUrgent = false
+
+    package var environment: Environment { checkpointer.environment }
+
+    /// Opens a state that `StateFile.examine` has passed.
+    init(
+        _ path: String,
+        found: StateFile.Findings,
+        origin: StateOrigin,
+        settings: StateSettings
+    ) throws(StoreError) {
+        let file = try Self.openFile(path, settings)
+        space = try StateSpace(of: file, at: StateFile.path(in: path))
+        do throws(LMDBError) {
+            // Whoever has copied the file may not have flushed it.
+            try file.sync()
+            checkpointer = try Checkpointer(
+                file,
+                tables: settings.tables,
+                sums: found.sums,
+                label: settings.summaryPlace,
+                options: settings.bufferOptions(overflowIn: path)
+            )
+            if checkpointer.sums != found.sums || !found.hasRecord {
+                checkpointer.sums = found.sums
+                try checkpointer.storeSums()
+            }
+        } catch { throw StoreError(error, StateFile.path(in: path)) }
+        (self.path, self.origin, self.settings) = (path, origin, settings)
+        isVerified = found.isVerified
+        try ClosingMarker(directory: path).markOpen()
+        try SuspectMarker(directory: path).remove()
+    }
+
+    /// Goes on with `old`, whose file was replaced by an equal one.
+    init(continuing old: StateDirectory, isVerified: Bool) throws(StoreError) {
+        (path, origin, settings) = (old.path, .shrunk, old.settings)
+        self.isVerified = isVerified
+        let file = try Self.openFile(path, settings)
+        space = try StateSpace(of: file, at: StateFile.path(in: path))
+        do { checkpointer = try Checkpointer(file, continuing: old.checkpointer) } catch {
+            throw StoreError(error, old.path)
+        }
+    }
+
+    private static func openFile(
+        _ directory: String,
+        _ settings: StateSettings
+    ) throws(StoreError) -> Environment {
+        var options = EnvironmentOptions()
+        options.tablesMax = StateSettings.tablesMax
+        options.mapBytes = try MapSize.bytes(at: directory, given: settings.mapBytes, isState: true)
+        return try LockFile(in: directory).opening { () throws(StoreError) in
+            do throws(LMDBError) {
+                let file = try Environment(path: directory, options: options)
+                try file.clearStaleReaders()
+                return file
+            } catch { throw StoreError(error, directory) }
+        }
+    }
+
+    /// Runs `body`, which works on the file. After a failed flush the page cache may show pages
+    /// that the disk lacks, so the next start reads all of them from the disk.
+    package func withCheckpointer<Result>(
+        _ body: (Checkpointer) throws(LMDBError) -> Result
+    ) throws(StoreError) -> Result {
+        do { return try body(checkpointer) } catch {
+            let failure = StoreError(error, StateFile.path(in: path))
+            guard failure.isFatal else { throw failure }
+            throw .flushFailed(path: path, error) { () throws(StoreError) in
+                try SuspectMarker(directory: path).write()
+            }
+        }
+    }
+
+    /// Keeps blocks for deletes behind the file's end, and says how much the file can grow.
+    package func measureRoom() throws(StoreError) -> StateRoom { try space.measure() }
+
+    /// Merges the buffer, and leaves a plain file that older versions can open. Nothing may be
+    /// written afterwards; the environment closes with its last reference.
+    /// - Parameter mayGoOn: asked between the steps of a long merge, once all rows are durable. If
+    ///   it is false, the next start finishes the merge.
+    package func close(mayGoOn: () -> Bool = { true }) throws(StoreError) {
+        try stopShrinking()
+        let isMerged = try withCheckpointer { checkpointer throws(LMDBError) in
+            try checkpointer.mergeAll(
+                bytesPerStep: CheckpointPolicy.urgentStepBytes,
+                mayGoOn: mayGoOn
+            )
+        }
+        guard isMerged else { return }
+        let marker = ClosingMarker(directory: path)
+        let last = try withCheckpointer { checkpointer throws(LMDBError) in
+            try checkpointer.file.information().lastTransaction
+        }
+        try marker.write(checkpointer.sums, ofTransaction: last + 1)
+        try withCheckpointer { checkpointer throws(LMDBError) in try checkpointer.removeTable() }
+        try marker.markClosed()
+    }
+}
+
+/// How the state in a directory was opened or rebuilt.
+package enum StateOrigin: Hashable, Sendable, CustomStringConvertible {
+    case new
+    case closedCleanly
+    /// The process or the machine stopped without closing it.
+    case crash
+    /// The last process had a doubt about it, and all its pages and rows were found intact.
+    case cleared
+    case rebuilt(from: SnapshotManifest, reason: String)
+    /// A snapshot replaced it.
+    case installed(SnapshotManifest)
+    /// It was rewritten without its free pages.
+    case shrunk
+    /// There is no snapshot: it is rebuilt from the log alone.
+    case begunAnew(reason: String)
+    /// Snapshots and log cannot rebuild it: it is empty, until a leader's snapshot replaces it.
+    case awaitsLeader(reason: String)
+
+    package var description: String {
+        switch self {
+        case .new: "state is new"
+        case .closedCleanly: "state closed cleanly"
+        case .crash: "state intact after a crash"
+        case .cleared: "state verified after a failure"
+        case .rebuilt(let manifest, let reason):
+            "\(reason); rebuilding the state from snapshot \(manifest.name)"
+        case .installed(let manifest): "state installed from snapshot \(manifest.name)"
+        case .shrunk: "state written anew without its free pages"
+        case .begunAnew(let reason): "\(reason); rebuilding the state from the log"
+        case .awaitsLeader(let reason):
+            "\(reason); snapshots and log cannot rebuild it, so the leader's state will replace it"
+        }
+    }
+}
+
+/// What the state's file holds, and its limits.
+package struct StateSettings: Sendable {
+    static let tablesMax = 64
+
+    package let tables: [String]
+    /// The row that says what is applied.
+    package let summaryPlace: (table: String, key: [UInt8])?
+    /// That of the machine or container; the buffer's limits are shares of it.
+    package var memoryBytes = 64 << 20
+    /// A file up to this size is verified before it is used, a larger one while it is.
+    package var verifiedBytesMax = 64 << 20
+    /// What a rewritten file must leave free on the disk, and gain at least.
+    package var shrinkingBytesMin = 32 << 20
+    /// What is rewritten in one step.
+    package var shrinkingStepBytes = 512 << 10
+    /// Size of LMDB's map; nil: that of the file system.
+    package var mapBytes: Int?
+
+    package init(tables: [String], summaryPlace: (table: String, key: [UInt8])? = nil) {
+        self.tables = tables
+        self.summaryPlace = summaryPlace
+    }
+
+    fileprivate func bufferOptions(overflowIn directory: String) -> BufferOptions {
+        var options = BufferOptions()
+        options.memoryBytes = 2 * CheckpointPolicy.layerBytesMax(memoryBytes: memoryBytes)
+        // Without such a file the rows stay in memory, so that a delete needs no room.
+        options.openOverflowFile = { try? Self.openOverflowFile(in: directory, byteCount: $0) }
+        return options
+    }
+
+    private static func openOverflowFile(
+        in directory: String,
+        byteCount: Int
+    ) throws(DiskError) -> Int32? {
+        let free = try FileSystem.space(at: directory).freeBytes
+        // A write to a mapped page without a block of its own would end the process by SIGBUS.
+        guard try FileSystemKind(at: directory).keepsAllocatedBlocks, free > 8 * byteCount else {
+            return nil
+        }
+        let file = try File("\(directory)/overflow.tmp", .replace)
+        try FileSystem.remove(file.path)
+        try file.allocate(at: 0, count: byteCount)
+        let descriptor = fcntl(file.descriptor, F_DUPFD_CLOEXEC, 0)
+        extendLifetime(file)
+        return descriptor < 0 ? nil : descriptor
+    }
+}

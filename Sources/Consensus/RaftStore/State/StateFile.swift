@@ -1,0 +1,149 @@
+internal import Bytes
+internal import LMDB
+internal import Platform
+
+/// What is known of a state's file before its rows are read.
+package enum StateCondition: Hashable, Sendable {
+    case closed
+    /// In use, or left by a crash. Either way each of its commits is whole.
+    case open
+    /// A version that did not flush the file has not closed it, and it has no sums that could tell
+    /// whether all its pages reached the disk.
+    case mayBeTorn(reason: String)
+
+    package var mayBeTorn: Bool { if case .mayBeTorn = self { true } else { false } }
+}
+
+/// Reads a state's file page by page without LMDB, which relies on intact pages.
+enum StateFile {
+    /// What `examine` has found of a file that may be opened.
+    struct Findings {
+        var sums = RowSums()
+        var hasRecord = false
+        /// Whether all pages and rows were read.
+        var isVerified = true
+    }
+
+    /// LMDB may not write free pages at the file's end; more than this is a sign of truncation.
+    private static let unwrittenBytesMax = 16 << 20
+
+    static func path(in directory: String) -> String { "\(directory)/data.mdb" }
+
+    /// An empty file is one that LMDB had only just created.
+    static func exists(in directory: String) throws(StoreError) -> Bool {
+        do { return try FileSystem.status(path(in: directory)).size > 0 } catch {
+            if error.isMissing { return false }
+            throw StoreError(error)
+        }
+    }
+
+    /// - Throws: `damaged` if the pages that tell are.
+    static func condition(in directory: String) throws(StoreError) -> StateCondition {
+        let marker = ClosingMarker(directory: directory)
+        switch try marker.read() {
+        case .closed: return .closed
+        case .leftOpenByOlderVersion:
+            return .mayBeTorn(reason: "an older version did not close the state")
+        case .open, .unknown:
+            let path = path(in: directory)
+            let meta = try newestMeta(path)
+            if try record(at: path, meta) != nil { return .open }
+            if try marker.sums(ofTransaction: meta.transaction) != nil { return .closed }
+            return .mayBeTorn(reason: "state has neither checksums nor the marker of a clean stop")
+        }
+    }
+
+    /// Verifies the file if it is small or suspect, and otherwise only its small tables.
+    /// - Throws: `damaged`.
+    static func examine(
+        in directory: String,
+        isSuspect: Bool,
+        _ settings: StateSettings
+    ) throws(StoreError) -> Findings {
+        guard try exists(in: directory) else {
+            return Findings(sums: RowSums(of: settings.tables.map { ($0, 0) }))
+        }
+        let path = path(in: directory)
+        let fileBytes: Int
+        do throws(DiskError) {
+            let file = try File(path, .readOnly)
+            if isSuspect { try file.dropCachedPages() }
+            fileBytes = try file.size()
+        } catch { throw StoreError(error) }
+        let meta = try newestMeta(path)
+        let record = try record(at: path, meta)
+        let closed = try ClosingMarker(directory: directory).sums(ofTransaction: meta.transaction)
+        let sums = record?.sums ?? closed ?? RowSums()
+        let isCut = fileBytes + unwrittenBytesMax < meta.byteCount
+        guard isSuspect || isCut || meta.byteCount <= settings.verifiedBytesMax else {
+            // A start reads the small tables before the scan has begun.
+            for (table, sum) in sums.byTable.sorted(by: <) {
+                let bytesMax =
+                    table == settings.summaryPlace?.table ? .max : settings.verifiedBytesMax / 16
+                let found = try StateScan.sum(of: table, bytesMax: bytesMax, at: path, meta)
+                guard found ?? sum == sum else { throw .damaged(path: path, [wrongSum(of: table)]) }
+            }
+            return Findings(sums: sums, hasRecord: record != nil, isVerified: false)
+        }
+        return Findings(sums: try verify(path, meta, against: sums), hasRecord: record != nil)
+    }
+
+    static func newestMeta(_ path: String) throws(StoreError) -> MetaPage {
+        let (metas, damage) = try PageFile.metas(path)
+        guard damage.isEmpty, let newest = metas.first else { throw .damaged(path: path, damage) }
+        guard try newest.fits(path) else {
+            let damage = Damage(.meta, page: UInt64(newest.slot), "last page \(newest.lastPage)")
+            throw .damaged(path: path, [damage])
+        }
+        return newest
+    }
+
+    /// Nil if the file has none.
+    static func record(at path: String, _ meta: MetaPage) throws(StoreError) -> CheckpointRecord? {
+        var scan = TreeScan(try open(path), meta)
+        do throws(Damage) {
+            guard let tree = try scan.table(Array(CheckpointRecord.tableName.utf8)),
+                tree.entries > 0
+            else { return nil }
+            guard let stored = try scan.value(CheckpointRecord.key, in: tree),
+                let record = CheckpointRecord(stored.rawSpan)
+            else { throw Damage(.record, "the record of the last checkpoint is unreadable") }
+            return record
+        } catch { throw .damaged(path: path, [error]) }
+    }
+
+    /// Checks all pages, and the rows of the tables that have a sum.
+    /// - Returns: the sums of all tables.
+    /// - Throws: `damaged`.
+    @discardableResult
+    static func verify(
+        _ path: String,
+        _ meta: MetaPage,
+        against known: RowSums
+    ) throws(StoreError) -> RowSums {
+        var walk = PageWalk(try open(path), meta)
+        var found: [(table: String, sum: UInt64)] = []
+        do throws(Damage) {
+            try walk.run(
+                beginTable: { found.append(($0, 0)) },
+                visit: { key, value in
+                    if !found.isEmpty { found[found.count - 1].sum &+= RowSums.hash(key, value) }
+                }
+            )
+        } catch { throw .damaged(path: path, [error]) }
+        let sums = RowSums(of: found.filter { $0.table != CheckpointRecord.tableName })
+        for (table, sum) in known.byTable.sorted(by: <) where sums.byTable[table] ?? 0 != sum {
+            throw .damaged(path: path, [wrongSum(of: table)])
+        }
+        return sums
+    }
+
+    static func wrongSum(of table: String) -> Damage {
+        Damage(.record, "the rows of table \(table) are not those that were written")
+    }
+
+    /// A file that cannot be opened, as for lack of descriptors, is not damaged.
+    static func open(_ path: String) throws(StoreError) -> PageFile {
+        do { return try PageFile(path) } catch { throw StoreError(error) }
+    }
+}

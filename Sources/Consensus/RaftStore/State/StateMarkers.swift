@@ -1,0 +1,183 @@
+package import Bytes
+internal import LMDB
+internal import Platform
+package import Raft
+
+/// What a clean stop leaves beside the state's file, which it has made a plain one.
+///
+/// `trust` is an `IntegrityMarker` with the boot ID "none". Versions up to 0.12 use the file only
+/// if it says "clean", and otherwise rebuild theirs. `sums` takes the place of the file's record:
+///
+///     | version 1 | the file's last transaction 8 | RowSums | XXH64 of all that 8 |
+struct ClosingMarker {
+    enum Reading {
+        case closed, open
+        case leftOpenByOlderVersion
+        /// Missing or unreadable.
+        case unknown
+    }
+
+    private static let bootID = "none"
+    private static let version: UInt8 = 1
+    let directory: String
+
+    private var trust: IntegrityMarker {
+        IntegrityMarker(directory: directory, bootID: Self.bootID)
+    }
+    private var sumsPath: String { "\(directory)/sums" }
+
+    /// Whether an older version was the last to use the state.
+    var isOfOlderVersion: Bool {
+        get throws(StoreError) { try trust.writersBootID().map { $0 != Self.bootID } ?? false }
+    }
+
+    func read() throws(StoreError) -> Reading {
+        guard let bootID = try trust.writersBootID() else { return .unknown }
+        if try trust.read().state == .clean { return .closed }
+        return bootID == Self.bootID ? .open : .leftOpenByOlderVersion
+    }
+
+    /// Call when the file has its record, and before its first run.
+    func markOpen() throws(StoreError) {
+        if try isOfOlderVersion { try AppliedMarker.remove(directory: directory) }
+        try trust.markOpen()
+        try removeSums()
+    }
+
+    func markClosed() throws(StoreError) { try trust.markClean() }
+
+    /// Nil unless they are those of the file after this transaction.
+    func sums(ofTransaction transaction: UInt64) throws(StoreError) -> RowSums? {
+        guard try !isOfOlderVersion, let body = try ChecksummedFile.read(sumsPath) else {
+            return nil
+        }
+        var reader = SpanReader(body.rawSpan)
+        do throws(BytesError) {
+            guard try reader.integer(as: UInt8.self) == Self.version else { return nil }
+            guard try reader.integer(as: UInt64.self) == transaction else { return nil }
+            return try RowSums(from: &reader)
+        } catch { return nil }
+    }
+
+    func write(_ sums: RowSums, ofTransaction transaction: UInt64) throws(StoreError) {
+        var body = ByteWriter(reserving: 512)
+        body.integer(Self.version)
+        body.integer(transaction)
+        sums.encode(into: &body)
+        do {
+            try FileSystem.replace(sumsPath, with: ChecksummedFile.sealed(body), in: directory)
+        } catch {
+            throw StoreError(error)
+        }
+    }
+
+    func removeSums() throws(StoreError) {
+        do { try FileSystem.remove(sumsPath) } catch { throw StoreError(error) }
+    }
+}
+
+/// An empty file that has the next start verify the whole state, from the disk, before LMDB reads
+/// it. A process creates it when it finds damage, fails to flush the state, or crashes.
+package struct SuspectMarker: Sendable {
+    private let directory: String
+
+    /// - Parameter directory: the state's.
+    package init(directory: String) { self.directory = directory }
+
+    package var path: String { "\(directory)/suspect" }
+    var exists: Bool { FileSystem.exists(path) }
+
+    /// It need not be durable: after a power failure the damage is found again.
+    package func write() throws(StoreError) {
+        do { _ = try File(path, .create) } catch { throw StoreError(error) }
+    }
+
+    func remove() throws(StoreError) {
+        do { try FileSystem.remove(path) } catch { throw StoreError(error) }
+    }
+}
+
+/// The last entry that was applied, which the state's file has only after the next checkpoint.
+/// That entry was committed and on this node's disk: a start applies the log up to it without a
+/// leader, and refuses a log that ends before it.
+///
+/// The file `applied` is overwritten after each batch and never flushed, so a power failure may
+/// leave an earlier entry, or none.
+///
+///     | index 8 | term 8 | the summary's row, for tools | XXH64 of all that 8 |
+package final class AppliedMarker {
+    package struct Contents: Sendable {
+        package let position: AppliedPosition
+        package let summary: [UInt8]
+    }
+
+    private let file: File
+    private var last: LogIndex
+    private var buffer = ByteWriter(reserving: 256)
+
+    private static func path(in directory: String) -> String { "\(directory)/applied" }
+
+    /// - Parameter directory: the state's.
+    package init(directory: String) throws(StoreError) {
+        let last = try Self.read(directory: directory)?.position.index ?? .zero
+        let file: File
+        do { file = try File(Self.path(in: directory), .create) } catch { throw StoreError(error) }
+        self.file = file
+        self.last = last
+    }
+
+    /// Nil if there is none, or if an older version has used the state since.
+    package static func read(directory: String) throws(StoreError) -> Contents? {
+        guard try !ClosingMarker(directory: directory).isOfOlderVersion else { return nil }
+        guard let body = try ChecksummedFile.read(path(in: directory)), body.count >= 16 else {
+            return nil
+        }
+        let (index, term) = (body.rawSpan[word: 0], body.rawSpan[word: 8])
+        return Contents(
+            position: AppliedPosition(index: LogIndex(index), term: Term(term), mayBeTorn: false),
+            summary: Array(body.dropFirst(16))
+        )
+    }
+
+    fileprivate static func remove(directory: String) throws(StoreError) {
+        do { try FileSystem.remove(path(in: directory)) } catch { throw StoreError(error) }
+    }
+
+    /// A replay does not lower the marker. A full disk leaves it as it is.
+    /// - Parameter summary: appends the row, which is never shorter than an earlier one.
+    package func advance(
+        to index: LogIndex,
+        term: Term,
+        summary: (inout ByteWriter) -> Void
+    ) throws(StoreError) {
+        guard index > last else { return }
+        last = index
+        buffer.bytes.removeAll(keepingCapacity: true)
+        buffer.integer(index.rawValue)
+        buffer.integer(term.rawValue)
+        summary(&buffer)
+        buffer.integer(XXH64.hash(buffer.bytes))
+        let bytes = buffer.bytes
+        do { try file.write(bytes.rawSpan, at: 0) } catch {
+            guard error.isDiskFull else { throw StoreError(error) }
+        }
+    }
+}
+
+/// A small file that ends with the XXH64 of its other bytes.
+private enum ChecksummedFile {
+    static func sealed(_ body: ByteWriter) -> [UInt8] {
+        var whole = body
+        whole.integer(XXH64.hash(body.bytes))
+        return whole.bytes
+    }
+
+    /// Those bytes; nil if the file is missing or damaged.
+    static func read(_ path: String) throws(StoreError) -> [UInt8]? {
+        let contents: [UInt8]?
+        do { contents = try FileSystem.contents(path) } catch { throw StoreError(error) }
+        guard let contents, contents.count > 8 else { return nil }
+        let body = Array(contents.dropLast(8))
+        return XXH64.hash(body) == contents.rawSpan[word: body.count] ? body : nil
+    }
+}

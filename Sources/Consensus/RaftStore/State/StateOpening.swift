@@ -1,0 +1,299 @@
+internal import Platform
+package import Raft
+
+/// What a state can be rebuilt from.
+package struct RebuildSources {
+    let snapshots: SnapshotStore
+    let log: any LogStorage
+    let beginning: LogIndex
+    let hasPeers: Bool
+
+    /// - Parameters:
+    ///   - beginning: the index before the cluster's first entry.
+    ///   - hasPeers: whether the others can elect a leader that sends its state.
+    package init(
+        snapshots: SnapshotStore,
+        log: any LogStorage,
+        beginning: LogIndex = .zero,
+        hasPeers: Bool = false
+    ) {
+        self.snapshots = snapshots
+        self.log = log
+        self.beginning = beginning
+        self.hasPeers = hasPeers
+    }
+
+    /// What the log continues from.
+    fileprivate enum Start {
+        case snapshot(SnapshotManifest)
+        case emptyState
+        /// - Parameter reason: why nothing will do.
+        case missing(reason: String)
+    }
+
+    /// Reads all of the snapshot, and if a state is to give way, all entries behind it.
+    fileprivate func start(displacesState: Bool) throws(StoreError) -> Start {
+        var newest: SnapshotManifest?
+        do throws(SnapshotError) { newest = try snapshots.newestVerified() } catch {
+            guard case .noneVerifies = error else { throw StoreError(error) }
+        }
+        do throws(LogStorageError) {
+            let (first, end) = (try log.firstIndex(), try log.lastIndex().next)
+            var next = (newest?.index ?? beginning).next
+            guard next >= first else {
+                return .missing(
+                    reason: "no intact snapshot reaches the log's first entry, \(first.rawValue)"
+                )
+            }
+            while displacesState, next < end {
+                next = next.advanced(
+                    by: try log.entries(from: next, to: end, bytesMax: 4 << 20).count
+                )
+            }
+        } catch { return .missing(reason: "the log is unreadable: \(error)") }
+        return newest.map(Start.snapshot) ?? .emptyState
+    }
+}
+
+/// The one way to start: the state is opened if it is intact, and otherwise gives way to a
+/// replacement that exists and is verified.
+extension StateDirectory {
+    /// Where the last damaged file is kept, beside the state's directory.
+    package static func damagedPath(of directory: String) -> String { "\(directory).damaged" }
+    static func copyPath(_ directory: String) -> String { "\(directory)/data.new" }
+    private static func newPath(_ directory: String) -> String { "\(directory).new" }
+    private static func oldPath(_ directory: String) -> String { "\(directory).old" }
+
+    /// Why a state is not used.
+    private struct Flaw {
+        var reason: String
+        var isDamage = false
+    }
+
+    /// - Throws: `stateLost` if it is not intact and nothing can replace it; no file has changed.
+    package static func open(
+        _ directory: String,
+        sources: RebuildSources,
+        settings: StateSettings
+    ) throws(StoreError) -> StateDirectory {
+        do throws(DiskError) { try FileSystem.makeDirectory(directory) } catch {
+            throw StoreError(error)
+        }
+        let state: StateDirectory
+        switch try openIntact(directory, settings) {
+        case .intact(let intact): state = intact
+        case .flawed(let flaw): state = try rebuild(directory, flaw, sources, settings)
+        }
+        try removeLeftovers(directory)
+        return state
+    }
+
+    /// Closes an intact state that a crash or a long merge has left open, so that an older version
+    /// uses it instead of deleting it.
+    package static func closeIfOpen(_ directory: String, settings: StateSettings) throws(StoreError)
+    {
+        switch try openIntact(directory, settings) {
+        case .intact(let state): try state.close()
+        case .flawed(let flaw):
+            // An older version rebuilds the others, and would not notice these.
+            let isLost = try DivergenceMarker(directory: directory).isLost
+            guard flaw.isDamage || isLost else { return }
+            throw .database(
+                "\(directory): \(flaw.reason); start this version until the server is ready, "
+                    + "stop it, and run this again"
+            )
+        }
+    }
+
+    private enum Opening {
+        case intact(StateDirectory)
+        case flawed(Flaw)
+    }
+
+    private static func openIntact(
+        _ directory: String,
+        _ settings: StateSettings
+    ) throws(StoreError) -> Opening {
+        // The file beside that marker is empty, or damaged.
+        guard try !DivergenceMarker(directory: directory).isLost else {
+            return .flawed(Flaw(reason: "state is lost"))
+        }
+        guard try StateFile.exists(in: directory) else {
+            return .flawed(Flaw(reason: "state file is missing"))
+        }
+        let isSuspect = SuspectMarker(directory: directory).exists
+        do throws(StoreError) {
+            let condition = try StateFile.condition(in: directory)
+            if case .mayBeTorn(let reason) = condition { return .flawed(Flaw(reason: reason)) }
+            let found = try StateFile.examine(in: directory, isSuspect: isSuspect, settings)
+            let origin: StateOrigin =
+                isSuspect ? .cleared : condition == .closed ? .closedCleanly : .crash
+            return .intact(
+                try StateDirectory(directory, found: found, origin: origin, settings: settings)
+            )
+        } catch {
+            guard let damage = error.damage.first else { throw error }
+            return .flawed(Flaw(reason: "state is damaged (\(damage))", isDamage: true))
+        }
+    }
+
+    private static func rebuild(
+        _ directory: String,
+        _ flaw: Flaw,
+        _ sources: RebuildSources,
+        _ settings: StateSettings
+    ) throws(StoreError) -> StateDirectory {
+        let hadData = try StateFile.exists(in: directory)
+        let divergence = DivergenceMarker(directory: directory)
+        let origin: StateOrigin
+        switch try sources.start(displacesState: hadData) {
+        case .snapshot(let manifest):
+            try copy(manifest, from: sources.snapshots, besideStateIn: directory)
+            origin = .rebuilt(from: manifest, reason: flaw.reason)
+        case .emptyState:
+            let hasRun = FileSystem.exists("\(directory)/trust")
+            origin = hadData || hasRun ? .begunAnew(reason: flaw.reason) : .new
+        case .missing(let reason):
+            guard sources.hasPeers else {
+                throw .stateLost(path: directory, reason: "\(flaw.reason), and \(reason)")
+            }
+            origin = .awaitsLeader(reason: flaw.reason)
+        }
+        let wasLost = try divergence.isLost
+        try replaceFile(
+            in: directory,
+            for: origin,
+            keepsOld: flaw.isDamage || origin.awaitsLeader && !wasLost
+        )
+        if origin.awaitsLeader {
+            try divergence.markLost()
+        } else if flaw.isDamage || wasLost {
+            // The damage explains a difference from the others' states, and no snapshot is kept
+            // that was taken of a damaged file.
+            try divergence.remove()
+        }
+        let found = try StateFile.examine(in: directory, isSuspect: false, settings)
+        return try StateDirectory(directory, found: found, origin: origin, settings: settings)
+    }
+
+    /// If the disk has no room for both, the verified snapshot itself is the replacement.
+    private static func copy(
+        _ manifest: SnapshotManifest,
+        from snapshots: SnapshotStore,
+        besideStateIn directory: String
+    ) throws(StoreError) {
+        try removeLeftovers(directory)
+        let spent = [damagedPath(of: directory), StateFile.path(in: directory)]
+        try makeRoom(for: manifest, in: directory, byRemoving: spent)
+        do { try snapshots.restore(manifest, to: copyPath(directory)) } catch {
+            try removeLeftovers(directory)
+            throw StoreError(error)
+        }
+    }
+
+    /// Removes as few of the files as let a copy of the snapshot fit; none if all would not do.
+    private static func makeRoom(
+        for manifest: SnapshotManifest,
+        in directory: String,
+        byRemoving paths: [String]
+    ) throws(StoreError) {
+        do throws(DiskError) {
+            let free = try FileSystem.space(at: directory).freeBytes
+            var missing = manifest.byteCount + LogSettings().leftFreeBytes - free
+            var removed: [String] = []
+            for path in paths where missing > 0 && FileSystem.exists(path) {
+                missing -= try FileSystem.status(path).allocatedBytes
+                removed.append(path)
+            }
+            for path in removed where missing <= 0 { try FileSystem.remove(path) }
+        } catch { throw StoreError(error) }
+    }
+
+    /// Leaves the snapshot's copy as the state's file, or no file.
+    private static func replaceFile(
+        in directory: String,
+        for origin: StateOrigin,
+        keepsOld: Bool
+    ) throws(StoreError) {
+        let path = StateFile.path(in: directory)
+        try ClosingMarker(directory: directory).removeSums()
+        do throws(DiskError) {
+            if keepsOld, FileSystem.exists(path) {
+                try FileSystem.rename(path, to: damagedPath(of: directory))
+            }
+            try FileSystem.remove("\(directory)/lock.mdb")
+            if case .rebuilt = origin {
+                try FileSystem.rename(copyPath(directory), to: path)
+            } else {
+                try FileSystem.remove(path)
+            }
+            try FileSystem.syncDirectory(directory)
+        } catch { throw StoreError(error) }
+    }
+
+    /// Replaces the state with a snapshot. The new state is built beside the old one and renamed,
+    /// so that a crash leaves the old state, the new one, or none, which the next start rebuilds.
+    /// The old environment stays readable while it is in use.
+    package static func install(
+        _ manifest: SnapshotManifest,
+        at directory: String,
+        snapshots: SnapshotStore,
+        settings: StateSettings
+    ) throws(StoreError) -> StateDirectory {
+        let new = newPath(directory)
+        try removeLeftovers(directory)
+        try makeRoom(
+            for: manifest,
+            in: parentDirectory(of: directory),
+            byRemoving: [damagedPath(of: directory)]
+        )
+        // Checked first: a partial copy would use up the space that writes need.
+        do throws(SnapshotError) {
+            try SnapshotStore.checkRoom(
+                for: manifest.byteCount,
+                leaving: LogSettings().leftFreeBytes,
+                at: parentDirectory(of: directory)
+            )
+        } catch { throw StoreError(error) }
+        do throws(DiskError) { try FileSystem.makeDirectory(new) } catch { throw StoreError(error) }
+        let found: StateFile.Findings
+        do throws(StoreError) {
+            do { try snapshots.restore(manifest, to: StateFile.path(in: new)) } catch {
+                throw StoreError(error)
+            }
+            found = try StateFile.examine(in: new, isSuspect: false, settings)
+        } catch {
+            try removeLeftovers(directory)
+            throw error
+        }
+        // From here on the old state is not the directory's, so an error is fatal.
+        do {
+            try FileSystem.syncDirectory(new)
+            if FileSystem.exists(directory) {
+                try FileSystem.rename(directory, to: oldPath(directory))
+            }
+            try FileSystem.rename(new, to: directory)
+            try FileSystem.syncDirectory(parentDirectory(of: directory))
+            try removeLeftovers(directory)
+            return try StateDirectory(
+                directory,
+                found: found,
+                origin: .installed(manifest),
+                settings: settings
+            )
+        } catch { throw .writeFailed(path: directory, reason: "\(error)") }
+    }
+
+    /// Removes what an interrupted installation or rewrite has left.
+    private static func removeLeftovers(_ directory: String) throws(StoreError) {
+        do throws(DiskError) {
+            try FileSystem.removeDirectory(newPath(directory))
+            try FileSystem.removeDirectory(oldPath(directory))
+            try FileSystem.remove(copyPath(directory))
+        } catch { throw StoreError(error) }
+    }
+}
+
+extension StateOrigin {
+    package var awaitsLeader: Bool { if case .awaitsLeader = self { true } else { false } }
+}

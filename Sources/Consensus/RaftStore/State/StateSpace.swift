@@ -1,0 +1,96 @@
+internal import LMDB
+internal import Platform
+
+/// How much a state's file can grow.
+package struct StateRoom: Hashable, Sendable {
+    /// The file up to its last page.
+    package var fileBytes: Int
+    /// With its free pages, and beside what is kept for deletes; negative if that is missing.
+    package var spareBytes: Int
+
+    package init(fileBytes: Int, spareBytes: Int) {
+        self.fileBytes = fileBytes
+        self.spareBytes = spareBytes
+    }
+}
+
+/// Holds blocks behind the end of the state's file, which does not change its length. LMDB needs
+/// new pages even to delete, so deletes could not make room on a disk that others have filled.
+/// Where a file system copies on write, `SpareSpace` does this.
+struct StateSpace {
+    /// More than the least only while the disk has ample room: the log grows only if it can leave
+    /// some free.
+    private static let reservedBytesMin = 8 << 20
+    private static let reservedBytes = 16 << 20
+    private static let ampleBytes = 64 << 20
+    /// The reserve is topped up when so much of it is used.
+    private static let stepBytes = 1 << 20
+    /// For the pages that deletes change.
+    private static let deleteBytes = 6 << 20
+
+    private let file: Environment
+    private let path: String
+    private let keepsBlocks: Bool
+    private var allocatedEnd = 0
+
+    init(of file: Environment, at path: String) throws(StoreError) {
+        self.file = file
+        self.path = path
+        do throws(DiskError) {
+            keepsBlocks = try FileSystemKind(at: path).keepsAllocatedBlocks
+            guard keepsBlocks else { return }
+            let opened = try File(path, .readOnly)
+            allocatedEnd = try opened.allocatedEnd(from: opened.size())
+        } catch { throw StoreError(error) }
+    }
+
+    mutating func measure() throws(StoreError) -> StateRoom {
+        let (used, mapBytes, descriptor): (Int, Int, Int32)
+        do throws(LMDBError) {
+            (used, mapBytes) = (try file.usedBytes(), try file.information().mapBytes)
+            descriptor = try file.fileDescriptor
+        } catch { throw StoreError(error, path) }
+        // What LMDB writes when a transaction frees every page: 8 bytes for each, in one run, for
+        // which it may have to look for a place twice.
+        let listBytes = used / file.pageBytes * 16
+        var spare: Int
+        do throws(DiskError) {
+            try reserve(from: used, to: used + Self.reservedBytesMin + listBytes, descriptor)
+            var free = try FileSystem.space(at: path).freeBytes
+            if free >= Self.ampleBytes, allocatedEnd < used + Self.reservedBytes {
+                try reserve(from: used, to: used + Self.reservedBytes + listBytes, descriptor)
+                free = try FileSystem.space(at: path).freeBytes
+            }
+            let room = max(0, allocatedEnd - used) + free
+            // A limit of virtual memory makes the map smaller than the disk.
+            spare = min(room, mapBytes - used) - Self.deleteBytes - listBytes
+        } catch { throw StoreError(error) }
+        // Not counted while they make no difference, since that reads their list.
+        if spare < used { spare += try freePageBytes() }
+        return StateRoom(fileBytes: used, spareBytes: spare)
+    }
+
+    private func freePageBytes() throws(StoreError) -> Int {
+        do throws(LMDBError) {
+            let reading = try ReadTransaction(file)
+            return try reading.reader.freePageCount() * file.pageBytes
+        } catch { throw StoreError(error, path) }
+    }
+
+    private mutating func reserve(from start: Int, to end: Int, _ descriptor: Int32)
+        throws(DiskError)
+    {
+        guard keepsBlocks else { return }
+        var start = max(start, allocatedEnd)
+        while end - start >= Self.stepBytes {
+            do throws(DiskError) {
+                try File.reserve(start..<(start + Self.stepBytes), of: descriptor, path: path)
+            } catch {
+                guard error.isDiskFull || error.isUnsupported else { throw error }
+                return
+            }
+            start += Self.stepBytes
+            allocatedEnd = start
+        }
+    }
+}

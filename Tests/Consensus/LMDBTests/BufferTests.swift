@@ -1,0 +1,164 @@
+import Bytes
+import Glibc
+import LMDB
+import Platform
+import Synchronization
+import Testing
+
+/// What the buffer costs and survives; `BufferModelTests` checks what it shows.
+@Suite struct BufferTests {
+    private let directory = ScratchDirectory()
+
+    private func open(
+        mapBytes: Int = 256 << 20,
+        options: BufferOptions = BufferOptions()
+    ) throws -> (Checkpointer, Table) {
+        let file = try openedEnvironment(directory, mapBytes: mapBytes)
+        let checkpointer = try Checkpointer(file, tables: ["t"], options: options)
+        return (checkpointer, try checkpointer.environment.openTables(["t"])[0])
+    }
+
+    private static func key(_ number: Int) -> [UInt8] { bytes("k\(1_000_000 + number)") }
+
+    /// - Parameter value: nil deletes the rows.
+    private static func set(
+        _ numbers: Range<Int>,
+        to value: [UInt8]?,
+        in table: Table,
+        of environment: Environment
+    ) throws {
+        var writing = try WriteTransaction(environment)
+        for key in numbers.map(key) {
+            if let value {
+                try writing.put(key.rawSpan, value.rawSpan, in: table)
+            } else {
+                try writing.delete(key.rawSpan, in: table)
+            }
+        }
+        try writing.commit()
+    }
+
+    @Test func `a row that is created and deleted leaves no mark, and its nodes are used again`()
+        throws
+    {
+        let (checkpointer, table) = try open()
+        for number in 0..<5_000 {
+            try Self.set(number..<(number + 1), to: [1], in: table, of: checkpointer.environment)
+            try Self.set(number..<(number + 1), to: nil, in: table, of: checkpointer.environment)
+        }
+        let size = checkpointer.environment.bufferUse.active
+        #expect(size.rowCount == 0 && size.unsavedBytes == 0)
+        #expect(size.memoryBytes < 5_000 * 40)
+    }
+
+    @Test func `a cursor passes no more marks than it may`() throws {
+        let (checkpointer, table) = try open()
+        try Self.set(0..<101, to: [1], in: table, of: checkpointer.environment)
+        _ = try checkpointer.mergeAll(bytesPerStep: 1 << 20)
+        try Self.set(0..<100, to: nil, in: table, of: checkpointer.environment)
+        let reading = try ReadTransaction(checkpointer.environment)
+        for (allowed, isFound) in [(100, true), (99, false)] {
+            var cursor = try reading.cursor(in: table)
+            cursor.marksLeft = allowed
+            let (isPlaced, left) = (try cursor.moveToFirst(), cursor.marksLeft)
+            #expect(isPlaced == isFound && left == allowed - 100)
+        }
+        var other = try reading.reader.cursor(in: table, prefixBytes: 1)
+        let (isPlaced, left) = (try other.seek(atOrAfter: bytes("j").rawSpan), other.marksLeft)
+        #expect(!isPlaced && left == .max - 1)
+    }
+
+    @Test func `a key that LMDB would refuse does not enter the buffer`() throws {
+        let (checkpointer, table) = try open()
+        var writing = try WriteTransaction(checkpointer.environment)
+        for key in [[], [UInt8](repeating: 1, count: 512)] {
+            #expect(throws: LMDBError.badKeySize(bytes: key.count)) {
+                try writing.put(key.rawSpan, key.rawSpan, in: table)
+            }
+        }
+    }
+
+    @Test func `deletes reach a full file although the rows before them cannot`() throws {
+        let (checkpointer, table) = try open(mapBytes: 1 << 20)
+        let environment = checkpointer.environment
+        try Self.set(0..<2_000, to: .init(repeating: 7, count: 1_000), in: table, of: environment)
+        try checkpointer.beginMerge()
+        #expect(throws: LMDBError.self) { try checkpointer.mergeAtOnce() }
+        #expect(throws: LMDBError.self) { try checkpointer.advance(bytesMax: 1_500_000) }
+        try Self.set(1..<2_000, to: nil, in: table, of: environment)
+        try checkpointer.beginMerge()
+        try checkpointer.mergeAtOnce()
+        #expect(checkpointer.durableID == environment.bufferUse.id && !checkpointer.isMerging)
+        let file = try ReadTransaction(checkpointer.file)
+        #expect(try file.reader.statistics(of: table).entries == 1)
+    }
+
+    @Test func `a transaction that outgrows the memory goes on in files`() throws {
+        let fileCount = Atomic<Int>(0)
+        var options = BufferOptions()
+        options.openOverflowFile = { [path = "\(directory.path)/copy.mdb"] byteCount in
+            guard let file = try? File(path, .new), (try? FileSystem.remove(path)) != nil,
+                (try? file.truncate(to: byteCount)) != nil
+            else { return nil }
+            fileCount.add(1, ordering: .relaxed)
+            let descriptor = dup(file.descriptor)
+            extendLifetime(file)
+            return descriptor
+        }
+        let (checkpointer, table) = try open(options: options)
+        let value = [UInt8](repeating: 7, count: 1_000)
+        try Self.set(0..<6_000, to: value, in: table, of: checkpointer.environment)
+        #expect(fileCount.load(ordering: .relaxed) > 2)
+        _ = try checkpointer.mergeAll(bytesPerStep: 1 << 20)
+        let file = try ReadTransaction(checkpointer.file)
+        let last = Self.key(5_999)
+        let stored = try file.get(last.rawSpan, in: table)?.copiedBytes()
+        #expect(stored == value)
+    }
+
+    /// Commit N gives its number to the rows of one group of eight, so each snapshot has one right
+    /// value for every row, whether that is in a layer or in the file.
+    @Test func `readers see one moment while a writer and a checkpointer run`() throws {
+        let (checkpointer, table) = try open()
+        let environment = checkpointer.environment
+        let isOver = Atomic<Bool>(false)
+        let wrong = Atomic<Int>(0)
+        let reads = Atomic<Int>(0)
+        let groups = 8
+        @Sendable func write() throws {
+            let id = environment.bufferUse.id + 1
+            let first = Int(id) % groups * 20
+            try Self.set(first..<(first + 20), to: bytes("\(id)"), in: table, of: environment)
+        }
+        for _ in 0..<groups { try write() }
+        var threads = [
+            try BlockingThread(named: "writer") {
+                while !isOver.load(ordering: .relaxed) {
+                    #expect(throws: Never.self) { try write() }
+                    sched_yield()
+                }
+            }
+        ]
+        for _ in 0..<3 {
+            let reader = try BlockingThread(named: "reader") {
+                guard var reading = try? ReadTransaction(environment) else { return }
+                while !isOver.load(ordering: .relaxed), (try? reading.renew()) != nil {
+                    let number = reads.add(1, ordering: .relaxed).oldValue % (groups * 20)
+                    let (id, key) = (Int(reading.id), Self.key(number))
+                    let wanted = id - (id - number / 20) % groups
+                    let value = try? reading.get(key.rawSpan, in: table)?.copiedBytes()
+                    if value != bytes("\(wanted)") { wrong.add(1, ordering: .relaxed) }
+                }
+            }
+            threads.append(reader)
+        }
+        defer { for thread in threads { thread.join() } }
+        defer { isOver.store(true, ordering: .relaxed) }
+        while reads.load(ordering: .relaxed) < 200_000 || environment.bufferUse.id < 500 {
+            try checkpointer.beginMerge()
+            while checkpointer.hasWork { try checkpointer.advance(bytesMax: 4_096) }
+            try checkpointer.releaseMemory()
+        }
+        #expect(wrong.load(ordering: .relaxed) == 0)
+    }
+}

@@ -1,0 +1,81 @@
+import Bytes
+import JSON
+import Raft
+import RaftStore
+import StateMachine
+
+/// What can be saved of a directory whose log is missing or unreadable, or does not continue any of
+/// its states: the newest intact one of its state and its snapshots.
+struct Rescue {
+    let source: StateSource
+    let name: String
+    private(set) var warnings: [String] = []
+    private let reason: String
+    /// The last entry that the node had applied, if that is known.
+    private let applied: UInt64?
+
+    /// - Parameters:
+    ///   - path: a data directory, or one snapshot.
+    ///   - reason: why the log is not used.
+    init(_ path: String, reason: String, scratch: String, usesDiverged: Bool) throws {
+        let isSnapshot = DataPath.isSnapshot(path)
+        if !isSnapshot, try InspectedDirectory.isServed(path) {
+            throw StoreError.directoryInUse(path: path)
+        }
+        let state = isSnapshot ? nil : try InspectedState.stopped(in: path)
+        var snapshots =
+            isSnapshot ? [] : try InspectedSnapshot.list(DataDirectory.snapshotsPath(path))
+        if isSnapshot {
+            guard let named = try InspectedSnapshot(at: path) else {
+                throw InspectionFailure.noSnapshot(path: path)
+            }
+            snapshots = [named]
+        }
+        let equalAt = try state.flatMap {
+            try DivergenceMarker(directory: $0.directory).read()?.equalAt
+        }
+        var passed: [String] = []
+        let found = try ReplayOrigin.stored(state: state, snapshots: snapshots, equalAt: equalAt)
+            .first {
+                guard usesDiverged || !$0.isDoubtful else {
+                    passed.append(
+                        "ignored \($0.text), which was found corrupt (use it with --use-diverged)"
+                    )
+                    return false
+                }
+                let damage = try $0.damage().first
+                if let damage { passed.append("ignored damaged \($0.text): \(damage)") }
+                return damage == nil
+            }
+        guard let found else {
+            let all = [reason, "it has no intact state or snapshot either"] + passed
+            throw InspectionFailure.nothingToRescue(path: path, reasons: all)
+        }
+        source = StateSource(base: found, scratch: scratch)
+        name = try source.read { try $0.members.first?.name.text } ?? "n1"
+        (self.reason, warnings) = (reason, passed)
+        applied = state?.applied?.position.index.rawValue
+    }
+
+    private var lossText: String {
+        let index = source.index.rawValue
+        guard let applied, applied > index else { return "any entries after \(index)" }
+        return "entries after \(index); this node had applied up to \(applied)"
+    }
+
+    var rows: [[String]] {
+        [
+            ["node", name], ["log", "not used: \(reason)"],
+            ["to recover", "\(source.text), up to \(source.index.rawValue)"], ["lost", lossText],
+        ]
+    }
+
+    func write(to json: inout JSONWriter) {
+        json.member("name", name)
+        json.member("taken", source.index.rawValue)
+        json.member("source", source.text)
+        json.member("logUnused", reason)
+        if let applied { json.member("applied", applied) }
+        json.member("warnings", texts: warnings)
+    }
+}
