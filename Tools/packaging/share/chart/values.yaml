@@ -28,7 +28,7 @@ env: []
 volumes: []
 volumeMounts: []
 
-# A memory limit counts the page cache too: leave room for the state's file.
+# A memory limit counts the page cache too: leave room for the state's file, and an eighth for its buffer.
 resources:
   requests: {cpu: 100m, memory: 256Mi}
 
