@@ -1,7 +1,7 @@
 """A node whose state is not the others': found by the nodes, stopped, refilled.
 
-The state goes wrong as it would by a faulty disk: bytes in the file of a running node change under it. Nothing in
-the server knows of that, so these tests need no build of their own.
+The state goes wrong as it would by a bug in applying: a value differs, and the node's own sums agree with it. Only the
+comparison with the others can find that. test_state_damage.py has the damage that a node finds by itself.
 """
 
 import json
@@ -13,10 +13,11 @@ from pathlib import Path
 
 import pytest
 
-from cluster import Cluster, Node, members, roost
+from cluster import Cluster, Node, make_leader, members, roost
 from jute import Closed, Session, set_body
 from load import consul_connection, get_raw, put
 from servers import http_get
+from state_files import replace_value
 from test_roost_log import run_tool
 from waiting import eventually, throughout
 
@@ -38,15 +39,11 @@ def three(tmp_path: Path) -> Iterator[Cluster]:
 
 
 def spoil(node: Node) -> None:
-    """Changes the value in the pages that the node has mapped."""
-    with open(node.data / "state/data.mdb", "r+b", buffering=0) as file:
-        pages = file.read(64 << 20)
-        place, count = pages.find(GOOD), 0
-        while place >= 0:
-            file.seek(place)
-            file.write(WRONG)
-            place, count = pages.find(GOOD, place + 1), count + 1
-    assert count > 0, "the value is not in the file"
+    """A closed state without sums gets new ones."""
+    assert node.stop() == 0
+    replace_value(node, GOOD, WRONG)
+    (node.data / "state/sums").unlink()
+    node.start()
     assert get_stale(node, "spoilt") == WRONG
 
 
@@ -138,10 +135,10 @@ def test_a_follower_whose_state_is_wrong_is_found_stopped_and_refilled(three: Cl
     fill(three)
     wait_until_level(three)
     leader, victim = three.leader(), three.followers()[0]
+    spoil(victim)
     client = Session(victim.zookeeper)
     index = victim.index("spoilt")
     waiter, answers = wait_in_background(f"{victim.http}/v1/kv/spoilt?stale&wait=60s&index={index}")
-    spoil(victim)
     # More than a MiB: the victim takes snapshots of its wrong state before it is found.
     started = time.monotonic()
     write_many(leader, 3000)
@@ -196,8 +193,11 @@ def test_a_follower_whose_state_is_wrong_is_found_stopped_and_refilled(three: Cl
 def test_a_leader_whose_state_is_wrong_gives_up(three: Cluster) -> None:
     fill(three)
     wait_until_level(three)
-    victim, others = three.leader(), three.followers()
+    victim = three.followers()[0]
+    others = [node for node in three.nodes if node is not victim]
     spoil(victim)
+    make_leader(victim)
+    assert three.leader() is victim
     write_many(others[0], 1500)
     eventually(lambda: is_stopped(victim), FOUND_SECONDS, "it stops to serve")
     leader = eventually(lambda: next((n for n in others if n.leader() == n.peer), None), 20, "another leads")
