@@ -60,8 +60,21 @@ def test_a_failed_sync_stops_the_server_and_loses_nothing(faulty):
     server.start()
     assert not load.missing()
     again = server.log()[len(said):]
-    assert len(re.findall("a flush failed", again)) == 2, again
+    assert "a flush failed; verified the log" in again, again
     assert (server.data / "wal" / "trust").read_text().splitlines()[-1].startswith("open write ")
+
+
+@pytest.mark.roost_only
+def test_a_failed_sync_of_the_state_stops_the_server_and_has_the_state_verified(faulty):
+    server, trigger = faulty
+    trigger.write_text("fail /state/data.mdb")
+    with Load(server, "sync", b"x" * 50_000) as load:
+        eventually(lambda: not server.alive(), 60, "the first checkpoint stops the server")
+    assert server.process.returncode == 74 and "failed to write the state" in server.log(), server.log()[-2000:]
+    assert not load.errors and sum(load.acknowledged()) > 0
+    trigger.unlink()
+    assert "state verified after a failure" in server.start().log()
+    assert not load.missing()
 
 
 @pytest.mark.roost_only

@@ -2,6 +2,7 @@
 //
 // SYNCFAULT_TRIGGER names the file. Absent: nothing happens. Its text:
 //   fail      EIO; the sync is not carried out, and one line on stderr says which call it was
+//   fail END  the same, only for files whose path ends so
 //   N         the sync waits N milliseconds first
 //   N M       the same, from N to M milliseconds, another time for each
 //   hang      the sync waits as long as the file says so
@@ -10,6 +11,7 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -34,7 +36,14 @@ static void wait_as_told(const char *trigger, const char *text) {
     }
 }
 
-static int fails(const char *call) {
+static int has_path_end(int file, const char *end) {
+    char link[32], path[PATH_MAX];
+    snprintf(link, sizeof link, "/proc/self/fd/%d", file);
+    ssize_t count = readlink(link, path, sizeof path), wanted = strlen(end);
+    return count >= wanted && memcmp(path + count - wanted, end, wanted) == 0;
+}
+
+static int fails(const char *call, int file) {
     const char *trigger = getenv("SYNCFAULT_TRIGGER");
     int fd = trigger ? open(trigger, O_RDONLY | O_CLOEXEC) : -1;
     if (fd < 0) return 0;
@@ -43,6 +52,7 @@ static int fails(const char *call) {
     close(fd);
     if (count <= 0) return 0;
     if (strncmp(text, "fail", 4) == 0) {
+        if (text[4] == ' ' && !has_path_end(file, text + 5)) return 0;
         dprintf(2, "syncfault: %s fails with EIO\n", call);
         errno = EIO;
         return 1;
@@ -53,18 +63,18 @@ static int fails(const char *call) {
 
 #define REAL(name) ((__typeof__(name) *)dlsym(RTLD_NEXT, #name))
 
-int fsync(int fd) { return fails("fsync") ? -1 : REAL(fsync)(fd); }
-int fdatasync(int fd) { return fails("fdatasync") ? -1 : REAL(fdatasync)(fd); }
-int syncfs(int fd) { return fails("syncfs") ? -1 : REAL(syncfs)(fd); }
+int fsync(int fd) { return fails("fsync", fd) ? -1 : REAL(fsync)(fd); }
+int fdatasync(int fd) { return fails("fdatasync", fd) ? -1 : REAL(fdatasync)(fd); }
+int syncfs(int fd) { return fails("syncfs", fd) ? -1 : REAL(syncfs)(fd); }
 ssize_t pwrite(int fd, const void *bytes, size_t count, off_t at) {
     // A write that is a sync as well.
-    if (fcntl(fd, F_GETFL) & O_DSYNC && fails("pwrite")) return -1;
+    if (fcntl(fd, F_GETFL) & O_DSYNC && fails("pwrite", fd)) return -1;
     return REAL(pwrite)(fd, bytes, count, at);
 }
 ssize_t pwrite64(int fd, const void *bytes, size_t count, off64_t at) { return pwrite(fd, bytes, count, at); }
 int msync(void *at, size_t count, int flags) {
-    return fails("msync") ? -1 : REAL(msync)(at, count, flags);
+    return fails("msync", -1) ? -1 : REAL(msync)(at, count, flags);
 }
 int sync_file_range(int fd, off64_t at, off64_t count, unsigned flags) {
-    return fails("sync_file_range") ? -1 : REAL(sync_file_range)(fd, at, count, flags);
+    return fails("sync_file_range", fd) ? -1 : REAL(sync_file_range)(fd, at, count, flags);
 }
