@@ -1,0 +1,286 @@
+"""A state that is damaged, moved, left open or without its log: what the server and roost-log make of it."""
+
+import mmap
+import os
+import resource
+import shutil
+import signal
+import subprocess
+
+import pytest
+
+from load import consul_connection, get_raw, put
+from releases import newest_before
+from servers import http_get
+from state_files import overwrite, places, replace_value, state_file, zero_pages_of
+from test_roost_log import fingerprint, lines, roost_log, run_tool
+from waiting import eventually
+
+pytestmark = pytest.mark.roost_only
+
+GOOD = b"the-value-that-was-written"
+WRONG = b"the-value-of-a-broken-disk"
+VALUES = {"marked": GOOD, **{f"app/{number}": b"%03d" % number * 100 for number in range(40)}}
+SMALL_SNAPSHOTS = ["--snapshot-log-megabytes=1"]
+MEBIBYTE = 1 << 20
+#: Of the transaction's number in a meta page of LMDB.
+TRANSACTION_OFFSET = 144
+
+
+def write(server, values=VALUES):
+    connection = consul_connection(server.http, 60)
+    for key, value in values.items():
+        assert put(connection, key, value) == (200, b"true")
+    return server
+
+
+def read(server, keys=VALUES):
+    connection = consul_connection(server.http)
+    return {key: get_raw(connection, key) for key in keys}
+
+
+def stale(server, key):
+    return http_get(f"{server.http}/v1/kv/{key}?raw&stale", 5)
+
+
+def start(server):
+    """What it has logged by the time it serves."""
+    mark = len(server.log())
+    return server.start().log()[mark:]
+
+
+def stop(server):
+    assert server.stop() == 0, server.log()[-2000:]
+    return server
+
+
+def write_until(writer, condition, what):
+    """Overwrites one key, so that the log grows and the state does not."""
+    def holds():
+        for _ in range(16):
+            write(writer, {"ballast": bytes(500_000)})
+        return condition()
+    eventually(holds, 120, what)
+
+
+def cut_log(server, writer):
+    write_until(writer, lambda: lines(server, "status")[0]["firstIndex"] > 1, "the log's beginning is deleted")
+
+
+def remove_snapshots(server):
+    for path in (server.data / "snapshots").iterdir():
+        path.unlink()
+
+
+# MARK: Damage
+
+def change_value(server):
+    replace_value(server, GOOD, WRONG)
+
+
+def zero_page(server):
+    zero_pages_of(server, GOOD)
+
+
+def zero_newest_meta_page(server):
+    """LMDB alone could take the other one, and with it an older state."""
+    content = state_file(server).read_bytes()
+    newest = max((0, mmap.PAGESIZE), key=lambda page: int.from_bytes(content[page + TRANSACTION_OFFSET:][:8], "little"))
+    overwrite(state_file(server), newest, bytes(mmap.PAGESIZE))
+
+
+def truncate(server):
+    os.truncate(state_file(server), places(server, GOOD)[0])
+
+
+@pytest.mark.parametrize("damage", [change_value, zero_page, zero_newest_meta_page, truncate])
+def test_a_damaged_state_is_put_aside_and_rebuilt(launch, damage):
+    server = stop(write(launch()))
+    damage(server)
+    damaged = state_file(server).read_bytes()
+    said = start(server)
+    assert "state is damaged" in said and "rebuilding the state from the log" in said, said
+    assert read(server) == VALUES
+    assert (server.data / "state.damaged").read_bytes() == damaged
+    roost_log(stop(server), "verify")
+
+
+def test_an_idle_server_finds_damage_and_heals_without_a_supervisor(launch):
+    server = stop(write(launch())).start()
+    change_value(server)
+    # The first pass of the scan begins 10 s after the start.
+    eventually(lambda: "restarting to verify and rebuild the state" in server.log(), 30, "the scan finds it")
+    eventually(lambda: "state is damaged" in server.log().rpartition("restarting to verify")[2], 30, "it starts again")
+    server.wait_until_serving()
+    assert read(server) == VALUES
+    assert WRONG in (server.data / "state.damaged").read_bytes()
+    assert server.log().count("restarting to verify") == 1
+    assert not (server.data / "state/suspect").exists()
+
+
+def test_the_only_state_serves_if_it_is_intact_and_is_left_alone_if_not(launch, tmp_path):
+    server = write(launch(arguments=SMALL_SNAPSHOTS))
+    cut_log(server, writer=server)
+    write(server, {"last": b"word"}).kill()
+    subprocess.run(["cp", "-a", server.data, tmp_path / "moved"], check=True)
+    shutil.rmtree(server.data)
+    server.data = tmp_path / "moved"
+    remove_snapshots(server)
+    assert "state intact after a crash" in start(server)
+    assert read(server) == VALUES and read(server, ["last"]) == {"last": b"word"}
+
+    remove_snapshots(stop(server))
+    change_value(server)
+
+    def state_prints():
+        return {path: facts for path, facts in fingerprint(server).items() if path.parent.name == "state"}
+    before = state_prints(), lines(server, "status")[0]["lastIndex"]
+    for refusals in (1, 2):
+        server.spawn()
+        assert server.process.wait(60) > 0
+        assert server.log().count("nothing was changed") == refusals, server.log()[-2000:]
+    assert (state_prints(), lines(server, "status")[0]["lastIndex"]) == before
+    assert not (server.data / "state.damaged").exists()
+    replace_value(server, WRONG, GOOD)
+    assert read(server.start()) == VALUES
+
+
+def test_a_member_that_cannot_rebuild_its_state_gets_the_leaders(cluster):
+    three = cluster(arguments=SMALL_SNAPSHOTS)
+    victim, other = three.followers()
+    cut_log(victim, writer=write(other))
+    remove_snapshots(stop(victim))
+    change_value(victim)
+    victim.spawn()
+
+    def is_healed():
+        status, body = stale(victim, "marked")
+        assert status in (None, 500) or body == GOOD, "it answers from the damaged state, or from an empty one"
+        return status == 200
+    eventually(is_healed, 60, "it serves the leader's state")
+    assert "the leader's state will replace it" in victim.log()
+    assert WRONG in (victim.data / "state.damaged").read_bytes()
+    eventually(victim.is_ready, 20, "it is ready")
+    assert read(victim) == VALUES
+    assert read(stop(victim).start()) == VALUES
+
+
+# MARK: Crashes
+
+def test_a_fatal_signal_has_the_next_start_verify_the_state(launch):
+    # A debug build's backtrace takes seconds, and its handler returns to a signal that was only sent.
+    server = write(launch(environment={"SWIFT_BACKTRACE": "enable=no"}))
+    resource.prlimit(server.process.pid, resource.RLIMIT_CORE, (0, 0))
+    server.process.send_signal(signal.SIGSEGV)
+    assert server.process.wait(60) == -signal.SIGSEGV
+    assert "state verified after a failure" in start(server)
+    assert read(server) == VALUES
+    server.kill()
+    assert "state intact after a crash" in start(server)
+
+
+def test_a_lone_follower_has_after_a_kill_what_it_had_applied(cluster):
+    """No checkpoint has the write, and no leader says that it is committed."""
+    three = cluster()
+    follower = three.followers()[0]
+    write(follower, {"last": b"word"})
+    eventually(lambda: stale(follower, "last") == (200, b"word"), 20, "it has applied the write")
+    for node in three.nodes:
+        node.kill()
+    follower.spawn()
+    eventually(lambda: stale(follower, "last")[0] not in (None, 500), 60, "it answers")
+    assert stale(follower, "last") == (200, b"word")
+    assert follower.leader() == ""
+
+
+def test_the_files_are_about_as_long_as_their_data(launch):
+    """The state's was as long as the disk, and tar and scp wrote all of that."""
+    def check():
+        lengths = {path: path.stat().st_size for path in server.data.rglob("*") if path.is_file()}
+        assert lengths[state_file(server)] < MEBIBYTE and sum(lengths.values()) < 64 * MEBIBYTE, lengths
+    server = write(launch())
+    check()
+    server.kill()
+    check()
+    stop(server.start())
+    check()
+
+
+# MARK: roost-log
+
+def recover(source, into):
+    """What it says; it must not create the directory unless told to."""
+    run_tool("recover", source, "--into", into, code=7)
+    assert not into.exists()
+    return run_tool("recover", source, "--into", into, "--yes").stdout
+
+
+def remove_log(server):
+    shutil.rmtree(server.data / "wal")
+
+
+def zero_head_of_log(server):
+    overwrite(server.data / "wal/data.mdb", 0, bytes(2 * mmap.PAGESIZE))
+
+
+@pytest.mark.parametrize(("loss", "reason"), [(remove_log, "missing"), (zero_head_of_log, "unreadable")])
+def test_a_state_is_recovered_without_its_log(launch, tmp_path, loss, reason):
+    server = stop(write(launch()))
+    loss(server)
+    before = fingerprint(server)
+    assert f"the log is {reason}" in recover(server.data, tmp_path / "new")
+    assert fingerprint(server) == before
+    assert read(write(launch(data=tmp_path / "new"), {"after": b"x"})) == VALUES
+
+
+def test_a_snapshot_alone_is_recovered(launch, tmp_path):
+    server = write(launch(arguments=SMALL_SNAPSHOTS))
+    write_until(server, lambda: "created snapshot" in server.log(), "a snapshot")
+    manifest = next((stop(server).data / "snapshots").glob("*.manifest"))
+    shutil.copy(manifest, tmp_path)
+    snapshot = shutil.copy(manifest.with_suffix(".mdb"), tmp_path)
+    shutil.rmtree(server.data)
+    assert "only a snapshot was named" in recover(snapshot, tmp_path / "new")
+    assert read(write(launch(data=tmp_path / "new"), {"after": b"x"})) == VALUES
+
+
+def test_through_a_read_only_mount_roost_log_is_right_or_refuses(launch, tmp_path, request):
+    """LMDB takes no lock there, so a running server would reuse the pages that are read."""
+    if os.geteuid() != 0:
+        pytest.skip("needs root to mount")
+    server, view = write(launch()), tmp_path / "view"
+    view.mkdir()
+    subprocess.run(["mount", "--bind", "-o", "ro", server.data, view], check=True)
+    request.addfinalizer(lambda: subprocess.run(["umount", "-l", view], check=True))
+    run_tool("status", view)
+    assert "marked" in run_tool("dump", view, "--key", "marked").stdout
+    for words in (["state", "--key", "marked"], ["verify"]):
+        assert "read-only mount" in run_tool(*words, "--data-dir", view, code=1).stderr
+    server.kill()
+    assert GOOD.decode() in run_tool("state", "--key", "marked", "--data-dir", view).stdout
+    run_tool("verify", view)
+
+
+# MARK: The last version without checkpoints
+
+@pytest.mark.parametrize("release", [r for r in newest_before(0, 13) if r.version >= (0, 12)], ids=lambda r: r.name)
+def test_a_server_goes_back_to_0_12_and_returns(release, tmp_path, request):
+    server, expected = release.node(tmp_path, "n1", []), {}
+    request.addfinalizer(server.discard)
+
+    def run(version, origin):
+        server.release = version
+        said = start(server)
+        assert origin in said, said
+        assert read(server, expected) == expected
+        expected[f"start/{server.starts}"] = origin.encode()
+        return write(server, expected)
+
+    stop(run(None, "state is new"))
+    stop(run(release, "state closed cleanly"))
+    run(None, "state closed cleanly").kill()
+    roost_log(server, "downgrade", "--to", "0.12.0")
+    run(release, "state closed cleanly").kill()
+    run(None, "an older version did not close the state; rebuilding").kill()
+    # Without the downgrade it must not take the last checkpoint for the whole state.
+    run(release, "rebuilding the state")
