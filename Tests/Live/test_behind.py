@@ -63,8 +63,7 @@ def restore_directory(node, copy):
     node.kill()
     shutil.rmtree(node.data)
     copy.rename(node.data)
-    for part in ("wal", "state"):
-        (node.data / part / "trust").unlink()
+    (node.data / "wal/trust").unlink()
 
 
 def test_a_member_with_an_older_disk_is_refilled_and_counts_again(cluster):

@@ -113,7 +113,7 @@ def test_a_member_starts_under_a_new_name_but_not_under_that_of_another(cluster)
     third.name = "n2"
     third.spawn()
     assert third.process.wait(30) == 4
-    # As after a power failure, only the log tells the level.
+    # Without a state, only the log tells the level.
     shutil.rmtree(third.data / "state")
     third.name = "7be04d55"
     assert third.start().index("kept")

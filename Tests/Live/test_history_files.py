@@ -54,8 +54,8 @@ def test_history_outlives_a_stop_a_kill_and_a_lost_state(launch):
     write(server.start(), b"three")
     assert versions(server) == [b"one", b"two", b"three"]
     server.kill()
-    # As after a power failure: the state is not trusted, and the end of the history is torn.
-    (server.data / "state" / "trust").unlink()
+    # The state is lost, and the end of the history is torn.
+    (server.data / "state/data.mdb").unlink()
     newest = max((server.data / "history").iterdir(), key=lambda path: path.stat().st_size)
     newest.write_bytes(newest.read_bytes()[:-100])
     assert versions(server.start()) == [b"one", b"two", b"three"]

@@ -109,9 +109,8 @@ def test_a_state_that_is_ahead_shows_damage_after_a_power_loss(launch):
         file.seek(file.read().rindex(b"znode 004") + 4500)
         file.write(b"\1")
     assert "keep the directory" in roost_log(server, "verify", code=3).stdout
-    assert "current state" in roost_log(server, "recover", code=7).stdout
-    for part in ("wal", "state"):
-        (server.data / part / "trust").unlink()
+    assert "had applied up to" in roost_log(server, "recover", code=7).stdout
+    (server.data / "wal/trust").unlink()
     for _ in range(2):
         server.spawn()
         eventually(lambda: not server.alive(), 20, "the server refuses to start")

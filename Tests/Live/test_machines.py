@@ -87,13 +87,18 @@ def test_a_write_that_is_cut_short_waits_for_room(launch, machine, tmp_path):
     server = launch(preload=machine, environment={"MACHINE_FILE_SYSTEM": ZFS, "MACHINE_SHORT_WRITES": str(full)})
     write_values(server, "a")
     full.touch()
-    waiting = consul_connection(server.http)
-    waiting.request("PUT", "/v1/kv/late", bytes(100_000))
+    connection, large = consul_connection(server.http), bytes(500_000)
+    # More than a merge waits for.
+    taken = [key for key in map("late/{}".format, range(18)) if put(connection, key, large)[0] == 200]
     eventually(lambda: "no disk space for the state" in server.log(), 20, "it waits for room")
     assert has_values(server, "a")
     full.unlink()
     eventually(lambda: "for the state is free again" in server.log(), 20, "it goes on")
-    eventually(lambda: put(consul_connection(server.http), "after", b"")[0] == 200, 20, "writes return")
+    eventually(lambda: put(connection, "after", b"")[0] == 200, 20, "writes return")
+    assert server.stop() == 0
+    roost_log(server, "verify")
+    connection = consul_connection(server.start().http)
+    assert taken and all(get_raw(connection, key) == large for key in taken)
 
 
 def begin_a_write_without_blocks(launch, machine, full, file_system, failures):

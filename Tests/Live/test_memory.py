@@ -1,12 +1,14 @@
 """What the server does with the memory that its state is mapped into."""
 
 import contextlib
+import itertools
 import os
 from pathlib import Path
 
 import pytest
 
 from jute import Session, create_body, set_body
+from state_files import state_file
 from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
@@ -55,10 +57,10 @@ def memory_group():
 
 
 def reads_single_pages(server):
-    """What the kernel was told of the state's map: rr is for random reading, and hg for huge pages."""
+    """What the kernel was told of the state's map: rr is for random reading."""
     maps = Path(f"/proc/{server.process.pid}/smaps").read_text().split("state/data.mdb\n")[1]
     flags = maps.split("VmFlags:")[1].split("\n")[0].split()
-    return "rr" in flags and "hg" not in flags
+    return "rr" in flags
 
 
 def test_a_state_that_outgrows_memory_is_read_page_by_page(memory_group, launch):
@@ -86,7 +88,7 @@ def faults_of_ended_threads(server):
 
 def test_the_rows_of_a_batch_are_read_from_the_disk_by_several_threads(memory_group, launch):
     """The apply thread read them one after the other, so a new server never caught up."""
-    server = launch(arguments=["--resident-megabytes=16"])
+    server = launch(arguments=["--resident-megabytes=16", "--snapshot-log-megabytes=1000"])
     session = Session(server.zookeeper, timeout=40000)
 
     def write(kind, bodies):
@@ -97,19 +99,22 @@ def test_the_rows_of_a_batch_are_read_from_the_disk_by_several_threads(memory_gr
     paths = [f"/small{number:04}" for number in range(4000)]
     write("create", [create_body(path, VALUE[:1500]) for path in paths])
     fill(server, 80)
+    # It empties the buffer. What follows is too little for a merge, which has such threads too.
+    assert server.stop() == 0
+    session = Session(server.start().zookeeper, timeout=40000)
     (memory_group / "cgroup.procs").write_text(str(server.process.pid))
     eventually(lambda: reads_single_pages(server), 10, "the kernel is told")
-    before = faults_of_ended_threads(server)
+    # Rows that were just written are in the buffer, so each attempt takes others.
+    before, shifts = faults_of_ended_threads(server), itertools.cycle(range(3))
 
     def has_prefetched_many():
         """How many pages are on the disk, and how large the batches are, depends on the machine's load."""
-        with (server.data / "state/data.mdb").open("rb") as file:
-            os.fsync(file.fileno())
+        with state_file(server).open("rb") as file:
             os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-        for first in range(0, 40, 4):
+        for first in range(next(shifts), 40, 4):
             write("setData", [set_body(path, VALUE[-1500:]) for path in paths[first::40]])
         return faults_of_ended_threads(server) - before > 200
 
     eventually(has_prefetched_many, 120, "the threads have read 200 pages")
-    assert [session.get(path)[0] for path in paths[-4:-2]] == [VALUE[-1500:], VALUE[:1500]]
+    assert [session.get(path)[0] for path in (paths[-4], paths[-1])] == [VALUE[-1500:], VALUE[:1500]]
     server.kill()

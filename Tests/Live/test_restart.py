@@ -46,6 +46,6 @@ def test_a_restart_with_many_keys_serves_without_rebuilding_the_state(launch, is
     assert len(session.children(f"/d{last}")) == 1000
     assert session.get(f"/d{last}/k0999")[0] == b"v" * 100
     if server.kind == "roost":
-        assert server.log().count("state intact after a process crash") == len(took)
+        assert server.log().count("state intact after a crash") == len(took)
         # A debug build beside other tests would time the machine.
         assert min(took) < 1 or not is_long

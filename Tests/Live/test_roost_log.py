@@ -36,13 +36,8 @@ def lines(server, *arguments, code=0):
 
 
 def fingerprint(server):
-    """What a change would show in. (The state's file is a terabyte of holes: its first 64 MiB stand for it.)"""
-    print_of = {}
-    for path in sorted(server.data.rglob("*")):
-        if path.is_file():
-            with open(path, "rb") as file:
-                print_of[path] = (path.stat().st_size, path.stat().st_mtime_ns, hash(file.read(64 << 20)))
-    return print_of
+    """What a change would show in."""
+    return {path: (path.stat().st_mtime_ns, hash(path.read_bytes())) for path in server.data.rglob("*") if path.is_file()}
 
 
 @pytest.fixture
@@ -345,7 +340,6 @@ def test_two_copies_of_a_node_are_compared(storied, tmp_path):
     storied.kill()
     copy = tmp_path / "copy"
     subprocess.run(["cp", "-a", "--sparse=always", storied.data, copy], check=True)
-    # The copy's files are others, so that its state is not trusted, and comes from the log.
     assert "0 records differ" in run_tool("diff", storied.data, copy).stdout
     storied.start()
     assert requests.put(f"{storied.http}/v1/kv/after", data=b"1", timeout=10).text == "true"

@@ -4,6 +4,7 @@ import pytest
 
 from load import Load, consul_connection, get_raw, put
 from servers import Roost
+from state_files import state_file
 from test_disk_full import remove_ballast, take_every_block
 from waiting import eventually
 
@@ -14,7 +15,7 @@ MEGABYTE = 1 << 20
 
 
 def allocated(server):
-    return (server.data / "state/data.mdb").stat().st_blocks * 512
+    return state_file(server).stat().st_blocks * 512
 
 
 def test_a_file_that_has_grown_gives_its_space_back_under_writes(launch):
@@ -22,7 +23,8 @@ def test_a_file_that_has_grown_gives_its_space_back_under_writes(launch):
     connection = consul_connection(server.http, 60)
     for number in range(200):
         assert put(connection, f"{'kept' if number < 20 else 'gone'}/{number}", LARGE) == (200, b"true")
-    assert allocated(server) > 100 * MEGABYTE
+    # The last ninth may stay in the buffer.
+    eventually(lambda: state_file(server).stat().st_size > 80 * MEGABYTE, 20, "the file has grown")
     with Load(server, "during", b"v" * 100) as load:
         eventually(lambda: min(load.acknowledged()) > 0, 30, "both protocols write")
         connection.request("DELETE", "/v1/kv/gone/?recurse")
@@ -33,7 +35,7 @@ def test_a_file_that_has_grown_gives_its_space_back_under_writes(launch):
     assert allocated(server) < 64 * MEGABYTE
     server.kill()
     server.start()
-    assert "state intact after a process crash" in server.log()
+    assert "state intact after a crash" in server.log()
     assert load.errors == [] and load.missing() == []
     connection = consul_connection(server.http)
     assert all(get_raw(connection, f"kept/{number}") == LARGE for number in range(20))
@@ -87,7 +89,7 @@ def test_snapshots_under_writes_and_the_log_behind_them_rebuild_the_state(launch
             return server.log().count("created snapshot") >= 3
         eventually(has_more_snapshots, 120, "more snapshots")
         server.kill()
-    (server.data / "state/trust").unlink()
+    state_file(server).unlink()
     server.start()
     assert "rebuilding the state from snapshot" in server.log()
     assert load.errors == [] and load.missing() == []

@@ -58,7 +58,7 @@ def observe_like(expected, server):
 def test_data_of_an_older_version_is_served_as_it_was(name, tmp_path):
     expected = recorded.unpack(name, tmp_path)
     server = Roost(tmp_path / "server", arguments=recorded.ARGUMENTS, data=tmp_path / "data")
-    # Of a copied directory: the state is rebuilt from snapshot and log, by this version's rules,
+    # --replay rebuilds the state from snapshot and log, by this version's rules,
     # and must come to the digest that the older version's snapshots have.
     tool(server, "verify", "--replay", "--data-dir", server.data)
     try:

@@ -179,8 +179,7 @@ class Node(Server):
             shutil.rmtree(self.data / part)
             run("cp", "-a", "--sparse=always", copy / part, self.data / part)
         shutil.rmtree(copy)
-        for part in ("wal", "state"):
-            (self.data / part / "trust").unlink(missing_ok=True)
+        (self.data / "wal/trust").unlink(missing_ok=True)
 
     def keep_data(self, directory: Path) -> None:
         """What lies in memory would go with its mount; the others' images stay."""
