@@ -42,7 +42,8 @@ def test_a_file_that_has_grown_gives_its_space_back_under_writes(launch):
 
 
 def test_a_rewrite_gives_its_space_up_when_the_disk_fills(memory_disk, tmp_path):
-    disk = memory_disk(1_000)
+    # A rewrite in steps needs twice the file's length free, and the file may be 1.3 times its rows.
+    disk = memory_disk(1_200)
     server = Roost(tmp_path, data=disk / "data", arguments=["--snapshot-log-megabytes=1000"])
     copy = server.data / "state/data.new"
     try:
