@@ -64,6 +64,7 @@ def restore_directory(node, copy):
     shutil.rmtree(node.data)
     copy.rename(node.data)
     (node.data / "wal/trust").unlink()
+    (node.data / "state/suspect").touch()
 
 
 def test_a_member_with_an_older_disk_is_refilled_and_counts_again(cluster):

@@ -180,6 +180,7 @@ class Node(Server):
             run("cp", "-a", "--sparse=always", copy / part, self.data / part)
         shutil.rmtree(copy)
         (self.data / "wal/trust").unlink(missing_ok=True)
+        (self.data / "state/suspect").touch()
 
     def keep_data(self, directory: Path) -> None:
         """What lies in memory would go with its mount; the others' images stay."""
