@@ -6,11 +6,18 @@ internal import Glibc
 @safe
 struct BufferedRow {
     private struct Header {
-        var valueBytes: Int
+        var valueBytes: UInt32
+        var transaction: UInt32
         var run: UInt32
         var keyBytes: UInt16
-        var isDeleted: Bool
-        var replacesSaved = false
+        var table: UInt8
+        var kind: Kind
+    }
+
+    private enum Kind: UInt8 {
+        case deleted, written
+        /// An earlier run has a version of it.
+        case writtenOverSaved
     }
 
     private let header: UnsafeMutablePointer<Header>
@@ -20,18 +27,20 @@ struct BufferedRow {
     }
 
     /// - Parameter value: nil for the mark of a deleted row.
-    init(key: RawSpan, value: RawSpan?, run: UInt32, in arena: RowArena) throws(LMDBError) {
+    init(key: RawSpan, value: RawSpan?, in table: Table, of owned: OwnedLayer) throws(LMDBError) {
         let valueBytes = value?.byteCount ?? 0
-        let start = try unsafe arena.allocate(
+        let start = try unsafe owned.arena.allocate(
             byteCount: MemoryLayout<Header>.stride + key.byteCount + valueBytes
         )
         unsafe header = start.bindMemory(to: Header.self, capacity: 1)
         unsafe header.initialize(
             to: Header(
-                valueBytes: valueBytes,
-                run: run,
+                valueBytes: UInt32(valueBytes),
+                transaction: owned.layer.transaction,
+                run: owned.run,
                 keyBytes: UInt16(key.byteCount),
-                isDeleted: value == nil
+                table: UInt8(table.handle),
+                kind: value == nil ? .deleted : .written
             )
         )
         unsafe Self.copy(key, to: keyStart)
@@ -49,19 +58,28 @@ struct BufferedRow {
     private var keyStart: UnsafeMutableRawPointer { unsafe UnsafeMutableRawPointer(header + 1) }
     private var keyBytes: Int { Int(unsafe header.pointee.keyBytes) }
 
-    var isDeleted: Bool { unsafe header.pointee.isDeleted }
+    var isDeleted: Bool { unsafe header.pointee.kind == .deleted }
+    /// That of the draft which put it.
+    var transaction: UInt32 { unsafe header.pointee.transaction }
     /// The run that saves this version of the row; see `Checkpointer`.
     var run: UInt32 { unsafe header.pointee.run }
     /// About what the row takes in a page.
-    var byteCount: Int { unsafe 10 + keyBytes + header.pointee.valueBytes }
+    var byteCount: Int { unsafe 10 + keyBytes + Int(header.pointee.valueBytes) }
 
-    /// Whether a run before `current` has a version of the row, so that its deletion must be saved.
+    /// Whether a run before `current` may have a version of the row, so that its deletion must be
+    /// saved.
     func isSaved(before current: UInt32) -> Bool {
-        unsafe run != current || header.pointee.replacesSaved
+        unsafe run != current || header.pointee.kind != .written
     }
 
     /// Only before the row is published.
-    func noteThatItReplacesSaved() { unsafe header.pointee.replacesSaved = true }
+    func noteThatItReplacesSaved() {
+        if !isDeleted { unsafe header.pointee.kind = .writtenOverSaved }
+    }
+
+    func has(_ key: RawSpan, in table: Table) -> Bool {
+        unsafe header.pointee.table == table.handle && order(against: key) == 0
+    }
 
     var key: RawSpan {
         @_lifetime(immortal)
@@ -76,7 +94,7 @@ struct BufferedRow {
         @_lifetime(immortal)
         get {
             guard !isDeleted else { return nil }
-            let (start, count) = unsafe (keyStart + keyBytes, header.pointee.valueBytes)
+            let (start, count) = unsafe (keyStart + keyBytes, Int(header.pointee.valueBytes))
             let span = unsafe RawSpan(_unsafeStart: start, byteCount: count)
             return unsafe _overrideLifetime(span, borrowing: ())
         }

@@ -47,7 +47,7 @@ final class BufferedWrite {
     /// - Returns: whether the row existed.
     func delete(_ key: RawSpan, in table: Table) throws(LMDBError) -> Bool {
         guard key.byteCount > 0 else { throw .badKeySize(bytes: 0) }
-        let own = draft.layer.find(key, hash: KeyFilter.hash(key, in: table), in: table)
+        let own = draft.layer.find(key, hash: KeyIndex.hash(key, in: table), in: table)
         if own?.isDeleted == true { return false }
         let isSaved = own?.isSaved(before: draft.owned.run) == true
         if try isSaved ? true : isBelow(key, in: table) {

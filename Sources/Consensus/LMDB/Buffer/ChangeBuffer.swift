@@ -34,7 +34,7 @@ struct Layers {
 
     /// The newest version of the row, or its mark; nil if no layer has one.
     func find(_ key: RawSpan, in table: Table) -> BufferedRow? {
-        let hash = KeyFilter.hash(key, in: table)
+        let hash = KeyIndex.hash(key, in: table)
         if let row = active.find(key, hash: hash, in: table) { return row }
         return active.emptied.contains(table) ? nil : frozen.find(key, hash: hash, in: table)
     }
@@ -53,7 +53,6 @@ final class ChangeBuffer: @unchecked Sendable {
     /// Held from the beginning of a transaction to its end, which no closure can span.
     private let writeLock: UnsafeMutablePointer<pthread_mutex_t>
     private let options: BufferOptions
-    private var draftCount: UInt64
     /// Earlier moments of the active layer, oldest first, and how many of `retired` each is the
     /// last to have.
     private var earlier: [(moment: Moment, retiredCount: Int)] = []
@@ -63,13 +62,12 @@ final class ChangeBuffer: @unchecked Sendable {
 
     convenience init(frozen: OwnedLayer?, options: BufferOptions) throws(LMDBError) {
         let first = Moment(id: 1, active: try OwnedLayer(options), frozen: frozen)
-        self.init(first, options: options, draftCount: 0)
+        self.init(first, options: options)
     }
 
-    private init(_ first: Moment, options: BufferOptions, draftCount: UInt64) {
+    private init(_ first: Moment, options: BufferOptions) {
         newest = Mutex(first)
         self.options = options
-        self.draftCount = draftCount
         unsafe writeLock = .allocate(capacity: 1)
         unsafe pthread_mutex_init(writeLock, nil)
     }
@@ -121,8 +119,7 @@ final class ChangeBuffer: @unchecked Sendable {
 
     private func makeDraft(_ before: Moment) -> LayerDraft {
         reclaim()
-        draftCount += 1
-        var draft = LayerDraft(before.active, transaction: draftCount)
+        var draft = LayerDraft(before.active)
         draft.retired.reserveCapacity(16)
         return draft
     }
@@ -176,7 +173,8 @@ final class ChangeBuffer: @unchecked Sendable {
             if let below = last.frozen {
                 for table in tables { try joined.absorb(table, of: below.layer) }
             }
-            let next = Moment(id: last.id, active: try OwnedLayer(options), frozen: joined.owned)
+            let active = try OwnedLayer(options, rowCount: joined.owned.size.rowCount)
+            let next = Moment(id: last.id, active: active, frozen: joined.owned)
             publish(next, retiredCount: 0)
             // Those nodes are of the frozen layer's arena.
             (earlier, retired) = ([], [])
@@ -199,7 +197,7 @@ final class ChangeBuffer: @unchecked Sendable {
     /// and must not be written to.
     func handOver() throws(LMDBError) -> ChangeBuffer {
         try betweenWrites {
-            let next = ChangeBuffer(moment, options: options, draftCount: draftCount)
+            let next = ChangeBuffer(moment, options: options)
             swap(&next.earlier, &earlier)
             swap(&next.retired, &retired)
             return next

@@ -5,18 +5,28 @@ struct Layer {
 
     /// Nil if it has never had a row.
     var top: RowNode?
-    var filter: KeyFilter?
+    var index: KeyIndex?
     /// Tables in which nothing below this layer counts.
     var emptied = TableSet()
+    /// That of the draft which made this version.
+    var transaction: UInt32 = 0
+    /// The index may still name rows of earlier transactions that were rolled back, or whose table
+    /// was emptied.
+    var firstIndexed: UInt32 = 0
 
     func root(of table: Table) -> RowNode? { top?[root: table] }
 
     /// Whether the layer has any effect on the table.
     func concerns(_ table: Table) -> Bool { root(of: table) != nil || emptied.contains(table) }
 
-    /// - Parameter hash: the key's `KeyFilter.hash`.
+    /// - Parameter hash: the key's `KeyIndex.hash`.
     func find(_ key: RawSpan, hash: UInt64, in table: Table) -> BufferedRow? {
-        guard let root = root(of: table), filter?.mayContain(hash) == true else { return nil }
+        guard let root = root(of: table), case .maybe(let last)? = index?[hash] else { return nil }
+        if let last, last.transaction <= transaction, last.transaction >= firstIndexed,
+            last.has(key, in: table)
+        {
+            return last
+        }
         return root.find(key)
     }
 

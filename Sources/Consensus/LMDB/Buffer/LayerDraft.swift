@@ -37,9 +37,9 @@ struct OwnedLayer {
     var run: UInt32 = 0
     var emptiedInRun = TableSet()
 
-    init(_ options: BufferOptions) throws(LMDBError) {
-        arena = try RowArena(options)
-        layer.filter = arena.filter
+    init(_ options: BufferOptions, rowCount: Int = 0) throws(LMDBError) {
+        arena = try RowArena(options, rowCount: rowCount)
+        layer.index = arena.index
     }
 
     mutating func beginNextRun() {
@@ -56,22 +56,27 @@ struct LayerDraft {
     private(set) var owned: OwnedLayer
     /// Nodes of earlier versions that this one does not have.
     var retired: [RowNode] = []
-    /// Marks the nodes that are this draft's own. No other draft of the arena has the same.
-    private let transaction: UInt64
 
-    init(_ owned: OwnedLayer, transaction: UInt64) {
-        self.owned = owned
-        self.transaction = transaction
+    init(_ before: OwnedLayer) {
+        owned = before
+        owned.layer.transaction = before.arena.beginTransaction()
+        // A draft that was dropped has left rows in the arena.
+        if before.arena.byteCount != before.size.memoryBytes {
+            owned.layer.firstIndexed = transaction
+        }
     }
 
     var layer: Layer { owned.layer }
+    /// Marks the nodes and rows that are this draft's own.
+    private var transaction: UInt32 { owned.layer.transaction }
 
     /// - Parameter value: nil puts the mark of a deleted row.
     mutating func put(_ key: RawSpan, _ value: RawSpan?, in table: Table) throws(LMDBError) {
-        let row = try BufferedRow(key: key, value: value, run: owned.run, in: owned.arena)
-        owned.layer.filter?.insert(KeyFilter.hash(key, in: table))
+        let hash = KeyIndex.hash(key, in: table)
+        let row = try BufferedRow(key: key, value: value, in: table, of: owned)
         let leaf = try leafWithRoom(for: row, in: table)
-        let (place, isFound) = leaf.search(key)
+        let (place, isFound) =
+            indexedPlace(of: key, hash: hash, in: leaf).map { ($0, true) } ?? leaf.search(key)
         if isFound {
             let old = leaf[row: place]
             if old.isSaved(before: owned.run) { row.noteThatItReplacesSaved() }
@@ -80,8 +85,16 @@ struct LayerDraft {
         } else {
             leaf.insert(row, child: nil, at: place)
         }
+        layer.index?.set(row, for: hash)
         owned.size.add(row, sign: 1, run: owned.run)
         owned.size.memoryBytes = owned.arena.byteCount
+    }
+
+    private func indexedPlace(of key: RawSpan, hash: UInt64, in leaf: RowNode) -> Int? {
+        guard case .maybe(let last?)? = layer.index?[hash], last.order(against: key) == 0 else {
+            return nil
+        }
+        return leaf.place(of: last)
     }
 
     /// Takes out a row that the layer has, and leaves no mark.
@@ -89,7 +102,9 @@ struct LayerDraft {
         let top = try ownTop()
         guard let root = top[root: table] else { preconditionFailure("the layer has the row") }
         top[root: table] = try removing(row.key, from: root)
+        layer.index?.set(nil, for: KeyIndex.hash(row.key, in: table))
         owned.size.add(row, sign: -1, run: owned.run)
+        owned.size.memoryBytes = owned.arena.byteCount
     }
 
     mutating func empty(_ table: Table) throws(LMDBError) {
@@ -100,6 +115,7 @@ struct LayerDraft {
         }
         try ownTop()[root: table] = nil
         owned.layer.emptied.insert(table)
+        owned.layer.firstIndexed = transaction + 1
         owned.emptiedInRun.insert(table)
         owned.size.hasEmptiedTable = true
         owned.size.memoryBytes = owned.arena.byteCount

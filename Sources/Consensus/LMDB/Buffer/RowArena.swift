@@ -1,13 +1,13 @@
 internal import Glibc
 
-/// The memory of one layer: its rows, the nodes of its trees, and its filter. Rows are never freed
+/// The memory of one layer: its rows, the nodes of its trees, and its index. Rows are never freed
 /// or changed once a reader can see them, so a pointer into the arena is valid while the arena is.
 ///
 /// `@unchecked Sendable`: only the holder of the buffer's write lock calls its methods. Other
 /// threads only hold it, so that its memory stays mapped.
 @safe
 final class RowArena: @unchecked Sendable {
-    let filter: KeyFilter
+    let index: KeyIndex
     /// Handed out so far, for rows that were replaced since too.
     private(set) var byteCount = 0
 
@@ -16,18 +16,22 @@ final class RowArena: @unchecked Sendable {
     /// The unused end of the last chunk.
     private var rest: UnsafeMutableRawBufferPointer
     private var freeNodes: [RowNode] = []
+    private var transactionCount: UInt32 = 0
 
-    private static let chunkBytes = (16 << 10)...(1 << 20)
-    /// A filter of this share of the rows' memory has about 16 bits for a row of 256 bytes.
-    private static let bytesPerFilterByte = 128
-    private static let filterBytes = (4 << 10)...(2 << 20)
+    /// The largest are huge pages, since rows are read at random.
+    private static let chunkBytes = (16 << 10)...(2 << 20)
+    private static let indexWords = (1 << 9)...(1 << 21)
+    /// MADV_POPULATE_WRITE, which the C library's headers may lack.
+    private static let populate: Int32 = 23
 
-    init(_ options: BufferOptions) throws(LMDBError) {
-        let wanted = options.memoryBytes / Self.bytesPerFilterByte
-        let bytes = min(max(wanted, Self.filterBytes.lowerBound), Self.filterBytes.upperBound)
-        let memory = try unsafe Self.map(byteCount: bytes, flags: MAP_PRIVATE | MAP_ANONYMOUS)
+    /// - Parameter rowCount: as many as it is expected to get.
+    init(_ options: BufferOptions, rowCount: Int) throws(LMDBError) {
+        let wanted = max(2 * rowCount, min(options.memoryBytes / 4_096, 1 << 16))
+        let words = min(max(wanted, Self.indexWords.lowerBound), Self.indexWords.upperBound)
+        let memory = try unsafe Self.map(byteCount: 8 * words, flags: MAP_PRIVATE | MAP_ANONYMOUS)
+        unsafe Self.adviseHugePages(for: memory)
         self.options = options
-        filter = unsafe KeyFilter(zeroed: memory)
+        index = unsafe KeyIndex(zeroed: memory)
         unsafe chunks = [memory]
         unsafe rest = UnsafeMutableRawBufferPointer(start: nil, count: 0)
     }
@@ -46,6 +50,12 @@ final class RowArena: @unchecked Sendable {
         return unsafe start
     }
 
+    /// A number for a draft, above those of all earlier ones.
+    func beginTransaction() -> UInt32 {
+        transactionCount += 1
+        return transactionCount
+    }
+
     /// A node with undefined content.
     func makeNode() throws(LMDBError) -> RowNode {
         if let node = freeNodes.popLast() { return node }
@@ -58,12 +68,13 @@ final class RowArena: @unchecked Sendable {
     private func addChunk(byteCountMin: Int) throws(LMDBError) {
         let usual = min(max(byteCount, Self.chunkBytes.lowerBound), Self.chunkBytes.upperBound)
         let bytes = max(usual, byteCountMin)
-        // One call that maps all pages costs less than a fault for each.
-        let flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_POPULATE
         if let chunk = unsafe overflowChunk(byteCountMin: bytes) {
             unsafe rest = chunk
         } else {
-            unsafe rest = try Self.map(byteCount: bytes, flags: flags)
+            unsafe rest = try Self.map(byteCount: bytes, flags: MAP_PRIVATE | MAP_ANONYMOUS)
+            unsafe Self.adviseHugePages(for: rest)
+            // One call that maps all pages costs less than a fault for each. Only advice.
+            _ = unsafe madvise(rest.baseAddress, rest.count, Self.populate)
         }
         unsafe chunks.append(rest)
     }
@@ -78,6 +89,12 @@ final class RowArena: @unchecked Sendable {
         guard let descriptor = open(bytes) else { return nil }
         defer { close(descriptor) }
         return unsafe try? Self.map(byteCount: bytes, flags: MAP_SHARED, descriptor: descriptor)
+    }
+
+    /// Only advice, which a kernel without them refuses.
+    private static func adviseHugePages(for memory: UnsafeMutableRawBufferPointer) {
+        guard memory.count >= chunkBytes.upperBound else { return }
+        _ = unsafe madvise(memory.baseAddress, memory.count, MADV_HUGEPAGE)
     }
 
     private static func map(

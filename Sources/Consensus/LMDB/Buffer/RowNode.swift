@@ -1,6 +1,6 @@
 /// A node of a layer's B+tree, in a `RowArena`. Only the transaction that made it changes it.
 ///
-///     | transaction 8 | count 4 | is leaf 4 | 30 slots of 8 |
+///     | transaction 4 | count 4 | is leaf 8 | 30 slots of 8 |
 ///     leaf    rows in key order
 ///     branch  15 lowest keys, as rows, and then 15 children; the first key is not used
 ///     top     the root of each table, by its handle
@@ -13,7 +13,7 @@ struct RowNode {
     private static let childrenMax = slotCount / 2
 
     private struct Header {
-        var transaction: UInt64
+        var transaction: UInt32
         var count: Int32
         var isLeaf: Bool
     }
@@ -30,7 +30,7 @@ struct RowNode {
         unsafe (start + 16).assumingMemoryBound(to: UnsafeMutableRawPointer?.self)
     }
 
-    var transaction: UInt64 { unsafe header.pointee.transaction }
+    var transaction: UInt32 { unsafe header.pointee.transaction }
     var isLeaf: Bool { unsafe header.pointee.isLeaf }
     var isFull: Bool { count == (isLeaf ? Self.slotCount : Self.childrenMax) }
 
@@ -39,12 +39,12 @@ struct RowNode {
         nonmutating set { unsafe header.pointee.count = Int32(truncatingIfNeeded: newValue) }
     }
 
-    func makeEmpty(isLeaf: Bool, for transaction: UInt64) {
+    func makeEmpty(isLeaf: Bool, for transaction: UInt32) {
         unsafe header.initialize(to: Header(transaction: transaction, count: 0, isLeaf: isLeaf))
         unsafe slots.initialize(repeating: nil, count: Self.slotCount)
     }
 
-    func copy(from other: RowNode, for transaction: UInt64) {
+    func copy(from other: RowNode, for transaction: UInt32) {
         unsafe start.copyMemory(from: other.start, byteCount: Self.byteCount)
         unsafe header.pointee.transaction = transaction
     }
@@ -104,6 +104,11 @@ struct RowNode {
 
     /// In a leaf, the place of the first row that is not below the key.
     func search(_ key: RawSpan) -> (place: Int, isFound: Bool) { search(key, from: 0) }
+
+    /// In a leaf, the place of this very row; found without reading any row.
+    func place(of row: BufferedRow) -> Int? {
+        (0..<count).first { unsafe slots[$0] == row.start }
+    }
 
     /// In a branch, the place of the child whose range has the key.
     func childPlace(for key: RawSpan) -> Int {

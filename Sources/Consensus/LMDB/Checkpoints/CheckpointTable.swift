@@ -23,6 +23,7 @@ struct CheckpointTable: Sendable {
     /// The others of the file, in the order of their names.
     let tables: [NamedTable]
     private let pieceBytes: Int
+    private static let usualRowBytes = 200
     private static let pieceTag = UInt8(ascii: "p")
 
     /// Opens all tables of the file. Their handles depend on their names only, so they are the same
@@ -121,7 +122,11 @@ struct CheckpointTable: Sendable {
         options: BufferOptions
     ) throws(LMDBError) -> OwnedLayer? {
         guard !pieces.isEmpty else { return nil }
-        var loader = RunLoader(tables: tables, into: try OwnedLayer(options))
+        let owned = try OwnedLayer(
+            options,
+            rowCount: pieces.count * pieceBytes / Self.usualRowBytes
+        )
+        var loader = RunLoader(tables: tables, into: owned)
         try readAhead(pieces, reader)
         for number in pieces {
             let key = Self.key(ofPiece: number)
@@ -162,7 +167,7 @@ private struct RunLoader {
 
     init(tables: [NamedTable], into owned: OwnedLayer) {
         self.tables = tables
-        draft = LayerDraft(owned, transaction: 1)
+        draft = LayerDraft(owned)
     }
 
     mutating func add(_ bytes: RawSpan) throws(LMDBError) {
