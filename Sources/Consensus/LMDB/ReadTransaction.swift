@@ -25,7 +25,10 @@ public struct ReadTransaction: ~Copyable, @unchecked Sendable {
     public init(_ environment: Environment) throws(LMDBError) {
         var begun: OpaquePointer?
         let flags = UInt32(MDB_RDONLY)
-        try check(unsafe mdb_txn_begin(environment.handle, nil, flags, &begun), .begin)
+        let code = Environment.outlastingFailedCommit {
+            unsafe mdb_txn_begin(environment.handle, nil, flags, &begun)
+        }
+        try check(code, .begin)
         guard let handle = unsafe begun else { throw .other(.begin, code: 0) }
         unsafe mdb_txn_reset(handle)
         let moment: Moment?
@@ -69,7 +72,7 @@ public struct ReadTransaction: ~Copyable, @unchecked Sendable {
             if attempt > 0 { unsafe mdb_txn_reset(handle) }
             let commitCount = environment.commitCount.value
             moment = environment.buffer?.moment
-            try check(unsafe mdb_txn_renew(handle), .renew)
+            try check(Environment.outlastingFailedCommit { unsafe mdb_txn_renew(handle) }, .renew)
             if try unsafe isWhole(handle, environment, commitCountBefore: commitCount) { break }
         }
         guard case .runs(let table) = environment.overlay else { return moment }

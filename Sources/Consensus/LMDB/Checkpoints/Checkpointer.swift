@@ -251,7 +251,11 @@ package final class Checkpointer {
         with record: CheckpointRecord
     ) throws(LMDBError) {
         try table.put(record, &writing)
-        try writing.commit()
+        let id = writing.id
+        do { try writing.commit() } catch {
+            if case .diskFull = error { try file.settleFailedCommit(id: id) }
+            throw error
+        }
         self.record = record
     }
 
