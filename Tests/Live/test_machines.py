@@ -81,10 +81,11 @@ def test_on_zfs_nothing_is_written_through_a_map(launch, machine):
     assert has_values(server.start(), "a")
 
 
-def test_a_write_that_is_cut_short_waits_for_room(launch, machine, tmp_path):
-    """LMDB calls it an error of the disk, which ended the server."""
+@pytest.mark.parametrize("fault", ["MACHINE_SHORT_WRITES", "MACHINE_FULL_META"])
+def test_a_checkpoint_that_finds_no_space_waits_for_room(launch, machine, tmp_path, fault):
+    """LMDB calls a short write an error of the disk, and refuses all transactions after a failed write of a meta page."""
     full = tmp_path / "full"
-    server = launch(preload=machine, environment={"MACHINE_FILE_SYSTEM": ZFS, "MACHINE_SHORT_WRITES": str(full)})
+    server = launch(preload=machine, environment={"MACHINE_FILE_SYSTEM": ZFS, fault: str(full)})
     write_values(server, "a")
     full.touch()
     connection, large = consul_connection(server.http), bytes(500_000)
