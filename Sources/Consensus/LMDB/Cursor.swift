@@ -1,4 +1,5 @@
 internal import CLMDB
+internal import Glibc
 
 /// A cursor's LMDB handle and its current record.
 @safe
@@ -45,6 +46,7 @@ struct CursorPosition: ~Copyable {
 
     /// In a write transaction: stores a record, and moves to it.
     mutating func put(_ key: RawSpan, _ value: RawSpan, append: Bool) throws(LMDBError) {
+        errno = 0
         let code = unsafe key.withUnsafeBytes { keyBytes in
             unsafe value.withUnsafeBytes { valueBytes in
                 var (rawKey, rawValue) = unsafe (MDB_val(keyBytes), MDB_val(valueBytes))
@@ -53,13 +55,14 @@ struct CursorPosition: ~Copyable {
             }
         }
         isPlaced = false
-        try check(code, .put)
+        try checkWrite(code, .put)
     }
 
     /// In a write transaction: removes the current record.
     mutating func delete() throws(LMDBError) {
         isPlaced = false
-        try check(unsafe mdb_cursor_del(handle, 0), .delete)
+        errno = 0
+        try checkWrite(unsafe mdb_cursor_del(handle, 0), .delete)
     }
 }
 

@@ -26,8 +26,9 @@ extension Environment {
         guard unsafe start.load(as: Int32.self) == descriptor, all & known == known, last == id - 1
         else { throw .panicked(.commit) }
         unsafe flags.pointee.store(all & ~Self.fatalFlag, ordering: .releasing)
-        // LMDB has put the old page back, but only in the page cache. The new one may be on the
-        // disk, and name pages that the next commit overwrites.
+        // LMDB has put the page's old transaction number back, but only in the page cache. The new
+        // one may be on the disk, and name pages that the next commit overwrites. If the write
+        // failed only in write-back, this flush fails too, and the process must end.
         guard fdatasync(descriptor) == 0 else { throw .io(.sync, errno: errno) }
     }
 

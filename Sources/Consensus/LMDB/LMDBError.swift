@@ -102,3 +102,9 @@ extension LMDBError: CustomStringConvertible {
 func check(_ code: Int32, _ operation: LMDBError.Operation) throws(LMDBError) {
     guard code == 0 else { throw LMDBError(code, operation) }
 }
+
+/// For a call that may write pages, before which `errno` was cleared. `mdb_page_flush` makes EIO of
+/// a write that a full disk cut short; no system call has failed then.
+func checkWrite(_ code: Int32, _ operation: LMDBError.Operation) throws(LMDBError) {
+    try check(code == EIO && errno == 0 ? ENOSPC : code, operation)
+}

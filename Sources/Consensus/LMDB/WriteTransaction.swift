@@ -57,8 +57,7 @@ public struct WriteTransaction: ~Copyable {
         errno = 0
         let code = unsafe mdb_txn_commit(handle)
         environment.commitCount.increment()
-        // `mdb_page_flush` makes EIO of a write that a full disk cut short; no call failed then.
-        try check(code == EIO && errno == 0 ? ENOSPC : code, .commit)
+        try checkWrite(code, .commit)
     }
 
     /// Rolls back, like dropping the value.
