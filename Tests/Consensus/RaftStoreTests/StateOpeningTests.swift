@@ -114,6 +114,15 @@ import Testing
         #expect(try FileSystem.contents(damaged, bytesMax: 64 << 20) == before)
     }
 
+    @Test func `a start that is interrupted before it stores the sums does not lose them`() throws {
+        _ = try leaveCompacted(isClosed: true)
+        var options = EnvironmentOptions()
+        options.tablesMax = StateSettings.tablesMax
+        _ = try Environment(path: path, options: options).openTables([CheckpointRecord.tableName])
+        try spoil()
+        #expect("\(try open().origin)".hasPrefix("state is damaged"))
+    }
+
     @Test func `a damaged state that nothing can rebuild is left as it is`() throws {
         try snapshots.remove(try leaveCompacted(isClosed: true))
         try spoil()

@@ -72,13 +72,32 @@ package final class StateDirectory {
         var options = EnvironmentOptions()
         options.tablesMax = StateSettings.tablesMax
         options.mapBytes = try MapSize.bytes(at: directory, given: settings.mapBytes, isState: true)
-        return try LockFile(in: directory).opening { () throws(StoreError) in
-            do throws(LMDBError) {
-                let file = try Environment(path: directory, options: options)
-                try file.clearStaleReaders()
-                return file
-            } catch { throw StoreError(error, directory) }
+        if let file = try openAtNewestCommit(directory, options) { return file }
+        try LockFile(in: directory).replace()
+        guard let file = try openAtNewestCommit(directory, options) else {
+            throw .directoryInUse(path: directory)
         }
+        return file
+    }
+
+    /// Nil if a reader of the file's predecessor has put that one's transaction number into the
+    /// lock file, by which LMDB might choose the older meta page.
+    private static func openAtNewestCommit(
+        _ directory: String,
+        _ options: EnvironmentOptions
+    ) throws(StoreError) -> Environment? {
+        let file = try LockFile(in: directory).opening { () throws(StoreError) in
+            do throws(LMDBError) { return try Environment(path: directory, options: options) } catch
+            {
+                throw StoreError(error, directory)
+            }
+        }
+        do throws(LMDBError) {
+            try file.clearStaleReaders()
+            let newest = try file.information().lastTransaction
+            let reading = try ReadTransaction(file)
+            return reading.id == newest ? file : nil
+        } catch { throw StoreError(error, directory) }
     }
 
     /// Runs `body`, which works on the file. After a failed flush the page cache may show pages

@@ -1,4 +1,5 @@
 package import Bytes
+internal import Glibc
 internal import LMDB
 internal import Platform
 package import Raft
@@ -46,7 +47,21 @@ struct ClosingMarker {
 
     func markClosed() throws(StoreError) { try trust.markClean() }
 
-    /// Nil unless they are those of the file after this transaction.
+    /// Gives the files that root has created beside the state's file to the owner of that file,
+    /// who could not read them otherwise.
+    func returnToOwner() throws(StoreError) {
+        guard geteuid() == 0 else { return }
+        do throws(DiskError) {
+            let status = try FileSystem.status(StateFile.path(in: directory))
+            for path in [sumsPath, "\(directory)/trust", "\(directory)/lock.mdb"]
+            where FileSystem.exists(path) {
+                try File(path, .readOnly).takeAccess(of: status)
+            }
+        } catch { throw StoreError(error) }
+    }
+
+    /// Nil unless they are those of the file after this transaction, or the one before: a start
+    /// creates the record's table in a transaction of its own, which changes no row.
     func sums(ofTransaction transaction: UInt64) throws(StoreError) -> RowSums? {
         guard try !isOfOlderVersion, let body = try ChecksummedFile.read(sumsPath) else {
             return nil
@@ -54,7 +69,8 @@ struct ClosingMarker {
         var reader = SpanReader(body.rawSpan)
         do throws(BytesError) {
             guard try reader.integer(as: UInt8.self) == Self.version else { return nil }
-            guard try reader.integer(as: UInt64.self) == transaction else { return nil }
+            let stored = try reader.integer(as: UInt64.self)
+            guard stored == transaction || stored &+ 1 == transaction else { return nil }
             return try RowSums(from: &reader)
         } catch { return nil }
     }

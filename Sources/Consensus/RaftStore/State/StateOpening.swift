@@ -93,7 +93,9 @@ extension StateDirectory {
     package static func closeIfOpen(_ directory: String, settings: StateSettings) throws(StoreError)
     {
         switch try openIntact(directory, settings) {
-        case .intact(let state): try state.close()
+        case .intact(let state):
+            try state.close()
+            try ClosingMarker(directory: directory).returnToOwner()
         case .flawed(let flaw):
             // An older version rebuilds the others, and would not notice these.
             let isLost = try DivergenceMarker(directory: directory).isLost
