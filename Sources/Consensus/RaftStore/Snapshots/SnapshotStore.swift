@@ -127,6 +127,15 @@ package final class SnapshotStore: Sendable {
     /// All snapshots with a readable manifest, newest first.
     package func list() throws(SnapshotError) -> [SnapshotManifest] { try readable().found }
 
+    /// Whether the snapshot's manifest is readable and its file has its size; the file is not read.
+    package func has(_ manifest: SnapshotManifest) throws(SnapshotError) -> Bool {
+        guard try list().contains(manifest) else { return false }
+        do { return try FileSystem.status(path(of: manifest)).size == manifest.byteCount } catch {
+            guard error.isMissing else { throw .disk(error) }
+            return false
+        }
+    }
+
     /// - Returns: `isAll` is false if there are unreadable manifests; `roost-log verify` reports
     ///   them.
     private func readable() throws(SnapshotError) -> (found: [SnapshotManifest], isAll: Bool) {

@@ -75,12 +75,26 @@ final class MaintenanceThread: @unchecked Sendable {
     }
 
     private func run() {
+        replaceLostSnapshot()
         while !isStopping.load(ordering: .acquiring) {
             keepUp()
             pruneIfDue()
             takeSnapshotIfDue()
             wakeup.wait(milliseconds: RuntimeLimits.maintenanceMilliseconds)
         }
+    }
+
+    /// Without its newest snapshot, the state may be the only copy of the data.
+    private func replaceLostSnapshot() {
+        guard let newest = dependencies.logMetadata.snapshots.last else { return }
+        do throws(SnapshotError) {
+            guard try !dependencies.snapshots.has(newest) else { return }
+            dependencies.logger.warning(
+                "the newest snapshot is missing or incomplete; taking a new one",
+                metadata: ["snapshot": "\(newest.name)"]
+            )
+            scheduler.request()
+        } catch { dependencies.logger.error("failed to look for the newest snapshot: \(error)") }
     }
 
     /// The work that goes on during a snapshot too.
