@@ -99,8 +99,9 @@ extension StoreError: CustomStringConvertible {
         case .damaged(let path, let damage):
             "\(path): damaged: \(damage.map(\.description).joined(separator: "; "))"
         case .stateLost(let path, let reason):
-            "\(path): \(reason); nothing was changed. Put the snapshots back, restore a backup "
-                + "with roost snapshot restore, or see what roost-log recover can save"
+            "\(path): \(reason); nothing was changed. Put the snapshots back with their "
+                + ".manifest files, restore a backup with roost snapshot restore, or see what "
+                + "roost-log recover can save"
         case .formatTooNew(let path, let found, let known):
             "\(path): format \(found) is newer than \(known), the newest supported; upgrade Roost"
         case .directoryInUse(let path): "\(path): in use by another process"

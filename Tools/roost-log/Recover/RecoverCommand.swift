@@ -1,6 +1,5 @@
 import ArgumentParser
 import JSON
-import Platform
 import Raft
 import RaftStore
 
@@ -21,7 +20,8 @@ struct RecoverCommand: ParsableCommand {
             the log; if that is impossible, use --use-diverged.
 
             If the log is missing or unreadable, or begins after every intact state and snapshot, \
-            the newest of those is recovered without it. DIR may also name one snapshot.
+            the newest of those is recovered without it. A state that has no checksums counts \
+            only with --use-diverged. DIR may also name one snapshot.
 
             EXAMPLES
               roost-log recover --data-dir /var/lib/roost
@@ -88,10 +88,7 @@ struct RecoverCommand: ParsableCommand {
     /// when they recur.
     private func obstacleInLog() throws -> String? {
         guard WriteAheadLog.exists(DataDirectory.logPath(options.path)) else {
-            let hasMore = ["state", "snapshots"].contains {
-                FileSystem.exists("\(options.path)/\($0)")
-            }
-            return hasMore ? "the log is missing" : nil
+            return InspectedDirectory.hasStateOrSnapshots(options.path) ? "the log is missing" : nil
         }
         do {
             let replay = try makeReplay(try InspectedDirectory(options.path))

@@ -34,19 +34,32 @@ struct Rescue {
         let equalAt = try state.flatMap {
             try DivergenceMarker(directory: $0.directory).read()?.equalAt
         }
-        var passed: [String] = []
-        let found = try ReplayOrigin.stored(state: state, snapshots: snapshots, equalAt: equalAt)
-            .first {
-                guard usesDiverged || !$0.isDoubtful else {
-                    passed.append(
-                        "ignored \($0.text), which was found corrupt (use it with --use-diverged)"
-                    )
-                    return false
-                }
-                let damage = try $0.damage().first
-                if let damage { passed.append("ignored damaged \($0.text): \(damage)") }
-                return damage == nil
+        var origins = try ReplayOrigin.stored(state: state, snapshots: snapshots, equalAt: equalAt)
+        var passed = snapshots.filter { snapshot in
+            !origins.contains { $0.text == "snapshot \(snapshot.name)" }
+        }
+        .map { "ignored unreadable snapshot \($0.name)" }
+        if let state, case .mayBeTorn(let flaw) = state.condition {
+            let doubt = "may be incomplete after a power loss (\(flaw))"
+            if usesDiverged, let summary = try state.wholeSummary() {
+                origins.append(ReplayOrigin(source: .state(state), summary: summary))
+                origins.sort { $0.index > $1.index }
+                passed.append("the current state \(doubt)")
+            } else if !usesDiverged {
+                passed.append("ignored current state, which \(doubt); use it with --use-diverged")
             }
+        }
+        let found = try origins.first {
+            guard usesDiverged || !$0.isDoubtful else {
+                passed.append(
+                    "ignored \($0.text), which was found corrupt (use it with --use-diverged)"
+                )
+                return false
+            }
+            let damage = try $0.damage().first
+            if let damage { passed.append("ignored damaged \($0.text): \(damage)") }
+            return damage == nil
+        }
         guard let found else {
             let all = [reason, "it has no intact state or snapshot either"] + passed
             throw InspectionFailure.nothingToRescue(path: path, reasons: all)

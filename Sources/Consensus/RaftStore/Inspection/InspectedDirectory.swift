@@ -27,7 +27,12 @@ package final class InspectedDirectory {
         self.path = path
         let logPath = DataDirectory.logPath(path)
         guard WriteAheadLog.exists(logPath) else {
-            throw .system("\(path): not a Roost data directory (no wal/data.mdb)")
+            guard Self.hasStateOrSnapshots(path) else {
+                throw .system("\(path): not a Roost data directory (no wal/data.mdb)")
+            }
+            throw .system(
+                "\(path): the log is missing (no wal/data.mdb); see what roost-log recover can save"
+            )
         }
         isServed = try Self.isServed(path)
         let marker = IntegrityMarker(directory: logPath, bootID: bootID)
@@ -62,6 +67,10 @@ package final class InspectedDirectory {
         if try Self.isServed(path) != isServed { return true }
         if isServed { return try LockFile(in: "\(path)/state").identity != firstLockFile }
         return try log.newestTransaction() != firstTransaction
+    }
+
+    package static func hasStateOrSnapshots(_ path: String) -> Bool {
+        FileSystem.exists("\(path)/state") || FileSystem.exists(DataDirectory.snapshotsPath(path))
     }
 
     package static func isServed(_ path: String) throws(StoreError) -> Bool {
