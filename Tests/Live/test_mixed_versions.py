@@ -175,6 +175,12 @@ def test_an_older_version_refuses_a_directory_that_has_risen_and_leaves_it_whole
     server.kill()
     server.release = release
     server.spawn()
+    # As after a power loss, it rebuilds the state from the log, and may get as far as an entry that it cannot apply.
+    assert server.process.wait(30) in (2, 74)
+    server.release = None
+    assert server.start().stop() == 0
+    server.release = release
+    server.spawn()
     assert server.process.wait(30) == 2
     too_high = f"the cluster is at level {NEWEST_LEVEL}, and this version applies levels up to {release.level}"
     assert ("format 2 is newer than this version's" if release.level == 1 else too_high) in server.log()

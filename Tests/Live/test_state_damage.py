@@ -145,6 +145,19 @@ def test_the_only_state_serves_if_it_is_intact_and_is_left_alone_if_not(launch, 
     assert read(server.start()) == VALUES
 
 
+def test_a_start_replaces_lost_snapshots(launch):
+    server = write(launch(arguments=SMALL_SNAPSHOTS))
+    cut_log(server, writer=server)
+    remove_snapshots(stop(server))
+    mark = len(server.log())
+    server.start()
+    eventually(lambda: "created snapshot" in server.log()[mark:], 60, "a new snapshot")
+    assert "the newest snapshot is missing" in server.log()[mark:]
+    change_value(stop(server))
+    assert "rebuilding the state from snapshot" in start(server)
+    assert read(server) == VALUES
+
+
 def test_a_member_that_cannot_rebuild_its_state_gets_the_leaders(cluster):
     three = cluster(arguments=SMALL_SNAPSHOTS)
     victim, other = three.followers()
@@ -231,6 +244,29 @@ def test_a_state_is_recovered_without_its_log(launch, tmp_path, loss, reason):
     assert f"the log is {reason}" in recover(server.data, tmp_path / "new")
     assert fingerprint(server) == before
     assert read(write(launch(data=tmp_path / "new"), {"after": b"x"})) == VALUES
+
+
+def test_a_state_without_checksums_is_recovered_only_on_request(launch, tmp_path):
+    server = stop(write(launch()))
+    remove_log(server)
+    for marker in ("trust", "sums"):
+        (server.data / "state" / marker).unlink()
+    assert "roost-log recover" in run_tool("verify", server.data, code=1).stderr
+    assert "--use-diverged" in run_tool("recover", server.data, code=3).stderr
+    said = run_tool("recover", server.data, "--into", tmp_path / "new", "--yes", "--use-diverged").stdout
+    assert "may be incomplete" in said
+    assert read(launch(data=tmp_path / "new")) == VALUES
+
+
+def test_a_downgrade_by_root_leaves_the_files_to_their_owner(launch):
+    if os.geteuid() != 0:
+        pytest.skip("needs root to change owners")
+    server = write(launch())
+    server.kill()
+    subprocess.run(["chown", "-R", "1234:1234", server.data], check=True)
+    roost_log(server, "downgrade", "--to", "0.12.0")
+    assert (server.data / "state/sums").exists()
+    assert {path.stat().st_uid for path in server.data.rglob("*")} == {1234}
 
 
 def test_a_snapshot_alone_is_recovered(launch, tmp_path):
