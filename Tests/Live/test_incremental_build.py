@@ -71,3 +71,20 @@ def test_a_struct_grows_also_in_the_modules_that_do_not_import_it(package, confi
     package.change("Sources/Middle/Other.swift", "\n", "// No declaration changes.\n")
     assert package.words(configuration) == 3
     assert package.compiled_at(configuration, "High") == before
+
+
+def test_a_change_of_a_header_or_of_the_compilers_script_is_noticed(package):
+    assert package.words("release") == 2
+    package.change("Sources/Base/CLow/shim.h", "long first;", "long first, second;")
+    assert package.words("release") == 3
+
+    before = package.compiled_at("release", "High")
+    package.change("Tools/develop/swiftc", "\ncold=(\n", "\ncold=(\n    High\n")
+    assert package.words("release") == 3
+    assert package.compiled_at("release", "High") > before
+
+
+def test_a_release_is_right_also_without_the_compilers_script(package):
+    assert package.words("release", CC="clang") == 2
+    package.change("Sources/Low/Inner.swift", "a = 1", "a = 1, b = 2")
+    assert package.words("release", CC="clang") == 3
