@@ -77,6 +77,7 @@ def test_members_of_an_earlier_cluster_with_the_same_list_are_refused(cluster):
 
 # MARK: The first node loses its volume
 
+@pytest.mark.timed
 def test_a_first_node_that_lost_its_volume_waits_for_its_removal(cluster):
     """It has no flag that names the others, and served an empty tree beside them: a lock had two holders."""
     three = cluster(flags=joining)
