@@ -76,8 +76,15 @@ final class NodeProcess {
         status.divergence = host.home.divergence
         if run.awaitsProtection { status.protectionKnowledge = .unknown }
         sharedStatus = SharedStatus(status)
-        snapshots = ProcessSnapshots(of: state, history, sharedStatus, on: host, in: run)
         checkpoints = ProcessCheckpoints(of: state, history, on: host, in: run)
+        snapshots = ProcessSnapshots(
+            of: state,
+            checkpoints,
+            history,
+            sharedStatus,
+            on: host,
+            in: run
+        )
         driver = ReplicaDriver(
             try Self.consensus(of: host, applied: applied, in: run),
             inbox: inbox,

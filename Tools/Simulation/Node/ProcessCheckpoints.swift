@@ -37,15 +37,28 @@ final class ProcessCheckpoints {
             // As on a full disk, a merge may take the place of one that is under way.
             let merges = run.dice.chance(isBusy ? 100 : 500)
             guard merges || !checkpointer.isSaving else { return }
-            pending = (directory.environment.bufferUse.id, try StateRows(directory.environment))
-            try merges ? checkpointer.beginMerge() : checkpointer.beginRun()
-            if run.mutant != .checkpointsBeforeHistory, run.mutant != .leavesHistoryUnsynced {
-                history.upkeep.flush()
-            }
+            try begin(merges: merges)
             if merges, isBusy, run.dice.chance(500) { try checkpointer.mergeAtOnce() }
             noteDurable()
         }
         planStep()
+    }
+
+    /// Begins a run unless that commit is durable, or another run must end first.
+    /// - Returns: whether it is durable.
+    func requestCheckpoint(through id: UInt64) -> Bool {
+        guard checkpointer.durableID < id else { return true }
+        if !checkpointer.isSaving { failing { try begin(merges: false) } }
+        planStep()
+        return false
+    }
+
+    private func begin(merges: Bool) throws {
+        pending = (directory.environment.bufferUse.id, try StateRows(directory.environment))
+        try merges ? checkpointer.beginMerge() : checkpointer.beginRun()
+        if run.mutant != .checkpointsBeforeHistory, run.mutant != .leavesHistoryUnsynced {
+            history.upkeep.flush()
+        }
     }
 
     /// Also finishes the merge that a start has found.

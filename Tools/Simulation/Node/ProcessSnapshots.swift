@@ -13,9 +13,13 @@ final class ProcessSnapshots {
         let coverage: SnapshotCoverage
         let rows: StateRows
         let generation: Int
+        /// The state's commit at the beginning.
+        let commitID: UInt64
+        var hasAllRows = false
     }
 
     private let state: ProcessState
+    private let checkpoints: ProcessCheckpoints
     private let history: History
     private let sharedStatus: SharedStatus
     private let host: Host
@@ -27,12 +31,14 @@ final class ProcessSnapshots {
 
     init(
         of state: ProcessState,
+        _ checkpoints: ProcessCheckpoints,
         _ history: History,
         _ sharedStatus: SharedStatus,
         on host: Host,
         in run: SimulationRun
     ) {
         self.state = state
+        self.checkpoints = checkpoints
         self.history = history
         self.sharedStatus = sharedStatus
         self.host = host
@@ -68,7 +74,8 @@ final class ProcessSnapshots {
                 copier: try SnapshotCopier(environment, to: host.home.snapshots.copyPath),
                 coverage: coverage,
                 rows: try StateRows(environment),
-                generation: state.generation
+                generation: state.generation,
+                commitID: environment.bufferUse.id
             )
             planStep()
         }
@@ -90,7 +97,16 @@ final class ProcessSnapshots {
         guard let copy = underWay else { return }
         if run.mutant == .losesOldRows { _ = copy.copier.journal.take() }
         let bytesMax = run.dice.number(1...max(1, copy.rows.byteCount))
-        guard try copy.copier.advance(bytesMax: bytesMax) else { return planStep() }
+        guard try copy.hasAllRows || copy.copier.advance(bytesMax: bytesMax) else {
+            return planStep()
+        }
+        underWay?.hasAllRows = true
+        // As in a server, no snapshot is ahead of the state's file. A start would otherwise delete
+        // the history between the two, on which a later start from that snapshot relies.
+        guard
+            copy.generation != state.generation
+                || checkpoints.requestCheckpoint(through: copy.commitID)
+        else { return planStep() }
         underWay = nil
         try finish(copy)
         if isRequested { take() }
