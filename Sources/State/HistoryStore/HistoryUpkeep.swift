@@ -12,6 +12,9 @@ package final class HistoryUpkeep: Sendable {
         var owesSync = false
         /// See `HistoryLimits.skipSyncMilliseconds`.
         var skipSyncUntil = Int64.min
+        /// From then until `run` has written what was skipped. Syncing that at once would hold the
+        /// log's flushes up for as long as the disk needs for all of history.
+        var hasSkipped = false
     }
 
     private let directory: SegmentDirectory
@@ -34,7 +37,10 @@ package final class HistoryUpkeep: Sendable {
             if directory.update({ $0.takesRecords }) { createSpare() }
             if memory.owesSync { syncDirectory(&memory) }
             sealClosed()
-            return now >= memory.skipSyncUntil && writeBack()
+            guard now >= memory.skipSyncUntil else { return false }
+            if writeBack() { return true }
+            memory.hasSkipped = false
+            return false
         }
     }
 
@@ -51,8 +57,8 @@ package final class HistoryUpkeep: Sendable {
     package func flush(isLast: Bool = false) {
         guard directory.retention.isOn else { return }
         lock.withLock { memory in
-            let (segments, now) = directory.update { ($0.segments, $0.now) }
-            guard isLast || now >= memory.skipSyncUntil else { return }
+            guard isLast || !memory.hasSkipped else { return }
+            let segments = directory.update { $0.segments }
             for segment in segments where segment.syncedBytes < segment.fileBytes { sync(segment) }
             syncDirectory(&memory)
         }
@@ -113,6 +119,7 @@ package final class HistoryUpkeep: Sendable {
                 table.trimmed = (dropped.range.through, newest)
                 if !isExpired {
                     memory.skipSyncUntil = newest + HistoryLimits.skipSyncMilliseconds
+                    if now < memory.skipSyncUntil { memory.hasSkipped = true }
                 }
             }
         }

@@ -228,8 +228,14 @@ import Testing
         node.history.upkeep.flush()
         #expect(node.history.upkeep.durableSizes.allSatisfy { $0.byteCount == 0 })
         node.now += HistoryLimits.skipSyncMilliseconds
+        #expect(node.history.upkeep.run(now: node.now, freeBytes: .max))
+        node.history.upkeep.flush()
+        let synced = node.history.upkeep.durableSizes.count { $0.byteCount > 0 }
+        #expect(synced == 1, "a checkpoint leaves the backlog to the upkeep's steps")
         node.tend()
         #expect(node.history.upkeep.durableSizes.dropLast().allSatisfy { $0.byteCount > 0 })
+        node.history.upkeep.flush()
+        #expect(node.history.upkeep.durableSizes.allSatisfy { $0.byteCount > 0 })
     }
 
     @Test func `history gives way to a short disk, oldest first, and resumes`() throws {
