@@ -1,5 +1,8 @@
 /// Appends integers, lengths and bytes to an array; the counterpart of `SpanReader`.
 public struct ByteWriter: Sendable {
+    @inlinable
+    public static var varintBytesMax: Int { 10 }
+
     public var bytes: [UInt8] = []
 
     @inlinable
@@ -12,39 +15,46 @@ public struct ByteWriter: Sendable {
     @inlinable
     public var count: Int { bytes.count }
 
+    /// Appends several fields for one check of the array's room and owner, which costs more than
+    /// writing a field. Traps if they take more than `bytesMax`.
+    @inlinable
+    @inline(__always)
+    public mutating func fields(bytesMax: Int, _ write: (inout OutputRawSpan) -> Void) {
+        bytes.append(addingCapacity: bytesMax) { added in
+            unsafe added.withUnsafeMutableBufferPointer { buffer, count in
+                let room = UnsafeMutableRawBufferPointer(buffer)
+                var output = unsafe OutputRawSpan(buffer: room, initializedCount: count)
+                write(&output)
+                count = unsafe output.finalize(for: room)
+            }
+        }
+    }
+
     /// A fixed-width big-endian integer.
     @inlinable
-    public mutating func integer<T: FixedWidthInteger>(_ value: T) {
+    public mutating func integer<T: FixedWidthInteger & BitwiseCopyable>(_ value: T) {
         if T.bitWidth == 8 { return bytes.append(UInt8(truncatingIfNeeded: value)) }
-        unsafe withUnsafeBytes(of: value.bigEndian) { raw in
-            unsafe bytes.append(contentsOf: raw)
-        }
+        fields(bytesMax: MemoryLayout<T>.size) { $0.integer(value) }
     }
 
     @inlinable
     public mutating func varint(_ value: UInt64) {
         if value < 0x80 { return bytes.append(UInt8(truncatingIfNeeded: value)) }
-        // One check of the array's room and owner, instead of one for each byte.
-        bytes.append(addingCapacity: (70 - value.leadingZeroBitCount) / 7) { output in
-            var rest = value
-            while rest >= 0x80 {
-                output.append(UInt8(truncatingIfNeeded: rest) | 0x80)
-                rest >>= 7
-            }
-            output.append(UInt8(truncatingIfNeeded: rest))
-        }
+        fields(bytesMax: Self.byteCount(ofVarint: value)) { $0.varint(value) }
     }
 
     @inlinable
-    public mutating func signedVarint(_ value: Int64) {
-        varint(UInt64(bitPattern: (value << 1) ^ (value >> 63)))
+    static func byteCount(ofVarint value: UInt64) -> Int {
+        (70 - (value | 1).leadingZeroBitCount) / 7
     }
+
+    @inlinable
+    public mutating func signedVarint(_ value: Int64) { varint(value.zigZag) }
 
     @inlinable
     public mutating func append(_ span: RawSpan) {
-        unsafe span.withUnsafeBytes { raw in
-            unsafe bytes.append(contentsOf: raw)
-        }
+        // An empty array has no storage, and would get one.
+        if span.byteCount > 0 { fields(bytesMax: span.byteCount) { $0.copy(span) } }
     }
 
     @inlinable
@@ -60,14 +70,13 @@ public struct ByteWriter: Sendable {
     /// Bytes, preceded by their varint length.
     @inlinable
     public mutating func varBytes(_ span: RawSpan) {
-        varint(UInt64(span.byteCount))
-        append(span)
+        let count = span.byteCount
+        fields(bytesMax: Self.byteCount(ofVarint: UInt64(count)) + count) { $0.varBytes(span) }
     }
 
     @inlinable
     public mutating func varBytes(_ more: [UInt8]) {
-        varint(UInt64(more.count))
-        append(more)
+        varBytes(more.rawSpan)
     }
 
     @inlinable

@@ -42,6 +42,7 @@ public struct KeyBuffer: ~Copyable {
     }
 
     /// A fixed-width big-endian integer, so that keys sort by it.
+    @inlinable
     public mutating func append<T: FixedWidthInteger>(integer value: T) {
         var shift = T.bitWidth - 8
         while shift >= 0 {

@@ -8,7 +8,35 @@ extension OutputRawSpan {
         unsafe append(value.bigEndian, as: T.self)
     }
 
+    /// An unsigned LEB128 varint.
     @inlinable
+    @inline(__always)
+    @_lifetime(self: copy self)
+    public mutating func varint(_ value: UInt64) {
+        var rest = value
+        while rest >= 0x80 {
+            append(UInt8(truncatingIfNeeded: rest) | 0x80)
+            rest >>= 7
+        }
+        append(UInt8(truncatingIfNeeded: rest))
+    }
+
+    @inlinable
+    @inline(__always)
+    @_lifetime(self: copy self)
+    public mutating func signedVarint(_ value: Int64) { varint(value.zigZag) }
+
+    /// Bytes, preceded by their varint length.
+    @inlinable
+    @inline(__always)
+    @_lifetime(self: copy self)
+    public mutating func varBytes(_ source: RawSpan) {
+        varint(UInt64(source.byteCount))
+        copy(source)
+    }
+
+    @inlinable
+    @inline(__always)
     @_lifetime(self: copy self)
     public mutating func copy(_ source: RawSpan) {
         precondition(source.byteCount <= freeCapacity, "\(source.byteCount) > \(freeCapacity)")
@@ -20,4 +48,10 @@ extension OutputRawSpan {
             }
         }
     }
+}
+
+extension Int64 {
+    /// Small for values near zero of either sign.
+    @inlinable
+    var zigZag: UInt64 { UInt64(bitPattern: (self << 1) ^ (self >> 63)) }
 }

@@ -17,7 +17,7 @@ struct MessageWriter {
 
     var bytes: [UInt8] { writer.bytes }
 
-    mutating func integer<Value: FixedWidthInteger>(_ value: Value) {
+    mutating func integer<Value: FixedWidthInteger & BitwiseCopyable>(_ value: Value) {
         writer.integer(value)
     }
 

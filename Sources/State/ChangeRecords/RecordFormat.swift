@@ -107,17 +107,19 @@ extension ByteWriter {
     }
 
     mutating func stat(_ stat: Stat) {
-        varint(stat.czxid)
-        varint(stat.mzxid &- stat.czxid)
-        varint(stat.pzxid &- stat.czxid)
-        signedVarint(stat.ctimeMilliseconds)
-        signedVarint(stat.mtimeMilliseconds &- stat.ctimeMilliseconds)
-        signedVarint(Int64(stat.version))
-        signedVarint(Int64(stat.cversion))
-        signedVarint(Int64(stat.aversion))
-        signedVarint(stat.ephemeralOwner)
-        signedVarint(Int64(stat.dataLength))
-        signedVarint(Int64(stat.childCount))
+        fields(bytesMax: 11 * ByteWriter.varintBytesMax) { output in
+            output.varint(stat.czxid)
+            output.varint(stat.mzxid &- stat.czxid)
+            output.varint(stat.pzxid &- stat.czxid)
+            output.signedVarint(stat.ctimeMilliseconds)
+            output.signedVarint(stat.mtimeMilliseconds &- stat.ctimeMilliseconds)
+            output.signedVarint(Int64(stat.version))
+            output.signedVarint(Int64(stat.cversion))
+            output.signedVarint(Int64(stat.aversion))
+            output.signedVarint(stat.ephemeralOwner)
+            output.signedVarint(Int64(stat.dataLength))
+            output.signedVarint(Int64(stat.childCount))
+        }
     }
 
     mutating func row(_ definition: some Definition, createIndex: UInt64, modifyIndex: UInt64) {

@@ -54,10 +54,12 @@ public struct RecordWriter {
         precondition(entry == nil, "entry \(index) within another")
         let start = writer.count
         _ = writer.beginSection()
-        writer.integer(RecordFormat.version)
-        writer.integer(UInt8(1))
-        writer.varint(index)
-        writer.signedVarint(header.timeMilliseconds)
+        writer.fields(bytesMax: 2 + 2 * ByteWriter.varintBytesMax) { output in
+            output.integer(RecordFormat.version)
+            output.integer(UInt8(1))
+            output.varint(index)
+            output.signedVarint(header.timeMilliseconds)
+        }
         let author = writer.beginSection()
         writer.author(header, identities: identities)
         writer.endSection(from: author)
@@ -106,11 +108,13 @@ public struct RecordWriter {
         wasLocked: Bool = false
     ) {
         guard beginChange(.keySet, key: key, wasLocked: wasLocked) else { return }
-        writer.varint(previousIndex)
-        writer.varint(createIndex)
-        writer.varint(lockIndex)
-        writer.varint(flags)
-        writer.varBytes(session)
+        writer.fields(bytesMax: session.byteCount + 5 * ByteWriter.varintBytesMax) { output in
+            output.varint(previousIndex)
+            output.varint(createIndex)
+            output.varint(lockIndex)
+            output.varint(flags)
+            output.varBytes(session)
+        }
         writer.varBytes(value)
         endItem()
     }
@@ -222,8 +226,11 @@ public struct RecordWriter {
             return false
         }
         beginItem(tag)
-        writer.varBytes(name)
-        writer.varBytes(scope)
+        writer.fields(bytesMax: name.byteCount + scope.byteCount + 2 * ByteWriter.varintBytesMax) {
+            output in
+            output.varBytes(name)
+            output.varBytes(scope)
+        }
         return true
     }
 

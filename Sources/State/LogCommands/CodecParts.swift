@@ -77,8 +77,10 @@ extension ByteWriter {
 
     mutating func nullableBytes(_ value: RawSpan?) {
         guard let value else { return varint(0) }
-        varint(UInt64(value.byteCount) + 1)
-        append(value)
+        fields(bytesMax: ByteWriter.varintBytesMax + value.byteCount) { output in
+            output.varint(UInt64(value.byteCount) + 1)
+            output.copy(value)
+        }
     }
 
     mutating func nullableBytes(_ value: [UInt8]?) {

@@ -104,11 +104,13 @@ public struct CommandHeader: Equatable, Sendable {
 
     @usableFromInline
     func encode(_ kind: CommandKind, into writer: inout ByteWriter) {
-        writer.integer(format)
-        writer.integer(kind.rawValue)
-        writer.integer(timeMilliseconds)
-        writer.integer(session.value)
-        writer.integer(connection)
+        writer.fields(bytesMax: Self.addressOffset) { output in
+            output.integer(format)
+            output.integer(kind.rawValue)
+            output.integer(timeMilliseconds)
+            output.integer(session.value)
+            output.integer(connection)
+        }
         client.encode(into: &writer)
         token?.encode(into: &writer)
         permit?.encode(into: &writer)

@@ -67,9 +67,11 @@ struct LayerWalk {
     }
 
     private static func encode(_ row: BufferedRow, into stream: inout ByteWriter) {
-        stream.integer((row.isDeleted ? CheckpointTable.Tag.delete : .put).rawValue)
-        stream.varBytes(row.key)
-        if let value = row.value { stream.varBytes(value) }
+        stream.fields(bytesMax: row.byteCount + 1 + 2 * ByteWriter.varintBytesMax) { output in
+            output.integer((row.isDeleted ? CheckpointTable.Tag.delete : .put).rawValue)
+            output.varBytes(row.key)
+            if let value = row.value { output.varBytes(value) }
+        }
     }
 
     // MARK: Merging

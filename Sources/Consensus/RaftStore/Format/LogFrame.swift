@@ -240,9 +240,12 @@ struct LogFrameWriter {
         writer.varint(UInt64(entries.count))
         let entriesOffset = writer.count
         for entry in entries {
-            writer.integer(entry.kind.rawValue)
-            writer.varint(entry.term.rawValue)
-            writer.varBytes(entry.payload)
+            writer.fields(bytesMax: entry.payload.count + 1 + 2 * ByteWriter.varintBytesMax) {
+                output in
+                output.integer(entry.kind.rawValue)
+                output.varint(entry.term.rawValue)
+                output.varBytes(entry.payload.rawSpan)
+            }
         }
         let checksum = seal(XXH64.combine(mark, UInt64(offset)))
         return LogFrame(

@@ -175,16 +175,18 @@ struct ZnodeRecord: Equatable {
     /// Writes all fields; the caller appends the bytes of an inline blob.
     /// - Parameter optional: the optional fields of the stored record.
     func encodeFields(_ optional: [UInt8], into writer: inout ByteWriter) {
-        writer.integer(optional.isEmpty ? marks : marks | Mark.optional)
-        writer.varint(czxid)
-        writer.varint(mzxid &- czxid)
-        writer.varint(pzxid &- czxid)
-        writer.signedVarint(ctimeMilliseconds)
-        writer.signedVarint(mtimeMilliseconds &- ctimeMilliseconds)
-        writer.signedVarint(Int64(version))
-        writer.signedVarint(Int64(cversion))
-        writer.signedVarint(Int64(aversion))
-        writer.varint(UInt64(childCount))
+        writer.fields(bytesMax: 1 + 9 * ByteWriter.varintBytesMax) { output in
+            output.integer(optional.isEmpty ? marks : marks | Mark.optional)
+            output.varint(czxid)
+            output.varint(mzxid &- czxid)
+            output.varint(pzxid &- czxid)
+            output.signedVarint(ctimeMilliseconds)
+            output.signedVarint(mtimeMilliseconds &- ctimeMilliseconds)
+            output.signedVarint(Int64(version))
+            output.signedVarint(Int64(cversion))
+            output.signedVarint(Int64(aversion))
+            output.varint(UInt64(childCount))
+        }
         if acl != .open { writer.varint(UInt64(acl.value)) }
         if owner != 0 { writer.integer(owner) }
         if !optional.isEmpty { writer.varBytes(optional) }
