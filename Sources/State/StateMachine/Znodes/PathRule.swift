@@ -21,7 +21,9 @@ enum PathRule {
         var offset = 1
         while offset < path.byteCount {
             let byte = path[byte: offset]
-            if byte == slash {
+            if byte > slash, byte < 0x7f {
+                offset += 1
+            } else if byte == slash {
                 if !isName(path, nameStart, offset) { return false }
                 nameStart = offset + 1
                 offset += 1
