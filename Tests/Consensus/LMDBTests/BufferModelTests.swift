@@ -122,7 +122,9 @@ private final class BufferTrial {
                     throw Mismatch(what: "whether a deleted row existed")
                 }
             } else {
-                let count = number(0..<30) == 0 ? number(0..<9_000) : number(0..<200)
+                // A transaction overwrites its own row in place if the length stays the same.
+                let kind = number(0..<30)
+                let count = kind == 0 ? number(0..<9_000) : kind < 15 ? 100 : number(0..<200)
                 let value = [UInt8](repeating: UInt8(number(0..<256)), count: count)
                 try writing.put(key.rawSpan, value.rawSpan, in: tables[place])
                 changed[place][key] = value

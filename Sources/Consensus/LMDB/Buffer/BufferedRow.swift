@@ -77,6 +77,14 @@ struct BufferedRow {
         if !isDeleted { unsafe header.pointee.kind = .writtenOverSaved }
     }
 
+    /// Only before the row is published.
+    /// - Returns: false, without a change, unless its value has the same length.
+    func overwrite(with value: RawSpan) -> Bool {
+        guard !isDeleted, unsafe header.pointee.valueBytes == value.byteCount else { return false }
+        unsafe Self.copy(value, to: keyStart + keyBytes)
+        return true
+    }
+
     func has(_ key: RawSpan, in table: Table) -> Bool {
         unsafe header.pointee.table == table.handle && order(against: key) == 0
     }

@@ -22,12 +22,20 @@ struct Layer {
     /// - Parameter hash: the key's `KeyIndex.hash`.
     func find(_ key: RawSpan, hash: UInt64, in table: Table) -> BufferedRow? {
         guard let root = root(of: table), case .maybe(let last)? = index?[hash] else { return nil }
-        if let last, last.transaction <= transaction, last.transaction >= firstIndexed,
-            last.has(key, in: table)
-        {
-            return last
-        }
+        if let last, isCurrent(last, for: key, in: table) { return last }
         return root.find(key)
+    }
+
+    /// As `find`, but nil also if only the tree could tell.
+    func newestRow(_ key: RawSpan, hash: UInt64, in table: Table) -> BufferedRow? {
+        guard case .maybe(let last?)? = index?[hash] else { return nil }
+        return isCurrent(last, for: key, in: table) ? last : nil
+    }
+
+    /// - Parameter row: one that the index names.
+    @inline(__always)
+    private func isCurrent(_ row: BufferedRow, for key: RawSpan, in table: Table) -> Bool {
+        row.transaction <= transaction && row.transaction >= firstIndexed && row.has(key, in: table)
     }
 
     /// At the first row that is not below the key.

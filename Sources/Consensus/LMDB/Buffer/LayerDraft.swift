@@ -73,6 +73,12 @@ struct LayerDraft {
     /// - Parameter value: nil puts the mark of a deleted row.
     mutating func put(_ key: RawSpan, _ value: RawSpan?, in table: Table) throws(LMDBError) {
         let hash = KeyIndex.hash(key, in: table)
+        // No reader has a row of this draft. So a parent gets many children for one walk.
+        if let value, let own = layer.newestRow(key, hash: hash, in: table),
+            own.transaction == transaction, own.overwrite(with: value)
+        {
+            return
+        }
         let row = try BufferedRow(key: key, value: value, in: table, of: owned)
         let leaf = try leafWithRoom(for: row, in: table)
         let (place, isFound) =
