@@ -23,8 +23,13 @@ import Testing
         return use
     }
 
-    private static func firstDueMebibytes(_ policy: CheckpointPolicy) -> Int? {
-        (1...1_000).first { policy.due(use(mebibytes: $0), .init()) == .merge }
+    private static func firstDueMebibytes(
+        _ policy: CheckpointPolicy,
+        ageMilliseconds: Int64 = 2_000
+    ) -> Int? {
+        var inputs = CheckpointPolicy.Inputs()
+        inputs.ageMilliseconds = ageMilliseconds
+        return (1...1_000).first { policy.due(use(mebibytes: $0), inputs) == .merge }
     }
 
     @Test func `a layer's size follows the file, within the memory and the free space`() {
@@ -34,6 +39,11 @@ import Testing
             Self.firstDueMebibytes(Self.policy(fileMebibytes: 20_000, memoryMebibytes: 2_048)) == 86
         )
         #expect(Self.firstDueMebibytes(Self.policy(spareMebibytes: 60)) == 10)
+    }
+
+    @Test func `a short burst may fill a larger layer, if the disk has room for it`() {
+        #expect(Self.firstDueMebibytes(Self.policy(fileMebibytes: 1), ageMilliseconds: 1_999) == 32)
+        #expect(Self.firstDueMebibytes(Self.policy(spareMebibytes: 60), ageMilliseconds: 0) == 10)
     }
 
     @Test func `an empty buffer is never due, and any other after a minute`() {

@@ -34,6 +34,8 @@ package struct CheckpointPolicy: Sendable {
     private static let layerBytesMin = 8 << 20
     /// Writers are not held back for less, however small the state is.
     private static let burstBytes = 32 << 20
+    /// A layer below that size waits so long for its merge, which would slow a short burst down.
+    private static let burstMilliseconds: Int64 = 2_000
     /// For rows that were overwritten since, which keep their memory.
     private static let memoryBytesMin = 64 << 20
     /// Cursors pass marks of deleted rows, and their space is free only after the merge.
@@ -75,8 +77,8 @@ package struct CheckpointPolicy: Sendable {
         guard use.frozen == nil else { return needsRun ? .run : nil }
         let hasDeletes = size.deletedCount >= Self.deletedRowsMax || size.hasEmptiedTable
         let ageMax = hasDeletes ? Self.deletedAgeMilliseconds : Self.ageMillisecondsMax
-        if fill(size, of: layerBytes) >= 1 || inputs.ageMilliseconds >= ageMax || !hasRoom(for: use)
-        {
+        let bytesMax = inputs.ageMilliseconds < Self.burstMilliseconds ? burstBytes : layerBytes
+        if fill(size, of: bytesMax) >= 1 || inputs.ageMilliseconds >= ageMax || !hasRoom(for: use) {
             return .merge
         }
         guard needsRun else { return nil }
