@@ -17,6 +17,8 @@ enum InspectionFailure: Error, CustomStringConvertible {
     case output(DiskError)
     /// A replay found damage.
     case damagedOnTheWay(String)
+    /// The log that `recover` would apply is damaged.
+    indirect case damagedInRecovery(InspectionFailure)
     case other(String)
 
     init(_ error: any Error) {
@@ -54,6 +56,10 @@ enum InspectionFailure: Error, CustomStringConvertible {
                 + "or restore a backup with roost snapshot restore"
         case .damagedOnTheWay(let text):
             "log is damaged before that point: \(text); run roost-log verify"
+        case .damagedInRecovery(let failure):
+            "\(failure). To save what precedes the damage, use roost-log state --at INDEX "
+                + "--write-directory DIR. To recover the newest intact state or snapshot without "
+                + "the log, move the wal folder away and run this again"
         case .output(let error): "\(error); output is incomplete"
         case .other(let text): text
         }
@@ -67,7 +73,8 @@ enum InspectionFailure: Error, CustomStringConvertible {
 
     var exitCode: ExitCode {
         switch self {
-        case .store(.damaged), .noCommit, .damagedOnTheWay, .nothingToRescue: ExitCodes.logDamage
+        case .store(.damaged), .noCommit, .damagedOnTheWay, .damagedInRecovery, .nothingToRescue:
+            ExitCodes.logDamage
         default: ExitCodes.unreadable
         }
     }

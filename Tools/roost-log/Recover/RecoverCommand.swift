@@ -66,16 +66,21 @@ struct RecoverCommand: ParsableCommand {
         }
         if let reason = try obstacleInLog() { return try rescue(options.path, reason: reason) }
         try options.inspect { directory, output in
-            let replay = try makeReplay(directory)
-            let preview = try RecoveryPreview(directory, replay, committedOnly: committedOnly)
-            show(rows: preview.rows, warnings: preview.warnings, output, json: preview.write)
-            return try create(name: preview.name, output) {
-                let base = try replay.base(for: preview.end)
-                return StateSource(
-                    try replay.state(at: preview.end, from: base),
-                    scratch: scratch.path
-                )
+            do { return try recover(directory, output) } catch {
+                let failure = InspectionFailure(error)
+                guard failure.exitCode == ExitCodes.logDamage else { throw error }
+                throw InspectionFailure.damagedInRecovery(failure)
             }
+        }
+    }
+
+    private func recover(_ directory: InspectedDirectory, _ output: Output) throws -> ExitCode {
+        let replay = try makeReplay(directory)
+        let preview = try RecoveryPreview(directory, replay, committedOnly: committedOnly)
+        show(rows: preview.rows, warnings: preview.warnings, output, json: preview.write)
+        return try create(name: preview.name, output) {
+            let base = try replay.base(for: preview.end)
+            return StateSource(try replay.state(at: preview.end, from: base), scratch: scratch.path)
         }
     }
 
