@@ -178,6 +178,23 @@ def test_a_member_that_cannot_rebuild_its_state_gets_the_leaders(cluster):
     assert read(stop(victim).start()) == VALUES
 
 
+@pytest.mark.parametrize("end", [stop, lambda server: server.kill()], ids=["stopped", "killed"])
+def test_the_state_of_another_cluster_is_refused_until_it_is_moved_away(launch, tmp_path, end):
+    """Its index and term are in the log too."""
+    other = stop(write(launch(), {"marked": WRONG})).start()
+    end(other)
+    server = stop(write(launch()))
+    shutil.rmtree(server.data / "state")
+    shutil.copytree(other.data / "state", server.data / "state")
+    server.spawn()
+    assert server.process.wait(60) > 0
+    assert "the state and the log are of different clusters" in server.log()
+    for command in ("verify", "recover"):
+        assert "different clusters" in run_tool(command, server.data, code=1).stderr
+    (server.data / "state").rename(tmp_path / "away")
+    assert read(server.start()) == VALUES
+
+
 # MARK: Crashes
 
 def test_a_fatal_signal_has_the_next_start_verify_the_state(launch):

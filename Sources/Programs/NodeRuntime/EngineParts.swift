@@ -169,7 +169,7 @@ package struct EngineParts {
         checkpointRequests.applied.store(storage.machine.summary.appliedIndex, ordering: .relaxed)
         let dependencies = CheckpointThread.Dependencies(
             requests: checkpointRequests,
-            settings: Storage.stateSettings,
+            settings: Storage.stateSettings(for: storage.log),
             history: history.upkeep,
             snapshots: storage.snapshots,
             currentState: currentState,

@@ -31,8 +31,13 @@ import Testing
         snapshots = try SnapshotStore(directory: "\(directory.path)/snapshots")
     }
 
-    private func open(isLarge: Bool = false, hasPeers: Bool = false) throws -> StateDirectory {
+    private func open(
+        isLarge: Bool = false,
+        hasPeers: Bool = false,
+        owner: [UInt8] = [1]
+    ) throws -> StateDirectory {
         var settings = StateSettings(tables: ["rows"])
+        settings.owner = owner
         settings.mapBytes = 64 << 20
         if isLarge { settings.verifiedBytesMax = 0 }
         let sources = RebuildSources(snapshots: snapshots, log: log, hasPeers: hasPeers)
@@ -112,6 +117,30 @@ import Testing
         #expect("\(state.origin)".hasPrefix("state is damaged (the rows of table rows are not"))
         #expect(try rowCount(state) == 300)
         #expect(try FileSystem.contents(damaged, bytesMax: 64 << 20) == before)
+    }
+
+    @Test(arguments: [false, true], [false, true])
+    func `another cluster's state is refused and left as it is`(isClosed: Bool, isLarge: Bool)
+        throws
+    {
+        _ = try leaveCompacted(isClosed: isClosed)
+        // As a tool does, which knows no owner.
+        if isClosed { try open(isLarge: isLarge, owner: []).close() }
+        let (before, names) = (try contents(), try FileSystem.list(path).sorted())
+        let error = #expect(throws: StoreError.self) { _ = try open(isLarge: isLarge, owner: [2]) }
+        #expect("\(try #require(error))".contains("of different clusters"))
+        #expect(try contents() == before && FileSystem.list(path).sorted() == names)
+        #expect(try rowCount(open(isLarge: isLarge)) == 300)
+    }
+
+    @Test func `a closed file that was exchanged for another is put aside`() throws {
+        _ = try leaveCompacted(isClosed: true)
+        let other = try contents()
+        try open().close()
+        try FileSystem.remove(file)
+        try File(file, .create).write(other.rawSpan, at: 0)
+        #expect("\(try open().origin)".contains("not the one that the last clean stop left"))
+        #expect(try FileSystem.contents(damaged, bytesMax: 64 << 20) == other)
     }
 
     @Test func `a start that is interrupted before it stores the sums does not lose them`() throws {

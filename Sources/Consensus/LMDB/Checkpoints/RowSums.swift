@@ -15,6 +15,8 @@ package struct RowSums: Equatable, Sendable {
 
     /// A table is missing until its first scan, if its rows came from a file without sums.
     package internal(set) var byTable: [String: UInt64] = [:]
+    /// The ID of the cluster whose rows these are; empty if that is unknown.
+    package var owner: [UInt8] = []
     var scan: Scan?
 
     package init() {}
@@ -50,8 +52,9 @@ package struct RowSums: Equatable, Sendable {
         if scan?.table == table { scan?.sum = 0 }
     }
 
-    ///     count varint | (table with its length | sum 8)...
+    ///     owner with its length | count varint | (table with its length | sum 8)...
     package func encode(into writer: inout ByteWriter) {
+        writer.varBytes(owner)
         writer.varint(UInt64(byTable.count))
         for (table, sum) in byTable.sorted(by: <) {
             writer.varText(table)
@@ -61,6 +64,7 @@ package struct RowSums: Equatable, Sendable {
 
     @_lifetime(reader: copy reader)
     package init(from reader: inout SpanReader) throws(BytesError) {
+        owner = try reader.varBytes().copiedBytes()
         for _ in 0..<(try reader.varint()) {
             let table = String(decoding: try reader.varBytes().copiedBytes(), as: UTF8.self)
             byTable[table] = try reader.integer()

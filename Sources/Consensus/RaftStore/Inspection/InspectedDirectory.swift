@@ -49,6 +49,11 @@ package final class InspectedDirectory {
             ? try InspectedLog(firstFormat: logPath, mayBeTorn: logTrust.mayBeTorn)
             : try InspectedLog(directory: logPath, isServed: isServed)
         firstTransaction = try log.newestTransaction()
+        guard state != nil, !isServed else { return }
+        // An unreadable log is reported where it is read.
+        try StateFile.checkOwner(in: statePath) { [log] in
+            (try? log.contents())?.identity?.clusterID ?? []
+        }
     }
 
     /// The last matching and the first different index of a corrupt state; nil if it is not marked

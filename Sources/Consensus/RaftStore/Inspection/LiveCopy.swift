@@ -34,7 +34,9 @@ extension InspectedDirectory {
             progress("state")
             // Read before and after: the state may be marked as corrupt or replaced meanwhile.
             let before = try divergence
-            try state.copy(to: "\(target)/state")
+            // The copy of the log reports if that is unreadable.
+            let owner = (try? log.contents())?.identity?.clusterID ?? []
+            try state.copy(to: "\(target)/state", owner: owner)
             if let found = try divergence ?? before {
                 try DivergenceMarker(directory: "\(target)/state").write(
                     equalAt: found.equalAt,
@@ -119,8 +121,10 @@ extension InspectedDirectory {
 extension InspectedState {
     /// Writes the state as of its last checkpoint as a clean stop leaves one, with the position up
     /// to which the server has applied the log.
-    fileprivate func copy(to target: String) throws(StoreError) {
-        let (sums, transaction) = try ScratchFile.write(try open(), to: target)
+    fileprivate func copy(to target: String, owner: [UInt8]) throws(StoreError) {
+        let written = try ScratchFile.write(try open(), to: target)
+        var sums = written.sums
+        sums.owner = owner
         do throws(DiskError) {
             try File(StateFile.path(in: target), .readOnly).sync()
             try FileSystem.remove("\(target)/lock.mdb")
@@ -130,7 +134,7 @@ extension InspectedState {
             try marker.advance(to: last.index, term: last.term) { $0.append(applied.summary) }
         }
         let marker = ClosingMarker(directory: target)
-        try marker.write(sums, ofTransaction: transaction)
+        try marker.write(sums, ofTransaction: written.transaction)
         try marker.markClosed()
     }
 }

@@ -43,8 +43,10 @@ package final class StateDirectory {
                 label: settings.summaryPlace,
                 options: settings.bufferOptions(overflowIn: path)
             )
-            if checkpointer.sums != found.sums || !found.hasRecord {
-                checkpointer.sums = found.sums
+            var sums = found.sums
+            if !settings.owner.isEmpty { sums.owner = settings.owner }
+            if checkpointer.sums != sums || !found.hasRecord {
+                checkpointer.sums = sums
                 try checkpointer.storeSums()
             }
         } catch { throw StoreError(error, StateFile.path(in: path)) }
@@ -182,6 +184,8 @@ package struct StateSettings: Sendable {
     package let tables: [String]
     /// The row that says what is applied.
     package let summaryPlace: (table: String, key: [UInt8])?
+    /// The ID of the log's cluster, which the state then bears; empty: any state will do.
+    package var owner: [UInt8] = []
     /// That of the machine or container; the buffer's limits are shares of it.
     package var memoryBytes = 64 << 20
     /// A file up to this size is verified before it is used, a larger one while it is.

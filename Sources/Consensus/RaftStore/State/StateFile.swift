@@ -53,6 +53,27 @@ enum StateFile {
         }
     }
 
+    /// Refuses a state that another cluster has written. Its index and term may well be in this
+    /// log, and only the operator knows which of the two is in the wrong place.
+    /// - Parameter owner: asked only if the state names one; empty if it is unknown.
+    static func checkOwner(in directory: String, is owner: () -> [UInt8]) throws(StoreError) {
+        let path = path(in: directory)
+        var sums: RowSums?
+        do throws(StoreError) { sums = try record(at: path, newestMeta(path))?.sums } catch {
+            // Whoever goes on to read the file reports that.
+            guard !error.damage.isEmpty else { throw error }
+        }
+        if sums == nil { sums = try ClosingMarker(directory: directory).storedSums()?.sums }
+        guard let found = sums?.owner, !found.isEmpty else { return }
+        let expected = owner()
+        guard !expected.isEmpty, found != expected else { return }
+        throw .database(
+            "\(directory): the state and the log are of different clusters; nothing was changed. "
+                + "Put the right folder back. If the log and its snapshots are the right ones, "
+                + "move the state folder away, and a start rebuilds it"
+        )
+    }
+
     /// Verifies the file if it is small or suspect, and otherwise only its small tables.
     /// - Throws: `damaged`.
     static func examine(
@@ -72,8 +93,11 @@ enum StateFile {
         } catch { throw StoreError(error) }
         let meta = try newestMeta(path)
         let record = try record(at: path, meta)
-        let closed = try ClosingMarker(directory: directory).sums(ofTransaction: meta.transaction)
-        let sums = record?.sums ?? closed ?? RowSums()
+        var stored = record?.sums
+        if stored == nil {
+            stored = try ClosingMarker(directory: directory).sums(ofTransaction: meta.transaction)
+        }
+        let sums = stored ?? RowSums()
         let isCut = fileBytes + unwrittenBytesMax < meta.byteCount
         guard isSuspect || isCut || meta.byteCount <= settings.verifiedBytesMax else {
             // A start reads the small tables before the scan has begun.
@@ -131,7 +155,8 @@ enum StateFile {
                 }
             )
         } catch { throw .damaged(path: path, [error]) }
-        let sums = RowSums(of: found.filter { $0.table != CheckpointRecord.tableName })
+        var sums = RowSums(of: found.filter { $0.table != CheckpointRecord.tableName })
+        sums.owner = known.owner
         for (table, sum) in known.byTable.sorted(by: <) where sums.byTable[table] ?? 0 != sum {
             throw .damaged(path: path, [wrongSum(of: table)])
         }

@@ -60,19 +60,29 @@ struct ClosingMarker {
         } catch { throw StoreError(error) }
     }
 
-    /// Nil unless they are those of the file after this transaction, or the one before: a start
-    /// creates the record's table in a transaction of its own, which changes no row.
-    func sums(ofTransaction transaction: UInt64) throws(StoreError) -> RowSums? {
+    /// Nil if there are none, or if an older version has used the state since.
+    func storedSums() throws(StoreError) -> (sums: RowSums, transaction: UInt64)? {
         guard try !isOfOlderVersion, let body = try ChecksummedFile.read(sumsPath) else {
             return nil
         }
         var reader = SpanReader(body.rawSpan)
         do throws(BytesError) {
             guard try reader.integer(as: UInt8.self) == Self.version else { return nil }
-            let stored = try reader.integer(as: UInt64.self)
-            guard stored == transaction || stored &+ 1 == transaction else { return nil }
-            return try RowSums(from: &reader)
+            let transaction = try reader.integer(as: UInt64.self)
+            return (try RowSums(from: &reader), transaction)
         } catch { return nil }
+    }
+
+    /// Those of a file without a record. It may be one transaction further: a start creates the
+    /// record's table in a transaction of its own, which changes no row.
+    /// - Throws: `damaged` if they are of another file.
+    func sums(ofTransaction transaction: UInt64) throws(StoreError) -> RowSums? {
+        guard let stored = try storedSums() else { return nil }
+        guard stored.transaction == transaction || stored.transaction &+ 1 == transaction else {
+            let damage = Damage(.meta, "the file is not the one that the last clean stop left")
+            throw .damaged(path: StateFile.path(in: directory), [damage])
+        }
+        return stored.sums
     }
 
     func write(_ sums: RowSums, ofTransaction transaction: UInt64) throws(StoreError) {

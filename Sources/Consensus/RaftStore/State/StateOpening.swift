@@ -123,6 +123,7 @@ extension StateDirectory {
         guard try StateFile.exists(in: directory) else {
             return .flawed(Flaw(reason: "state file is missing"))
         }
+        try StateFile.checkOwner(in: directory) { settings.owner }
         let isSuspect = SuspectMarker(directory: directory).exists
         do throws(StoreError) {
             let condition = try StateFile.condition(in: directory)

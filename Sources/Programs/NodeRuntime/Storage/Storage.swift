@@ -152,7 +152,7 @@ package struct Storage {
                 covering,
                 at: directory.statePath,
                 snapshots: snapshots,
-                settings: Self.stateSettings
+                settings: Self.stateSettings(for: log)
             )
             return try Storage(directory, log, snapshots, state).repaired(logger)
         }
@@ -220,8 +220,9 @@ package struct Storage {
         return history
     }
 
-    static var stateSettings: StateSettings {
+    static func stateSettings(for log: WriteAheadLog) -> StateSettings {
         var settings = StateSettings.ofStateMachine
+        settings.owner = log.identity.clusterID
         // A limit of virtual memory leaves the heap as much as one state.
         settings.memoryBytes = min(
             MachineMemory.bytes(),
@@ -245,7 +246,7 @@ package struct Storage {
         let state = try StateDirectory.open(
             directory.statePath,
             sources: sources,
-            settings: stateSettings
+            settings: stateSettings(for: log)
         )
         return try Storage(directory, log, snapshots, state)
     }
