@@ -3,9 +3,15 @@
 extension OutputRawSpan {
     /// A fixed-width big-endian integer.
     @inlinable
+    @inline(__always)
     @_lifetime(self: copy self)
     public mutating func integer<T: FixedWidthInteger & BitwiseCopyable>(_ value: T) {
-        unsafe append(value.bigEndian, as: T.self)
+        precondition(MemoryLayout<T>.size <= freeCapacity, "no room for an integer")
+        // `append(_:as:)` requires an aligned address; `storeBytes` does not (SE-0349).
+        unsafe withUnsafeMutableBytes { target, filled in
+            unsafe target.storeBytes(of: value.bigEndian, toByteOffset: filled, as: T.self)
+            filled += MemoryLayout<T>.size
+        }
     }
 
     /// An unsigned LEB128 varint.
