@@ -219,17 +219,20 @@ extension StateDirectory {
         keepsOld: Bool
     ) throws(StoreError) {
         let path = StateFile.path(in: directory)
-        try ClosingMarker(directory: directory).removeSums()
         do throws(DiskError) {
             if keepsOld, FileSystem.exists(path) {
                 try FileSystem.rename(path, to: damagedPath(of: directory))
             }
+            try FileSystem.remove(path)
             try FileSystem.remove("\(directory)/lock.mdb")
-            if case .rebuilt = origin {
-                try FileSystem.rename(copyPath(directory), to: path)
-            } else {
-                try FileSystem.remove(path)
-            }
+            try FileSystem.syncDirectory(directory)
+        } catch { throw StoreError(error) }
+        // Only now: without its sums the old file would pass, and with them the new one would not.
+        try ClosingMarker(directory: directory).removeSums()
+        do throws(DiskError) {
+            try FileSystem.syncDirectory(directory)
+            guard case .rebuilt = origin else { return }
+            try FileSystem.rename(copyPath(directory), to: path)
             try FileSystem.syncDirectory(directory)
         } catch { throw StoreError(error) }
     }
