@@ -47,6 +47,8 @@ final class MaintenanceThread: @unchecked Sendable {
     private var nextReaderCheck: Int64 = 0
     /// The recorded snapshots when files were last deleted.
     private var pruned: [SnapshotManifest] = []
+    /// The index of the newest recorded snapshot, while its file is lost and no other is requested.
+    private var lostIndex: UInt64?
 
     init(
         dependencies: Dependencies,
@@ -75,7 +77,7 @@ final class MaintenanceThread: @unchecked Sendable {
     }
 
     private func run() {
-        replaceLostSnapshot()
+        lookForLostSnapshot()
         while !isStopping.load(ordering: .acquiring) {
             keepUp()
             pruneIfDue()
@@ -85,7 +87,7 @@ final class MaintenanceThread: @unchecked Sendable {
     }
 
     /// Without its newest snapshot, the state may be the only copy of the data.
-    private func replaceLostSnapshot() {
+    private func lookForLostSnapshot() {
         guard let newest = dependencies.logMetadata.snapshots.last else { return }
         do throws(SnapshotError) {
             guard try !dependencies.snapshots.has(newest) else { return }
@@ -93,7 +95,7 @@ final class MaintenanceThread: @unchecked Sendable {
                 "the newest snapshot is missing or incomplete; taking a new one",
                 metadata: ["snapshot": "\(newest.name)"]
             )
-            scheduler.request()
+            lostIndex = newest.index.rawValue
         } catch { dependencies.logger.error("failed to look for the newest snapshot: \(error)") }
     }
 
@@ -165,6 +167,11 @@ final class MaintenanceThread: @unchecked Sendable {
             scheduler.request()
         }
         let status = dependencies.sharedStatus.current
+        // The log records only a later snapshot, and a copy at the same index has another checksum.
+        if let lostIndex, status.applied > lostIndex {
+            self.lostIndex = nil
+            scheduler.request()
+        }
         let inputs = SnapshotScheduler.Inputs(
             logBytes: SnapshotScheduler.appliedBytes(
                 of: dependencies.logMetadata.bytes,
