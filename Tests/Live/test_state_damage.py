@@ -263,6 +263,15 @@ def test_a_state_is_recovered_without_its_log(launch, tmp_path, loss, reason):
     assert read(write(launch(data=tmp_path / "new"), {"after": b"x"})) == VALUES
 
 
+def test_recover_names_a_state_that_it_cannot_read(launch, tmp_path):
+    server = write(launch(arguments=SMALL_SNAPSHOTS))
+    write_until(server, lambda: "created snapshot" in server.log(), "a snapshot")
+    remove_log(stop(server))
+    os.truncate(state_file(server), 2 * mmap.PAGESIZE)
+    assert "ignored current state, which is unreadable" in recover(server.data, tmp_path / "new")
+    assert read(launch(data=tmp_path / "new")) == VALUES
+
+
 def test_a_state_without_checksums_is_recovered_only_on_request(launch, tmp_path):
     server = stop(write(launch()))
     remove_log(server)

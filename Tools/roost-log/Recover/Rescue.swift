@@ -48,6 +48,8 @@ struct Rescue {
             } else if !usesDiverged {
                 passed.append("ignored current state, which \(doubt); use it with --use-diverged")
             }
+        } else if state != nil, !origins.contains(where: \.isOwnState) {
+            passed.append("ignored current state, which is unreadable or has no checkpoint yet")
         }
         let found = try origins.first {
             guard usesDiverged || !$0.isDoubtful else {
