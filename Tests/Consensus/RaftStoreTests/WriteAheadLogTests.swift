@@ -231,6 +231,35 @@ func write(_ entries: [Entry], term: UInt64 = 1, id: UInt64 = 1) -> LogWrite {
         #expect(kept == entries(4_401...4_800, bytes: 5_000).suffix(9))
     }
 
+    @Test func `after a power loss only a small log is read whole, and a large one when needed`()
+        throws
+    {
+        let directory = ScratchDirectory()
+        let path = "\(directory.path)/wal"
+        try Sample.withNewLog(directory) { log in
+            for first in stride(from: UInt64(1), to: 2_000, by: 100) {
+                try log.write(write(entries(first...first + 99, bytes: 5_000)))
+            }
+        }
+        let table = try LogTableContents.read("\(path)/data.mdb")
+        let file = try SegmentFile("\(path)/data.mdb", salt: table.records.salt)
+        let segments = try LoadedLog.load(file, table.slots, isTrusted: true).segments.all
+        let oldest = try #require(segments.first { $0.entries != nil })
+        try File("\(path)/data.mdb", .readWrite)
+            .write([UInt8](repeating: 7, count: 64).rawSpan, at: oldest.slot.place + oldest.end / 2)
+        var settings = Sample.settings
+        #expect(throws: StoreError.self) {
+            _ = try WriteAheadLog.open(path, settings: settings, bootID: "another")
+        }
+        settings.verifiedBytesMax = 1 << 20
+        let log = try WriteAheadLog.open(path, settings: settings, bootID: "another")
+        #expect("\(log.recovery)".hasSuffix("at its end only"))
+        #expect(try log.lastIndex() == LogIndex(2_000))
+        #expect(throws: LogStorageError.self) {
+            _ = try log.entries(from: LogIndex(1), to: LogIndex(2_001), bytesMax: .max)
+        }
+    }
+
     @Test func `an installed snapshot replaces the whole log`() throws {
         let directory = ScratchDirectory()
         let after = entries(701...720, term: 5)

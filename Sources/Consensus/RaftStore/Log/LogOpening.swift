@@ -90,11 +90,12 @@ extension WriteAheadLog {
         let start = monotonicNanoseconds()
         var report = RecoveryReport(stored.marker.verdict)
         report.carried = carried
+        report.isWhole = stored.slots.reduce(0) { $0 + $1.byteCount } <= settings.verifiedBytesMax
         let file = SegmentFile(reading, salt: stored.records.salt)
         let loaded = try LoadedLog.load(
             file,
             stored.slots,
-            isTrusted: report.outcome != .verified,
+            isTrusted: report.outcome != .verified || !report.isWhole,
             evidence: LogEvidence(marker: stored.marker, applied: applied)
         )
         report.finish(loaded, since: start)

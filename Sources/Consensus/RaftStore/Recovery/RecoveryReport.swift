@@ -6,7 +6,7 @@ package struct RecoveryReport: Hashable, Sendable {
         case closedCleanly
         /// The process crashed, the operating system did not.
         case processCrash
-        /// All segments were checked, and are intact.
+        /// It was checked, and is intact.
         case verified
         /// The last write is incomplete, and nothing shows that it ever was whole; the log ends
         /// before it.
@@ -21,6 +21,8 @@ package struct RecoveryReport: Hashable, Sendable {
     /// The number of the last write.
     package private(set) var transaction: UInt64 = 0
     package private(set) var nanoseconds: UInt64 = 0
+    /// Whether the log is small enough for a check to read all of it.
+    var isWhole = true
     /// If the log had format 1.
     var carried: CarriedLog?
 
@@ -50,10 +52,11 @@ extension RecoveryReport: CustomStringConvertible {
 
     private var state: String {
         let cause = reason.isEmpty ? "" : "\(reason); "
+        let extent = isWhole ? "" : ", at its end only"
         return switch outcome {
         case .closedCleanly: transaction == 0 ? "log is new" : "log closed cleanly"
         case .processCrash: "log intact after a process crash"
-        case .verified: "\(cause)verified the log up to write \(transaction)"
+        case .verified: "\(cause)verified the log up to write \(transaction)\(extent)"
         case .fellBack:
             "\(cause)dropped the incomplete last write; write \(transaction) is "
                 + "intact (\(damage?.description ?? ""))"

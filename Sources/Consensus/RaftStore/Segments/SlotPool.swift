@@ -241,6 +241,9 @@ package enum Room: Hashable, Sendable {
 package struct LogSettings: Hashable, Sendable {
     /// Size of a segment; a larger write gets one of its own.
     package var segmentBytes = 4 << 20
+    /// After a power loss or a failed flush, a start reads all of a log up to this size. Of a
+    /// larger one it checks the end, as after any crash: only the last write can be incomplete.
+    package var verifiedBytesMax = 512 << 20
     /// Slots are added while less than this is free.
     package var aheadBytesMin = 16 << 20
     /// Space that growing leaves free on the disk, for the state.
