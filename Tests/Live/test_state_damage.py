@@ -181,7 +181,7 @@ def test_a_member_that_cannot_rebuild_its_state_gets_the_leaders(cluster):
 @pytest.mark.parametrize("end", [stop, lambda server: server.kill()], ids=["stopped", "killed"])
 def test_the_state_of_another_cluster_is_refused_until_it_is_moved_away(launch, tmp_path, end):
     """Its index and term are in the log too."""
-    other = stop(write(launch(), {"marked": WRONG})).start()
+    other = write(launch(), {"marked": WRONG})
     end(other)
     server = stop(write(launch()))
     shutil.rmtree(server.data / "state")
