@@ -9,7 +9,11 @@ extension Roster {
     // MARK: Connections that this node opens
 
     /// Where to try next; nil if the node is not a member.
-    package func nextAddress(of node: NodeID) -> String? { peers[node]?.nextAddress }
+    /// Nil once this node is excluded: each greeting of a copy would have the others try its
+    /// address before the member's.
+    package func nextAddress(of node: NodeID) -> String? {
+        exclusion == nil ? peers[node]?.nextAddress : nil
+    }
 
     package func hello(to node: NodeID, for purpose: PeerHello.Purpose) -> PeerHello {
         var hello = PeerHello(

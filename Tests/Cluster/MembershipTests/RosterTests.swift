@@ -91,6 +91,7 @@ import Testing
         #expect(member.takeActions().contains(.probe(NodeID(2))))
         #expect(copy.connect(to: &member, now: 5_000) == .duplicate)
         #expect(copy.exclusion?.contains("runs on a copy") == true)
+        #expect(copy.nextAddress(of: NodeID(1)) == nil, "it greets nobody any more")
         var request = JoinRequest(name: "n2", address: "new:1", directoryID: id(2))
         request.details = .init(datacenter: "dc1", run: 2)
         #expect(member.leadersRefusal(of: request)?.reason == .duplicate)
