@@ -12,6 +12,7 @@ import pytest
 from load import Load
 from servers import Roost
 from test_roost_log import roost_log
+from test_state_damage import write_until
 from waiting import eventually, let_pass
 
 pytestmark = [pytest.mark.roost_only, pytest.mark.long]
@@ -38,6 +39,7 @@ class Volume:
 
     def __init__(self, home, kind):
         self.image, self.outer, self.place = home / "image", home / "outer", home / "volume"
+        self.mounted = []
         self.outer.mkdir()
         self.place.mkdir()
         make_image(self.image, "ext4", 8)
@@ -46,8 +48,9 @@ class Volume:
         run("umount", self.outer)
 
     def mount(self):
-        run("mount", "-o", "loop", self.image, self.outer)
-        run("mount", "-o", "loop", self.outer / "image", self.place)
+        for image, place in ((self.image, self.outer), (self.outer / "image", self.place)):
+            run("mount", "-o", "loop", image, place)
+            self.mounted.append(place)
 
     def cut_power(self):
         descriptor = os.open(self.outer, os.O_RDONLY)
@@ -55,10 +58,10 @@ class Volume:
         os.close(descriptor)
 
     def unmount(self):
-        for place in (self.place, self.outer):
+        while self.mounted:
             # A loop device lets go of its image a moment after the unmount.
-            eventually(lambda place=place: not place.is_mount() or subprocess.run(["umount", place]).returncode == 0,
-                       30, f"{place} is unmounted")
+            eventually(lambda: subprocess.run(["umount", self.mounted[-1]]).returncode == 0, 30, "it is unmounted")
+            self.mounted.pop()
 
 
 @pytest.fixture(params=MAKE)
@@ -79,6 +82,7 @@ def test_nothing_acknowledged_is_lost_by_a_power_cut(volume, tmp_path, seeded, r
     server = Roost(tmp_path / "server", data=volume.place / "data", arguments=["--snapshot-log-megabytes=16"])
     request.addfinalizer(server.discard)
     server.start()
+    write_until(server, lambda: "created snapshot" in server.log(), "a snapshot")
     loads = []
     for number in range(request.config.getoption("--rounds") or 12):
         # A merge begins at 8 MiB, so most cuts come during a checkpoint or soon after one.
@@ -98,7 +102,6 @@ def test_nothing_acknowledged_is_lost_by_a_power_cut(volume, tmp_path, seeded, r
         assert "state intact after a crash" in server.start().log()[mark:], f"round {number}"
         assert not load.missing(), f"round {number}"
     assert not [lost for load in loads for lost in load.missing()]
-    assert "created snapshot" in server.log()
     assert server.stop() == 0
     roost_log(server, "verify", "--replay")
     print(f"{len(loads)} cuts, {sum(sum(load.acknowledged()) for load in loads)} acknowledged writes")
