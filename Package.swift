@@ -352,7 +352,7 @@ let cTargets: [Target] = [
         providers: [.apt(["liblmdb-dev"])]
     ),
     .systemLibrary(name: "CZlib", path: "Sources/Base/CZlib", providers: [.apt(["zlib1g-dev"])]),
-    // glibc's and Linux' own calls: children without sockets, malloc's arenas, a file's blocks.
+    // glibc's and Linux' own calls: children and their signals, malloc's arenas, a file's blocks.
     .systemLibrary(name: "CSpawn", path: "Sources/Base/CSpawn"),
     .systemLibrary(name: "CFileSystem", path: "Sources/Base/CFileSystem"),
     // Types of the Kerberos library, which is loaded at run time.

@@ -1,4 +1,5 @@
 import ArgumentParser
+import Platform
 
 /// roost-log: inspects a node's data directory without a server, whether that is stopped, crashed
 /// or running.
@@ -49,4 +50,9 @@ struct RoostLog: ParsableCommand {
             RepairCommand.self, RecoverCommand.self, CopyCommand.self, DowngradeCommand.self,
         ]
     )
+
+    static func main() {
+        Inheritance.record()
+        main(nil)
+    }
 }

@@ -68,7 +68,7 @@ package final class HandlerRunner {
         return number
     }
 
-    private static func text(of exit: ChildProcess.End) -> String {
+    private static func text(of exit: ProcessEnd) -> String {
         switch exit {
         case .exited(let code): "exit status \(code)"
         case .killed(let signal): "signal \(signal)"

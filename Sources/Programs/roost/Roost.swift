@@ -1,5 +1,6 @@
 import ArgumentParser
 import Foundation
+import Platform
 
 /// roost: the server, and a command line for its keys, znodes, services and status.
 ///
@@ -83,6 +84,8 @@ struct Roost: AsyncParsableCommand {
     )
 
     static func main() async {
+        Inheritance.record()
+        CommandGuard.runIfMeant()
         // ProcessInfo has the link's target in place of the name.
         let words = CommandLine.arguments
         if ConsulCommandLine.isMeant(byPath: words.first ?? "") {

@@ -45,9 +45,7 @@ package enum SignalListener {
         _ onSignal: @Sendable (Int32) -> Void
     ) {
         // This thread accepts the signals, whatever others block.
-        var wanted = sigset_t()
-        unsafe sigemptyset(&wanted)
-        for number in numbers { unsafe sigaddset(&wanted, number) }
+        var wanted = SignalSet.of(numbers)
         unsafe pthread_sigmask(SIG_UNBLOCK, &wanted, nil)
         let file = File(adopting: pipe, path: "the pipe of signals")
         var bytes = [UInt8](repeating: 0, count: 64)

@@ -15,7 +15,7 @@ final class ScriptRun: ProbeRun {
     private var channel: (any Channel)?
     private var output: OutputTail
     private var isDrained = false
-    private(set) var exit: ChildProcess.End?
+    private(set) var exit: ProcessEnd?
     private var hasThread = false
 
     /// - Parameters:
@@ -45,7 +45,7 @@ final class ScriptRun: ProbeRun {
         do throws(DiskError) {
             _ = try BlockingThread(named: "roost-script") {
                 do throws(SystemError) {
-                    let process = try PipedProcess.start(
+                    let process = try PipedProcess(
                         command,
                         variables: input?.variables ?? [:],
                         hasInput: input != nil
@@ -130,7 +130,7 @@ final class ScriptRun: ProbeRun {
         endIfComplete()
     }
 
-    private func exited(_ exit: ChildProcess.End) {
+    private func exited(_ exit: ProcessEnd) {
         hasThread = false
         self.exit = exit
         endIfComplete()

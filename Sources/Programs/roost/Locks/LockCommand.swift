@@ -12,7 +12,8 @@ struct LockCommand: AsyncParsableCommand {
             lock is lost (session ended, key released, or no server reachable for --ttl), the \
             command gets SIGTERM, then SIGKILL after --kill-after. Signals (HUP, INT, QUIT, TERM, \
             USR1, USR2) are forwarded to the command and its children; children of a command that \
-            a signal ended get --kill-after to exit. The command's environment has \
+            a signal ended get --kill-after to exit. They all stop while this process is stopped, \
+            and end when it dies. The command's environment has \
             CONSUL_LOCK_HELD=true, ROOST_LOCK_SESSION and ROOST_LOCK_FENCE. Options come before \
             NAME. No shell is run: for one, use sh -c.
 
@@ -90,7 +91,7 @@ struct LockCommand: AsyncParsableCommand {
     private func hold(_ client: ConsulClient) async throws -> Int32 {
         var run = LockRun(
             lock: LockClient(client, name: name),
-            command: command,
+            command: Inheritance.bytes(ofLastArguments: command),
             title: sessionName ?? "roost lock \(name): \(command[0])",
             report: report
         )

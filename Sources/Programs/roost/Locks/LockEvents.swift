@@ -9,9 +9,11 @@ final class LockEvents {
         /// Another session has the lock.
         case waiting
         case timedOut
+        /// The server keeps the session at least until then.
+        case renewed(until: ContinuousClock.Instant)
         case lost(String)
         case signal(Int32)
-        case ended(ChildProcess.End)
+        case ended(GuardedCommand.Outcome)
     }
 
     let continuation: AsyncStream<Event>.Continuation
@@ -24,7 +26,7 @@ final class LockEvents {
         )
         self.continuation = continuation
         events = stream.makeAsyncIterator()
-        try SignalListener.listen(ChildProcess.signals) { continuation.yield(.signal($0)) }
+        try SignalListener.listen(GuardedCommand.signals) { continuation.yield(.signal($0)) }
     }
 
     func next() async -> Event? { await events.next(isolation: #isolation) }

@@ -1,4 +1,3 @@
-import Dispatch
 import Foundation
 import Platform
 
@@ -10,7 +9,7 @@ struct LockRun {
         case lost(String)
         /// The same, with `followsConsul`, for SIGINT or SIGTERM.
         case signalled
-        case ended(ChildProcess.End)
+        case ended(ProcessEnd)
         /// - Parameter isLast: nobody else has the lock, and its key is deleted.
         case released(isLast: Bool)
         /// It expires with its session.
@@ -23,14 +22,15 @@ struct LockRun {
         case interrupted(code: Int32)
         case failed(String)
         case notStarted(SystemError)
-        case ended(ChildProcess.End, isLost: Bool)
+        case ended(ProcessEnd, isLost: Bool)
     }
 
     let lock: LockClient
-    let command: [String]
+    let command: [[UInt8]]
     /// Of the session.
     let title: String
     let report: (Step) -> Void
+    var input = GuardedCommand.Input.inherited
     var ttl = "15s"
     var lockDelay: String?
     var timeoutSeconds: Double?
@@ -42,7 +42,7 @@ struct LockRun {
     /// and SIGINT and SIGTERM stop the command as a loss does.
     var followsConsul = false
 
-    init(lock: LockClient, command: [String], title: String, report: @escaping (Step) -> Void) {
+    init(lock: LockClient, command: [[UInt8]], title: String, report: @escaping (Step) -> Void) {
         self.lock = lock
         self.command = command
         self.title = title
@@ -59,8 +59,9 @@ struct LockRun {
         defer { renewing.cancel() }
         let outcome: Outcome
         do {
-            switch try await acquire(session, signals) {
-            case .held(let fence): outcome = await work(watch, fence: fence, signals)
+            switch try await acquire(watch, signals) {
+            case .held(let fence, let expiry):
+                outcome = await work(watch, fence: fence, until: expiry, signals)
             case .missed(let reason): outcome = reason
             }
         } catch {
@@ -71,17 +72,19 @@ struct LockRun {
         return outcome
     }
 
+    private static let lateReason = "session not renewed in time: this process was stopped"
+
     private enum Acquisition {
-        case held(fence: UInt64)
+        case held(fence: UInt64, until: ContinuousClock.Instant)
         case missed(Outcome)
     }
 
-    private func acquire(_ session: String, _ signals: LockEvents) async throws -> Acquisition {
+    private func acquire(_ watch: LockWatch, _ signals: LockEvents) async throws -> Acquisition {
         let holder = followsConsul ? "" : "\(ProcessInfo.processInfo.hostName) \(getpid())"
         let events = signals.continuation
         let acquiring = Task { [lock] in
             do {
-                let fence = try await lock.acquire(session, value: Data(holder.utf8)) {
+                let fence = try await lock.acquire(watch.session, value: Data(holder.utf8)) {
                     events.yield(.waiting)
                 }
                 events.yield(.acquired(fence: fence))
@@ -95,9 +98,12 @@ struct LockRun {
         }
         defer { timer.cancel() }
         var (hasTried, isLate) = (!followsConsul, false)
+        var expiry = watch.firstExpiry
         while !hasTried || !isLate {
             switch await signals.next() {
-            case .acquired(let fence): return .held(fence: fence)
+            case .acquired(let fence) where .now < expiry: return .held(fence: fence, until: expiry)
+            case .acquired: return .missed(.failed("lost the lock session: \(Self.lateReason)"))
+            case .renewed(let time): expiry = time
             case .notAcquired(let error): throw error
             case .waiting: hasTried = true
             case .timedOut: isLate = true
@@ -109,53 +115,49 @@ struct LockRun {
         return .missed(.timedOut)
     }
 
-    private func work(_ watch: LockWatch, fence: UInt64, _ signals: LockEvents) async -> Outcome {
+    private func work(
+        _ watch: LockWatch,
+        fence: UInt64,
+        until expiry: ContinuousClock.Instant,
+        _ signals: LockEvents
+    ) async -> Outcome {
         report(.starting)
-        let child: ChildProcess
+        let child: GuardedCommand
         do throws(SystemError) {
-            let own = [
-                "CONSUL_LOCK_HELD": "true", "ROOST_LOCK_SESSION": watch.session,
-                "ROOST_LOCK_FENCE": "\(fence)",
-            ]
-            child = try ChildProcess.start(
+            child = try GuardedCommand(
                 command,
-                environment: ProcessInfo.processInfo.environment.merging(own) { $1 }
-            )
+                variables: [
+                    "CONSUL_LOCK_HELD": "true", "ROOST_LOCK_SESSION": watch.session,
+                    "ROOST_LOCK_FENCE": "\(fence)",
+                ],
+                input: input,
+                killMilliseconds: Int64(min(killSeconds, 1e9) * 1_000),
+                deadline: expiry
+            ) { [events = signals.continuation] in events.yield(.ended($0)) }
         } catch { return .notStarted(error) }
-        do throws(DiskError) {
-            let milliseconds = Int64(min(killSeconds, 1e9) * 1_000)
-            try child.wait(restMilliseconds: milliseconds) { [events = signals.continuation] end in
-                events.yield(.ended(end))
-            }
-        } catch {
-            child.send(SIGKILL)
-            return .failed("\(error)")
-        }
         let watching = Task { [watchRetriesMax] in await watch.watch(retriesMax: watchRetriesMax) }
         defer { watching.cancel() }
         var isLost = false
         while let event = await signals.next() {
             switch event {
-            case .ended(let end):
+            case .ended(.notStarted(let error)): return .notStarted(error)
+            case .ended(.ended(let end, let isLate)):
+                if isLate, !isLost { report(.lost(Self.lateReason)) }
                 report(.ended(end))
-                return .ended(end, isLost: isLost)
+                return .ended(end, isLost: isLost || isLate)
             case .signal(SIGINT) where followsConsul, .signal(SIGTERM) where followsConsul:
                 report(.signalled)
-                stop(child)
-            case .signal(let number): child.send(number)
+                child.terminate()
+            case .signal(let number): child.forward(number)
+            case .renewed(let time): child.allow(until: time)
             case .lost(let reason) where !isLost:
                 isLost = true
+                child.terminate()
                 report(.lost(reason))
-                stop(child)
             case .lost, .acquired, .notAcquired, .waiting, .timedOut: continue
             }
         }
         return .failed("stopped waiting for the command")
-    }
-
-    private func stop(_ child: ChildProcess) {
-        child.send(SIGTERM)
-        DispatchQueue.global().asyncAfter(deadline: .now() + killSeconds) { child.send(SIGKILL) }
     }
 
     private func end(_ session: String) async {

@@ -4,6 +4,7 @@
 struct LockWatch: Sendable {
     let lock: LockClient
     let session: String
+    private let ttlSeconds: Double
     /// How long the session is assumed to exist without a renewal.
     private let trustSeconds: Double
     private let begun: ContinuousClock.Instant
@@ -21,8 +22,12 @@ struct LockWatch: Sendable {
         self.session = session
         self.begun = begun
         self.events = events
+        self.ttlSeconds = ttlSeconds
         trustSeconds = 0.9 * ttlSeconds
     }
+
+    /// The earliest expiry of a session that is never renewed.
+    var firstExpiry: ContinuousClock.Instant { begun + .seconds(ttlSeconds) }
 
     /// Runs until it is cancelled or the session is lost.
     func renew() async {
@@ -37,6 +42,7 @@ struct LockWatch: Sendable {
             switch await attemptRenewal(within: left) {
             case .success(true)?:
                 (renewed, failure, pause) = (sent, nil, .seconds(trustSeconds / 3))
+                events.yield(.renewed(until: sent + .seconds(ttlSeconds)))
             case .success(false)?: return lockLost("session ended")
             case .failure(let error)?:
                 if error.status == 403, failure?.status != 403 { warn(of: error) }

@@ -32,6 +32,9 @@ enum ConsulLock {
         }
         let timeout = flags.duration("timeout")?.nanoseconds ?? 0
         guard timeout >= 0 else { throw ConsulFailure("Timeout must be positive") }
+        guard (flags.integer("monitor-retry") ?? 0) >= 0 else {
+            throw ConsulFailure("Number for 'monitor-retry' must be >= 0")
+        }
         let (prefix, child) = (String(call.arguments[0].trimmingPrefix("/")), call.arguments[1...])
         let key = ConsulClient.redirected(key: prefix + "/.lock")
         let lock = LockClient(
@@ -53,7 +56,7 @@ enum ConsulLock {
         run.timeoutSeconds = timeout > 0 ? Double(timeout) / 1e9 : nil
         run.watchRetriesMax = flags.integer("monitor-retry") ?? 3
         run.followsConsul = true
-        if !flags.isOn("pass-stdin") { try ChildCommand.provide(input: []) }
+        if !flags.isOn("pass-stdin") { run.input = .empty }
         if flags.isOn("verbose") {
             ConsulOutput.line(
                 limit == 1
@@ -104,7 +107,7 @@ enum ConsulLock {
             throw ConsulFailure("Shutdown triggered or timeout during lock acquisition")
         case .failed(let reason): throw ConsulFailure("Lock acquisition failed: \(reason)")
         case .notStarted(let error):
-            let text = ChildCommand.failure(starting: run.command[0], error)
+            let text = ChildCommand.failure(starting: run.command, error)
             throw ConsulFailure(text, code: failsWithChild ? 2 : 0)
         case .ended(let end, _):
             if failsWithChild, end.code != 0 { throw ConsulFailure("", code: 2) }

@@ -31,7 +31,7 @@ enum ConsulWatch {
     ]
 
     /// The command while it runs, and whether a signal has asked for the end.
-    private static let state = Mutex<(child: ChildProcess?, isEnding: Bool)>((nil, false))
+    private static let state = Mutex<(child: GuardedCommand?, isEnding: Bool)>((nil, false))
 
     private static func definition(of call: ConsulCall) throws(ConsulFailure) -> WatchDefinition {
         func member(_ name: String, _ content: SourceValue.Content) -> SourceValue.Member {
@@ -65,7 +65,7 @@ enum ConsulWatch {
             state.withLock { state in
                 state.isEnding = true
                 guard let child = state.child else { exit(0) }
-                child.send(number)
+                child.forward(number)
             }
         }
         while true {
@@ -106,27 +106,31 @@ enum ConsulWatch {
         } catch { return progress.failed(because: ConsulCall.text(of: error)) }
     }
 
-    private static func handle(_ input: [UInt8], index: UInt64, by words: [String]) async throws {
-        try ChildCommand.provide(input: input)
-        let own = ["CONSUL_INDEX": "\(index)"]
-        let environment = ProcessInfo.processInfo.environment.merging(own) { $1 }
-        let child: ChildProcess
-        do throws(SystemError) {
-            // The command may signal this process at once.
-            child = try state.withLock { state throws(SystemError) in
-                let child = try ChildProcess.start(words, environment: environment)
-                state.child = child
-                return child
-            }
-        } catch { throw ConsulFailure(ChildCommand.failure(starting: words[0], error)) }
-        let (ends, ended) = AsyncStream.makeStream(of: ChildProcess.End.self)
-        try child.wait(restMilliseconds: CommandLimits.killMilliseconds) { ended.yield($0) }
-        let end = await ends.first { _ in true }
+    private static func handle(_ input: [UInt8], index: UInt64, by words: [[UInt8]]) async throws {
+        let (outcomes, ended) = AsyncStream.makeStream(of: GuardedCommand.Outcome.self)
+        // The command may signal this process at once.
+        state.withLock { state in
+            do throws(SystemError) {
+                state.child = try GuardedCommand(
+                    words,
+                    variables: ["CONSUL_INDEX": "\(index)"],
+                    input: .bytes(input),
+                    killMilliseconds: CommandLimits.killMilliseconds
+                ) { ended.yield($0) }
+            } catch { ended.yield(.notStarted(error)) }
+        }
+        let outcome = await outcomes.first { _ in true }
         let isEnding = state.withLock { state in
             state.child = nil
             return state.isEnding
         }
-        guard !isEnding, let reason = end.flatMap(ChildCommand.failure) else { return }
-        throw ConsulFailure("Error executing handler: \(reason)")
+        switch outcome {
+        case .notStarted(let error):
+            throw ConsulFailure(ChildCommand.failure(starting: words, error))
+        case .ended(let end, _) where !isEnding:
+            guard let reason = ChildCommand.failure(of: end) else { return }
+            throw ConsulFailure("Error executing handler: \(reason)")
+        case .ended, nil: return
+        }
     }
 }

@@ -1,0 +1,164 @@
+internal import CSpawn
+internal import Glibc
+
+/// The process between a holder and its `GuardedCommand`. It is this program under another name,
+/// has one thread, blocks all signals, and performs what `GuardState` decides.
+///
+/// As a subreaper it stays the ancestor of all that the command starts, whichever process group or
+/// session that moves to.
+package struct CommandGuard {
+    /// Without "roost" or "consul", so that `pkill` of the holder spares it.
+    private static let name = "command-guard"
+    /// The name alone would not do, since emulators of other processors replace it.
+    private static let flag = "--as-guard"
+    /// Linux tells only a parent that a process has stopped, so the holder is polled.
+    private static let pollMilliseconds: Int32 = 50
+
+    private let holder: pid_t
+    private let holdersGroup: pid_t
+    /// To the holder; negative once that has died, which `poll` skips.
+    private var socket: Int32
+    /// Nil once it is reaped.
+    private var command: pid_t?
+    private var witness: GroupWitness
+    private var state: GuardState
+    private var isOver = false
+
+    /// The guard's first arguments; those of the command follow.
+    static func words(socket: Int32, killMilliseconds: Int64) -> [[UInt8]] {
+        [name, flag, "\(socket)", "\(killMilliseconds)"].map { Array($0.utf8) }
+    }
+
+    /// Returns only if this process was not started as a guard. Call it before a thread is started.
+    package static func runIfMeant() {
+        let words = CommandLine.arguments
+        guard words.count > 4, words[1] == flag, let socket = Int32(words[2]),
+            let killMilliseconds = Int64(words[3])
+        else { return }
+        _ = unsafe set_process_name(name)
+        _ = set_child_subreaper(1)
+        let inherited = Inheritance.own
+        let launch = Launch(
+            words: Array(Inheritance.arguments.dropFirst(4)),
+            environment: inherited.environment(with: [:]),
+            descriptors: inherited.descriptors.filter { $0 != socket },
+            ignoredSignals: inherited.ignoredSignals
+        )
+        do throws(SystemError) {
+            let state = GuardState(killDelay: killMilliseconds)
+            try run(launch, socket: socket, state: state)
+        } catch {
+            GuardMessage.notStarted(code: error.code).send(to: socket)
+            // Closing a socket with unread messages would reset it.
+            while GuardMessage.receive(from: socket) != nil {}
+        }
+        _exit(0)
+    }
+
+    private static func run(_ launch: Launch, socket: Int32, state: GuardState) throws(SystemError)
+    {
+        var wanted = SignalSet.of([SIGCHLD])
+        let childEvents = unsafe signalfd(-1, &wanted, O_NONBLOCK)
+        guard childEvents >= 0 else { throw SystemError(code: errno) }
+        let (holder, group) = (getppid(), getpgrp())
+        let command = try launch.start()
+        // After the command, so that the witness sees no signal that the command has missed.
+        let witness = GroupWitness(closing: socket)
+        // For the case that holder and guard are killed together.
+        let deadMansSwitch = try? DeadMansSwitch()
+        deadMansSwitch?.arm(for: command)
+        // Out of the reach of signals for the group. In another group of the same session, the
+        // guard would pass for a shell that resumes jobs, and Ctrl-Z would stop one without a
+        // shell.
+        setsid()
+        var own = CommandGuard(
+            holder: holder,
+            holdersGroup: group,
+            socket: socket,
+            command: command,
+            witness: witness,
+            state: state
+        )
+        while !own.isOver { own.step(childEvents: childEvents) }
+        own.reapWitness()
+        extendLifetime(deadMansSwitch)
+    }
+
+    private mutating func step(childEvents: Int32) {
+        var sources = [socket, childEvents].map {
+            pollfd(fd: $0, events: Int16(POLLIN), revents: 0)
+        }
+        _ = unsafe poll(&sources, nfds_t(sources.count), Self.pollMilliseconds)
+        if sources[0].revents != 0 {
+            let message = GuardMessage.receive(from: socket)
+            if message == nil { socket = -1 }
+            // Every message comes before the next tick, since a later one may move the deadline.
+            return perform(state.received(message, now: BootClock.milliseconds))
+        }
+        var event = [UInt8](repeating: 0, count: 128)
+        _ = unsafe read(childEvents, &event, event.count)
+        let hasProcesses = reapChildren()
+        let actions = state.tick(
+            now: BootClock.milliseconds,
+            isHolderStopped: ProcessTable.entry(of: holder)?.isStopped ?? false,
+            hasProcesses: hasProcesses
+        )
+        perform(actions)
+    }
+
+    /// - Returns: whether children are left.
+    private mutating func reapChildren() -> Bool {
+        while true {
+            var status: Int32 = 0
+            let process = unsafe waitpid(-1, &status, WNOHANG)
+            guard process > 0 else { return process == 0 }
+            if process == witness.process { witness.reaped() }
+            guard process == command else { continue }
+            command = nil
+            witness.end()
+            let wasSignalled = GuardState.endings.contains(where: witness.has)
+            state.commandEnded(
+                status: status,
+                wasSignalled: wasSignalled,
+                now: BootClock.milliseconds
+            )
+        }
+    }
+
+    private mutating func perform(_ actions: [GuardState.Action]) {
+        for action in actions {
+            switch action {
+            case .forward(let signal):
+                let reached = witness.take(signal) ? holdersGroup : nil
+                for process in processes(outside: reached) { kill(process, signal) }
+            case .stop: halt(by: SIGSTOP)
+            // Children first, or a shell among the parents would see that its job has stopped.
+            case .resume:
+                for process in processes(outside: nil).reversed() { kill(process, SIGCONT) }
+            case .kill: halt(by: SIGKILL)
+            case .report(let status, let isLate):
+                GuardMessage.ended(status: status, isLate: isLate).send(to: socket)
+            case .exit: isOver = true
+            }
+        }
+    }
+
+    /// The command and its descendants, parents first. Without /proc only the command is known.
+    private func processes(outside group: pid_t?) -> [pid_t] {
+        let below = ProcessTable.descendants { $0.id != witness.process }.map(\.id)
+        let all = (command.map { [$0] } ?? []) + below.filter { $0 != command }
+        return all.filter { getpgid($0) != group }
+    }
+
+    private func halt(by signal: Int32) {
+        if let command { kill(command, signal) }
+        ProcessTable.halt(by: signal) { $0.id != witness.process }
+    }
+
+    /// Process 1 of a container may reap no orphan.
+    private func reapWitness() {
+        guard let process = witness.process else { return }
+        kill(process, SIGKILL)
+        waitpid(process, nil, 0)
+    }
+}

@@ -1,0 +1,31 @@
+internal import CSpawn
+internal import Glibc
+
+/// Has the kernel kill a process or a group if this process dies, or is replaced by `exec`, while
+/// the value exists.
+///
+/// It holds both ends of a pipe that carries nothing. When one end is closed, the kernel signals
+/// the owner of the other. The owner is not kept as a number, so a later process of that number is
+/// safe.
+final class DeadMansSwitch: Sendable {
+    private let ends: [Int32]
+
+    init() throws(SystemError) {
+        let pipe = try CommandPipe.open()
+        ends = [pipe.reading, pipe.writing]
+    }
+
+    /// - Parameter target: as for `kill`: a process, or the negative number of a group.
+    func arm(for target: pid_t) {
+        for end in ends {
+            _ = fcntl(end, F_SETOWN, target)
+            _ = fcntl(end, F_SETSIG, SIGKILL)
+            _ = fcntl(end, F_SETFL, O_ASYNC)
+        }
+    }
+
+    deinit {
+        for end in ends { _ = fcntl(end, F_SETFL, 0) }
+        for end in ends { close(end) }
+    }
+}

@@ -1,0 +1,69 @@
+internal import Glibc
+
+/// What a holder, its guard and the guard's witness tell each other over their sockets: three
+/// integers of 64 bits, the kind and its values. All three processes run the same file, so the form
+/// has no version.
+enum GuardMessage: Equatable {
+    // To the guard.
+    case signal(Int32)
+    case terminate
+    /// On `BootClock`.
+    case deadline(milliseconds: Int64)
+    /// The outcome has arrived, so the holder's end is no longer the command's.
+    case finish
+    // From the guard.
+    case notStarted(code: Int32)
+    case ended(status: Int32, isLate: Bool)
+    /// From the witness, with a bit for each signal; to it, the request for those.
+    case seen(signals: Int64)
+
+    private var integers: [Int64] {
+        switch self {
+        case .signal(let number): [0, Int64(number), 0]
+        case .terminate: [1, 0, 0]
+        case .deadline(let milliseconds): [2, milliseconds, 0]
+        case .finish: [3, 0, 0]
+        case .notStarted(let code): [4, Int64(code), 0]
+        case .ended(let status, let isLate): [5, Int64(status), isLate ? 1 : 0]
+        case .seen(let signals): [6, signals, 0]
+        }
+    }
+
+    /// Never blocks. A receiver that has died is noticed at its socket.
+    func send(to socket: Int32) {
+        _ = unsafe integers.withUnsafeBytes {
+            unsafe Glibc.send(socket, $0.baseAddress, $0.count, Int32(MSG_NOSIGNAL | MSG_DONTWAIT))
+        }
+    }
+
+    /// Waits for the next message; nil if the sender has died.
+    static func receive(from socket: Int32) -> GuardMessage? {
+        var integers: [Int64] = [0, 0, 0]
+        let size = integers.count * MemoryLayout<Int64>.size
+        var count: Int
+        repeat {
+            count = unsafe recv(socket, &integers, size, Int32(MSG_WAITALL))
+        } while count < 0 && errno == EINTR
+        guard count == size else { return nil }
+        let number = Int32(truncatingIfNeeded: integers[1])
+        return switch integers[0] {
+        case 0: .signal(number)
+        case 1: .terminate
+        case 2: .deadline(milliseconds: integers[1])
+        case 3: .finish
+        case 4: .notStarted(code: number)
+        case 5: .ended(status: number, isLate: integers[2] != 0)
+        case 6: .seen(signals: integers[1])
+        default: nil
+        }
+    }
+}
+
+/// A clock that all processes share, and that runs on while the machine is suspended.
+enum BootClock {
+    static var milliseconds: Int64 {
+        var time = timespec()
+        unsafe clock_gettime(CLOCK_BOOTTIME, &time)
+        return Int64(time.tv_sec) * 1_000 + Int64(time.tv_nsec) / 1_000_000
+    }
+}
