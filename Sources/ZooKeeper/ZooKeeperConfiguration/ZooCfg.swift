@@ -16,6 +16,8 @@ package struct ZooCfg {
     /// Of the image's variable, which counts with a mounted file too.
     private(set) var logLevel: Property?
     private(set) var warnings: [String] = []
+    private let script: ShellScript
+    private let java: JavaFlags
 
     /// - Parameter own: the settings that were given in Roost's way.
     /// - Returns: nil unless they name a zoo.cfg or an image.
@@ -27,8 +29,9 @@ package struct ZooCfg {
         let maker = ContainerImage.Maker(rawValue: settings.text(.zooImage))
         let image = maker.map { ContainerImage($0, on: host) }
         let given = settings.text(.zooCfg)
-        guard let path = given.isEmpty ? image?.path : given else { return nil }
-        let file = try ZooCfg(path: path, isNamed: !given.isEmpty, image: image, on: host)
+        guard let path = given.isEmpty ? try image?.path() : given else { return nil }
+        var file = try ZooCfg(path: path, isNamed: !given.isEmpty, image: image, on: host)
+        try file.checkStrayFlags(own: settings, on: host)
         return try ZooCfgTranslation(file, own: settings, on: host).result
     }
 
@@ -60,20 +63,40 @@ package struct ZooCfg {
             try Self.membership(in: keys, on: host, warnings: &warnings),
             standaloneEnabled: keys["standaloneEnabled"]
         )
-        let java = try JavaFlags(
-            directory: path.lastIndex(of: "/").map { String(path[..<$0]) } ?? ".",
-            isKafkas: path.hasSuffix(".properties"),
-            on: try image?.javaHost() ?? host
-        )
+        script = try JavaFlags.scripts(beside: path, on: try image?.javaHost() ?? host)
+        java = try JavaFlags(of: script, isKafkas: path.hasSuffix(".properties"), on: host)
         for property in java.properties { flags.set(property) }
         serverID = try image?.serverID()
         logLevel = try image?.logLevel()
-        (self.keys, self.image, self.warnings) = (keys, image, warnings + java.warnings)
+        (self.keys, self.image, self.warnings) = (keys, image, warnings + script.warnings.sorted())
         if let bytes = try host.file(serverIDPath) {
             let text = String(decoding: PropertiesFile.withoutEncodingMark(bytes), as: UTF8.self)
             let line = text.prefix { !$0.isNewline }.trimmed
             serverID = Property(key: "myid", value: line, place: serverIDPath)
         }
+    }
+
+    private mutating func checkStrayFlags(
+        own: ResolvedSettings,
+        on host: ZooKeeperHost
+    ) throws(ConfigurationError) {
+        let ofFile = keys.all.map {
+            Property(key: "zookeeper." + $0.key, value: $0.value, place: $0.place)
+        }
+        let stray = StrayFlags(
+            read: java.properties + ofFile,
+            own: own,
+            host: host,
+            advice: "the server does not get it; put it in JVMFLAGS (no inner quotes)"
+        )
+        warnings += try stray.check(script.variables.values + script.otherCommands)
+    }
+
+    /// Whether the operator has forbidden to create `dataDir`.
+    var needsDataDirectory: Bool {
+        let property = keys["datadir.autocreate"] ?? flags["zookeeper.datadir.autocreate"]
+        return property.map { !$0.isTrue }
+            ?? (script.variables["ZOO_DATADIR_AUTOCREATE_DISABLE"]?.value.isEmpty == false)
     }
 
     var serverIDPath: String { dataPath(of: "myid") }

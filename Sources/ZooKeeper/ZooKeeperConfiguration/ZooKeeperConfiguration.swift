@@ -10,16 +10,18 @@ import Settings
 /// It must never open a file by itself, run a script, or show a password.
 ///
 /// Map: `ZooCfg` is all that a server would start with. In `Reading`, `PropertiesFile` is Java's
-/// format, `ServerList` and `ServerLine` are the servers, `JavaFlags` the `-D` properties, which
-/// `ShellScript` finds in files, and `ContainerImage` has the variables of the usual images.
-/// `QuorumGroups` judges groups and weights, and `KerberosFile` finds the default realm. In
-/// `Translating`, `KnownProperties` says what each key is here, and `ZooCfgTranslation` applies it,
-/// with `PortTranslation` and `AccessTranslation`.
+/// format, `ServerList` and `ServerLine` are the servers, and `ContainerImage` has the variables of
+/// the usual images. `QuorumGroups` judges groups and weights, and `KerberosFile` finds the default
+/// realm. In `Flags`, `JavaFlags` are the `-D` properties, `JavaArguments` is their quoting, and
+/// `StrayFlags` finds those without effect; `ShellScript` evaluates what `ShellParser` reads from
+/// files. In `Translating`, `KnownProperties` says what each key is here, and `ZooCfgTranslation`
+/// applies it, with `PortTranslation` and `AccessTranslation`.
 package struct ZooKeeperHost {
     package var environment: [String: String] = [:]
     /// Stands for 0.0.0.0 in this server's own line.
     package var name = "localhost"
     package var hasIPv6 = false
+    package var hasDirectory: (_ path: String) -> Bool = { _ in false }
     /// Nil if the file does not exist. Reads at most one byte more than `bytesMax`.
     private let contents: (_ path: String, _ bytesMax: Int) throws -> [UInt8]?
 
@@ -38,6 +40,16 @@ package struct ZooKeeperHost {
         return bytes
     }
 
+    /// The directory that a variable names; nil if the variable is not set.
+    func directory(namedBy variable: String) throws(ConfigurationError) -> String? {
+        guard let path = environment[variable], !path.isEmpty else { return nil }
+        guard hasDirectory(path) else {
+            let reason = "there is no directory \(path.shown); fix the path, or unset the variable"
+            throw .file(path: variable, reason: reason)
+        }
+        return path
+    }
+
     /// Without the line break at its end.
     func secret(in path: String, namedBy source: Property) throws(ConfigurationError) -> String {
         guard let bytes = try file(path) else { throw source.invalid("there is no file \(path)") }
@@ -53,8 +65,16 @@ enum ZooCfgLimits {
     static let keysMax = 2_000
     /// With `group` lines, for which each set of voters is tried.
     static let groupedVotersMax = 9
-    /// All values that a script assigns, after expansion.
+    /// All that scripts read and expand.
     static let expandedBytesMax = 4 << 20
+    /// What each command that is run counts towards `expandedBytesMax`.
+    static let commandBytes = 32
+    /// Of a script's commands, quotes, functions and sourced files.
+    static let nestingMax = 48
+    /// Of a `for` loop that is followed turn by turn.
+    static let loopTurnsMax = 64
+    /// `@argfile` and `-XX:VMOptionsFile`.
+    static let flagFilesMax = 16
     /// The path of a Unix socket.
     static let socketPathBytesMax = 103
     /// Characters of a key or value in a message.
@@ -91,6 +111,9 @@ struct Property: Equatable, Sendable {
         return Int(number)
     }
 
+    /// The file of `java.security.auth.login.config`, which may be a URL.
+    var jaasPath: String { String(value.trimmingPrefix("=").trimmingPrefix("file:")) }
+
     /// As Java's `Boolean.parseBoolean`: anything else is false.
     var isTrue: Bool { value.lowercased() == "true" }
 }
@@ -115,6 +138,12 @@ extension StringProtocol {
         var parts = split(separator: separator, omittingEmptySubsequences: false).map { String($0) }
         while parts.count > 1, parts.last == "" { parts.removeLast() }
         return parts
+    }
+
+    /// As `dirname`.
+    var directory: String {
+        let parents = split(separator: "/").dropLast().joined(separator: "/")
+        return hasPrefix("/") ? "/" + parents : parents.isEmpty ? "." : parents
     }
 
     /// As a shell splits a variable without quotes.

@@ -28,6 +28,7 @@ struct Machine {
         var host = ZooKeeperHost { path, _ in Self.stores.contains(path) ? [] : files[path] }
         host.environment = environment
         host.name = "here"
+        host.hasDirectory = { path in files.keys.contains { $0.hasPrefix(path + "/") } }
         let own = flags.mapValues { GivenValue($0, from: .flag) }
         let found = try ZooCfg.translate(own: own, on: host)
         return (

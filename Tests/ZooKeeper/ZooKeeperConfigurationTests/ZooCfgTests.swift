@@ -234,7 +234,7 @@ import Testing
 
     @Test(arguments: [
         "\nJVMFLAGS=-Djute.maxbuffer=`cat size`",
-        "if true; then\nJVMFLAGS=-Dzookeeper.sessionRequireClientSASLAuth=true\nfi",
+        "if hostname | grep -q a; then\nJVMFLAGS=-Dzookeeper.sessionRequireClientSASLAuth=true\nfi",
         "[ -f x ] &&\nJVMFLAGS=-Dzookeeper.enforceQuota=true",
     ])
     func `a flag that only a shell can compute is refused`(_ script: String) {

@@ -19,8 +19,11 @@ extension ZooCfgSettings {
         drafts: [String: [UInt8]]
     ) throws(ConfigurationError) -> ZooCfgSettings? {
         guard own[.zooCfg] != nil || own[.zooImage] != nil else { return nil }
-        var host = ZooKeeperHost { try drafts[$0] ?? FileSystem.contents($0, bytesMax: $1 + 1) }
-        host.environment = environment
+        // As after --zoo-cfg "$UNSET".
+        if own[.zooCfg]?.text == "", own[.zooCfg]?.source == .flag {
+            throw .value(.zooCfg, "", wanted: "a file", source: .flag)
+        }
+        var host = ZooKeeperHost(environment: environment, drafts: drafts)
         host.name = ProcessInfo.processInfo.hostName
         host.hasIPv6 = HostInterface.all().contains { $0.text.contains(":") }
         return try ZooCfg.translate(own: own, on: host)
@@ -30,6 +33,15 @@ extension ZooCfgSettings {
         guard isStandalone else { return values }
         let key = GivenValue(Self.unsharedKey.base64EncodedString(), from: .zooKeeperDefault)
         return values.merging([.peerKey: key]) { given, _ in given }
+    }
+}
+
+extension ZooKeeperHost {
+    /// With this machine's files.
+    init(environment: [String: String], drafts: [String: [UInt8]] = [:]) {
+        self.init { try drafts[$0] ?? FileSystem.contents($0, bytesMax: $1 + 1) }
+        self.environment = environment
+        hasDirectory = { (try? FileSystem.status($0))?.isDirectory == true }
     }
 }
 

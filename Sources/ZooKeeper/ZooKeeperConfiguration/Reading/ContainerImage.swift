@@ -19,9 +19,10 @@ struct ContainerImage {
     }
 
     /// Where the image looks for a mounted file.
-    var path: String {
-        switch maker {
-        case .official: (host.environment["ZOO_CONF_DIR"] ?? "/conf") + "/zoo.cfg"
+    func path() throws(ConfigurationError) -> String {
+        let named = try host.directory(namedBy: "ZOO_CONF_DIR")
+        return switch maker {
+        case .official: (named ?? "/conf") + "/zoo.cfg"
         case .bitnami: "/opt/bitnami/zookeeper/conf/zoo.cfg"
         case .confluent: "/etc/kafka/zookeeper.properties"
         }

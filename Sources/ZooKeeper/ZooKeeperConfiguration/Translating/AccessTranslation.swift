@@ -177,7 +177,7 @@ extension ZooCfgTranslation {
 
     /// Without a section for the server, or without users in it, ZooKeeper admits nobody by SASL.
     private mutating func translateJAAS(_ named: Property) throws(ConfigurationError) {
-        let path = String(named.value.trimmingPrefix("=").trimmingPrefix("file:"))
+        let path = named.jaasPath
         guard let bytes = try host.file(path) else {
             throw named.invalid("there is no file \(path.shown); fix the path, or remove the flag")
         }

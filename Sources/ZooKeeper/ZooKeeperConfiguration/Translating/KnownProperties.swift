@@ -120,7 +120,7 @@ enum KnownProperties {
             secureClientPortAddress minSessionTimeout maxSessionTimeout audit.enable
             java.security.auth.login.config java.net.preferIPv4Stack znode.container.maxPerMinute
             sessionRequireClientSASLAuth enforce.auth.enabled metricsProvider.className
-            admin.enableServer 4lw.commands.whitelist
+            admin.enableServer 4lw.commands.whitelist datadir.autocreate
             """, .combined("it has no effect with the other keys")
         ),
         (
@@ -176,7 +176,7 @@ enum KnownProperties {
             largeRequestMaxBytes largeRequestThreshold intBufferStartingSizeBytes traceFile
             throttled_op_wait_time enableEagerACLCheck tcpKeepAlive clientTcpKeepAlive fips-mode
             closeSessionTxn.enabled digest.enabled serializeLastProcessedZxid.enabled
-            datadir.autocreate db.autocreate observerMasterPort fsync.warningthresholdms
+            db.autocreate observerMasterPort fsync.warningthresholdms
             forward_learner_requests_to_commit_processor_disabled admin.idleTimeout
             admin.httpVersion ssl.handshakeDetectionTimeoutMillis
             ssl.sslProvider audit.impl.class jute.maxbuffer.extrasize

@@ -23,7 +23,7 @@ struct ZooCfgTranslation {
         result.notes = file.warnings
         collectKeys()
         for property in keys.all { try translate(property) }
-        translateDirectories()
+        try translateDirectories()
         translateWords()
         try translateTimes()
         try translatePorts()
@@ -157,7 +157,13 @@ struct ZooCfgTranslation {
     }
 
     /// Roost's files lie beside ZooKeeper's, which stay as they are for the way back.
-    private mutating func translateDirectories() {
+    private mutating func translateDirectories() throws(ConfigurationError) {
+        _ = take("datadir.autocreate")
+        if file.needsDataDirectory, !host.hasDirectory(file.dataDirectory.value) {
+            throw file.dataDirectory.invalid(
+                "there is no such directory, and datadir.autocreate is off; mount or create it"
+            )
+        }
         set(.dataDir, to: file.dataPath(of: "roost"), from: file.dataDirectory)
         set(.zookeeperDataDir, from: file.dataDirectory)
         let log = take("dataLogDir").flatMap { $0.value == file.dataDirectory.value ? nil : $0 }

@@ -1,0 +1,126 @@
+import Settings
+
+/// The `-D` properties that the JVM would get from its own variables and from the start scripts.
+struct JavaFlags {
+    /// Only those that concern ZooKeeper, with their whole names. The last one of a name wins.
+    private(set) var properties: [Property] = []
+    private let host: ZooKeeperHost
+    private var fileCount = 0
+
+    /// Java reads these itself, before and after its command line.
+    private static let early = ["JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS"]
+    private static let late = ["_JAVA_OPTIONS"]
+    private static let ofKafka = [
+        "KAFKA_HEAP_OPTS", "KAFKA_JVM_PERFORMANCE_OPTS", "KAFKA_GC_LOG_OPTS", "KAFKA_JMX_OPTS",
+        "KAFKA_LOG4J_OPTS", "KAFKA_OPTS", "EXTRA_ARGS",
+    ]
+    private static let prefixes = [
+        "zookeeper.", "jute.", "znode.", "readonlymode.", "fsync.", "java.security.auth.login.",
+        "java.security.krb5.conf", "java.security.krb5.realm", "java.net.preferIPv4Stack",
+    ]
+    private static let optionsFile = "-XX:VMOptionsFile="
+
+    init(on host: ZooKeeperHost) { self.host = host }
+
+    /// - Parameter isKafkas: Kafka's scripts start ZooKeeper, and have variables of their own.
+    init(of script: ShellScript, isKafkas: Bool, on host: ZooKeeperHost) throws(ConfigurationError)
+    {
+        self.host = host
+        let commandLine =
+            ["JAVA_OPTS"] + (isKafkas ? Self.ofKafka : []) + ["SERVER_JVMFLAGS", "JVMFLAGS"]
+        for name in Self.early + commandLine + Self.late {
+            guard let variable = script.variables[name] else { continue }
+            // A shell takes no quotes out of a variable's value.
+            let words =
+                commandLine.contains(name)
+                ? variable.value.words : try JavaArguments.split(variable.value, at: variable.place)
+            for word in words {
+                let place = script.origins[word] ?? variable.place
+                try Self.requireCertain(word, of: name, at: place)
+                try add(word, at: place)
+            }
+        }
+    }
+
+    /// The scripts beside zoo.cfg and in ZOOCFGDIR: Debian's, then zkEnv.sh's.
+    static func scripts(
+        beside path: String,
+        on host: ZooKeeperHost
+    ) throws(ConfigurationError) -> ShellScript {
+        let named = try host.directory(namedBy: "ZOOCFGDIR").map { ($0 + "/zoo.cfg").directory }
+        var environment = host.environment
+        environment["ZOOCFGDIR"] = named ?? path.directory
+        var script = ShellScript(environment: environment, on: host)
+        var directories = [path.directory]
+        if let named, named != path.directory { directories.append(named) }
+        for directory in directories {
+            for name in ["environment", "zookeeper-env.sh", "java.env"] {
+                let file = "\(directory)/\(name)"
+                if let bytes = try host.file(file) { try script.read(bytes, path: file) }
+            }
+        }
+        return script
+    }
+
+    /// Whether the word names a file of further flags. `-XX:Flags` has none that is a property.
+    static func namesFile(_ word: String) -> Bool {
+        word.hasPrefix(optionsFile) || word.hasPrefix("@") && !word.hasPrefix("@@")
+    }
+
+    /// Adds a property, or those of the file that the word names.
+    mutating func add(_ word: String, at place: String) throws(ConfigurationError) {
+        if Self.namesFile(word) { return try add(fileOf: word, at: place) }
+        guard let property = Self.property(word, at: place) else { return }
+        guard properties.count < ZooCfgLimits.keysMax else {
+            throw .file(path: place, reason: "more than \(ZooCfgLimits.keysMax) properties")
+        }
+        properties.append(property)
+    }
+
+    private mutating func add(fileOf word: String, at place: String) throws(ConfigurationError) {
+        let isArgumentFile = word.hasPrefix("@")
+        let path = String(word.dropFirst(isArgumentFile ? 1 : Self.optionsFile.count))
+        fileCount += 1
+        guard fileCount <= ZooCfgLimits.flagFilesMax else {
+            throw .file(
+                path: place,
+                reason: "more than \(ZooCfgLimits.flagFilesMax) files of flags"
+            )
+        }
+        guard let bytes = try host.file(path) else {
+            let reason = "there is no file \(path.shown); fix the path, or remove the flag"
+            throw .file(path: place, reason: reason)
+        }
+        let text = String(decoding: PropertiesFile.withoutEncodingMark(bytes), as: UTF8.self)
+        if isArgumentFile {
+            for (word, line) in JavaArguments.split(file: text) {
+                try add(word, at: "\(path):\(line)")
+            }
+        } else {
+            for word in try JavaArguments.split(text, at: path) { try add(word, at: path) }
+        }
+    }
+
+    /// Refuses a word that may be a property of ZooKeeper, unless all of it is known.
+    private static func requireCertain(
+        _ word: String,
+        of variable: String,
+        at place: String
+    ) throws(ConfigurationError) {
+        guard !ShellText.isCertain(word) else { return }
+        let known = ShellText.knownStart(of: word)
+        let advice = "depends on a program, a missing file or an unknown condition; write it out"
+        if let property = property(known, at: place) { throw property.invalid(advice) }
+        let isCut = known != ShellText.assumed(word)
+        let mayBeProperty = isCut && prefixes.contains { ("-D" + $0).hasPrefix(known) }
+        guard mayBeProperty || namesFile(known) else { return }
+        throw .file(path: place, reason: "a flag of \(variable) \(advice)")
+    }
+
+    private static func property(_ word: String, at place: String) -> Property? {
+        guard word.hasPrefix("-D") else { return nil }
+        let key = String(word.dropFirst(2).prefix { $0 != "=" })
+        guard prefixes.contains(where: { key.hasPrefix($0) }) else { return nil }
+        return Property(key: key, value: String(word.dropFirst(key.count + 3)), place: place)
+    }
+}

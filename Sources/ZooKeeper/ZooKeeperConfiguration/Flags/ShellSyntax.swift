@@ -1,0 +1,64 @@
+/// A command of a shell script.
+indirect enum ShellCommand {
+    /// Without its redirections, but for the file of its standard input.
+    case simple([ShellWord], input: ShellWord?, line: Int)
+    case sequence([ShellCommand])
+    /// The first command, and those that follow `&&` (true) or `||` (false).
+    case chain(ShellCommand, [(needs: Bool, command: ShellCommand)])
+    case not(ShellCommand)
+    case branch(if: ShellCommand, then: ShellCommand, else: ShellCommand)
+    case selection(ShellWord, [(patterns: [ShellWord], body: ShellCommand)])
+    /// `for NAME in WORDS`; a list that is not written out is one unknown word.
+    case iteration(variable: String, over: [ShellWord], body: ShellCommand, line: Int)
+    /// `while` or `until`, with its condition.
+    case loop(ShellCommand)
+    case function(name: String, body: ShellCommand, line: Int)
+    /// A pipeline, a subshell or a job, none of which changes the script's variables.
+    case apart
+}
+
+/// A word of a shell script before its expansion.
+struct ShellWord {
+    enum Part {
+        case text(String)
+        case quoted([Part])
+        /// `$NAME`, or `${NAME` with an operator such as `:-` and its word.
+        case variable(String, operation: String = "", ShellWord? = nil)
+        case output(ShellCommand)
+        case array([ShellWord])
+        /// Arithmetic, and the like.
+        case unknown
+    }
+
+    var parts: [Part] = []
+
+    /// Nil if anything in it is quoted or expanded.
+    var plain: String? {
+        guard parts.count == 1, case .text(let text) = parts[0] else { return nil }
+        return text
+    }
+
+    /// For NAME=VALUE and NAME+=VALUE.
+    var assignment: (name: String, appends: Bool, value: ShellWord)? {
+        guard case .text(let text) = parts.first else { return nil }
+        let name = text.prefix(while: \.isOfShellName)
+        let tail = text.dropFirst(name.count)
+        guard !name.isEmpty, let sign = ["=", "+="].first(where: tail.hasPrefix) else { return nil }
+        let value = [.text(String(tail.dropFirst(sign.count)))] + parts.dropFirst()
+        return (String(name), sign == "+=", ShellWord(parts: value))
+    }
+
+    mutating func append(_ character: Character) {
+        guard case .text(var text) = parts.last else {
+            return parts.append(.text(String(character)))
+        }
+        // Without its place in the array the text has one owner, and grows without a copy.
+        parts.removeLast()
+        text.append(character)
+        parts.append(.text(text))
+    }
+}
+
+extension Character {
+    var isOfShellName: Bool { isASCII && (isLetter || isNumber || self == "_") }
+}

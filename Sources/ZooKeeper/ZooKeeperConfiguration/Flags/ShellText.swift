@@ -1,0 +1,54 @@
+/// Marks in a variable's value for what cannot be told without running the script. They split no
+/// word, and so follow a value through every expansion.
+enum ShellText {
+    /// Stands for any text. A number follows it, which tells one such text from another.
+    static let unknown: Unicode.Scalar = "\u{1}"
+    /// Precedes a word that is there only under a condition.
+    static let doubtful: Unicode.Scalar = "\u{2}"
+
+    static func isCertain(_ text: String) -> Bool {
+        !text.unicodeScalars.contains { $0 == unknown || $0 == doubtful }
+    }
+
+    /// The word as it is if its conditions hold.
+    static func assumed(_ word: String) -> String {
+        String(String.UnicodeScalarView(word.unicodeScalars.filter { $0 != doubtful }))
+    }
+
+    /// The start of a word, up to a mark within it.
+    static func knownStart(of word: String) -> String {
+        let start = word.unicodeScalars.drop { $0 == doubtful }
+        return String(start.prefix { $0 != unknown && $0 != doubtful })
+    }
+
+    /// A value that is one of the two.
+    static func either(_ first: String, _ second: String) -> String {
+        guard first != second else { return first }
+        let (left, right) = (first.words, second.words)
+        let common = Set(left).intersection(right)
+        let words = left.filter { !common.contains($0) } + right
+        let open = words.first { assumed($0).unicodeScalars.first == unknown }
+        // Any text includes the other value, and stays one word, as in -Xmx$SIZE.
+        if let open, common.isEmpty { return open }
+        let marked = words.map { common.contains($0) ? $0 : String(doubtful) + assumed($0) }
+        let before = [first.first, second.first].contains { $0?.isWhitespace == true } ? " " : ""
+        let after = [first.last, second.last].contains { $0?.isWhitespace == true } ? " " : ""
+        return before + marked.joined(separator: " ") + after
+    }
+
+    /// Nil if that cannot be told.
+    static func isEmpty(_ text: String) -> Bool? {
+        if isCertain(text) { return text.isEmpty }
+        return text.words.contains(where: isCertain) ? false : nil
+    }
+
+    /// Nil if that cannot be told. Of patterns, only stars at the ends are known.
+    static func matches(_ text: String, pattern: String) -> Bool? {
+        if pattern == "*" { return true }
+        let (isOpenLeft, isOpenRight) = (pattern.hasPrefix("*"), pattern.hasSuffix("*"))
+        let core = String(pattern.dropFirst(isOpenLeft ? 1 : 0).dropLast(isOpenRight ? 1 : 0))
+        guard isCertain(text + core), !core.contains(where: "*?[".contains) else { return nil }
+        if isOpenLeft { return isOpenRight ? text.contains(core) : text.hasSuffix(core) }
+        return isOpenRight ? text.hasPrefix(core) : text == core
+    }
+}
