@@ -334,3 +334,18 @@ def test_the_container_knows_an_image_by_its_variables(tmp_path, variables, imag
     printed = subprocess.check_output([REPOSITORY / "Tools/container/entrypoint", "--x"],
                                       env=usual | variables, text=True)
     assert printed.split() == ["server", "--x", *([image] if image else ["/var/lib/roost", "0.0.0.0"])]
+
+
+@pytest.mark.parametrize(("words", "variables", "flags"), [
+    ("zkServer.sh --config /no start-foreground", {}, "--zoo-cfg /no/zoo.cfg"),
+    ("zkServer.sh start-foreground a.cfg", {"ZOOCFGDIR": "/no", "ROOST_ZOO_CFG": "b.cfg"}, "--zoo-cfg /no/a.cfg"),
+    ("zkServer.sh start-foreground", {"ZOOCFG": "a.cfg"}, "--zoo-cfg a.cfg"),
+    ("--x", {"ZOOCFGDIR": "/no", "ZOO_MY_ID": "1"}, "--zoo-cfg /no/zoo.cfg --x"),
+    ("zkServer.sh start-foreground", {"ZOOCFGDIR": "/conf", "ZOO_MY_ID": "1"}, ""),
+])
+def test_the_container_passes_on_a_missing_file_unless_the_image_writes_it(tmp_path, words, variables, flags):
+    """With a mistyped directory, it started an empty server with defaults."""
+    (tmp_path / "roost").symlink_to("/bin/echo")
+    printed = subprocess.check_output([REPOSITORY / "Tools/container/entrypoint", *words.split()],
+                                      env={"PATH": f"{tmp_path}:/usr/bin:/bin"} | variables, text=True)
+    assert printed.split() == ["server", *flags.split()]
