@@ -136,7 +136,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         """,
         "ConfiguredWatches": """
         AgentAPI Bytes ConsulConfiguration ConsulProtocol GoFormats HTTP HealthChecks JSON Logging
-        NIOCore NIOPosix Platform Retries
+        NIOCore NIOPosix Platform Retries Settings
         """,
         "ConsulAudit": "Audit Bytes ConsulProtocol HTTP JSON LogCommands",
         "ConsulConfiguration": """

@@ -213,6 +213,8 @@ def test_the_command_line_shows_a_token_from_every_place(guarded, tmp_path):
     assert roost(server, "kv", "get", "a", CONSUL_HTTP_TOKEN=secret) == "x"
     assert roost(server, "kv", "get", "a", "--token-file", str(file)) == "x"
     assert roost(server, "kv", "get", "a", CONSUL_HTTP_TOKEN_FILE=str(file)) == "x"
+    assert roost(server, "kv", "get", "a", ROOST_HTTP_TOKEN=secret, CONSUL_HTTP_TOKEN="other") == "x"
+    assert "ROOST_HTTP_TOKEN?" in roost(server, "kv", "get", "a", code=4, ROOST_HTTP_TOKN=secret)
     assert "ACL not found" in roost(server, "kv", "get", "a", "--token", "other", code=2, CONSUL_HTTP_TOKEN=secret)
     assert "n1" in roost(server, "members", CONSUL_HTTP_TOKEN=secret)
 

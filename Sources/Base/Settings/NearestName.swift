@@ -10,6 +10,12 @@ package enum NearestName {
         return nearest.name
     }
 
+    /// Whether at most two letters differ; in a short name, one.
+    static func isSlip(_ name: String, of meant: String) -> Bool {
+        let wanted = letters(meant)
+        return distance(letters(name), wanted) <= (wanted.count < 8 ? 1 : 2)
+    }
+
     /// Makes `--http-port`, `http_port` and `HTTPPort` equal.
     private static func letters(_ name: String) -> [UInt8] {
         name.lowercased().utf8.prefix(64).filter { !"_-".utf8.contains($0) }

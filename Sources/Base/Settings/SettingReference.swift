@@ -71,7 +71,8 @@ package enum SettingReference {
 
         - The file may be UTF-8 or UTF-16, and cannot contain comments.
         - `null` in the file leaves a setting at its default.
-        - An unknown key in the file is an error. An unknown `ROOST_` variable causes a warning.
+        - An unknown key in the file is an error. An unknown `ROOST_` variable causes a warning,
+          or an error if it resembles a setting that protects.
         - A Boolean flag without a value means true.
         - Port 0 picks any free port, and the log says which.
         - The column "for" says whether servers, agents or both use a setting. A process warns

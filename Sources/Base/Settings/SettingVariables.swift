@@ -1,19 +1,30 @@
-/// The settings in a process's environment.
+/// The settings in a process's environment, and the variables of Roost that nothing reads.
 package struct SettingVariables: Sendable {
+    /// Who reads the environment.
+    package enum Reader: Sendable {
+        case serverOrAgent
+        case client
+    }
+
     static let prefix = "ROOST_"
 
     package private(set) var values: [Setting: String] = [:]
     /// Of variables that begin with ROOST_ but name no setting: another program's, or mistyped.
     package private(set) var warnings: [String] = []
+    /// Of the first such variable that was meant to protect something.
+    package private(set) var refusal: ConfigurationError?
 
-    package init(_ environment: [String: String]) {
+    package init(_ environment: [String: String], for reader: Reader = .serverOrAgent) {
         let settings = Dictionary(uniqueKeysWithValues: Setting.all.map { ($0.variable, $0) })
         for (name, text) in environment.sorted(by: { $0.key < $1.key }) {
-            guard name.hasPrefix(Self.prefix), !Self.others.contains(name),
-                !Self.isOfService(name: name, value: text)
-            else { continue }
+            if reader == .serverOrAgent, Self.ofConsulsAgent.contains(name) {
+                warnings.append("ignored variable \(name): Roost has no such feature")
+            }
+            guard name.hasPrefix(Self.prefix), !Self.isOfService(name: name, value: text) else {
+                continue
+            }
             guard let setting = settings[name] else {
-                warnings.append(Self.warning(unknown: name))
+                judge(String(name.dropFirst(Self.prefix.count)), isEmpty: text.isEmpty, for: reader)
                 continue
             }
             values[setting] = text
@@ -23,12 +34,38 @@ package struct SettingVariables: Sendable {
         }
     }
 
-    private static func warning(unknown name: String) -> String {
-        // What all variables have in common makes none of them similar.
-        let names = Setting.all.map { String($0.variable.dropFirst(prefix.count)) }
-        let nearest = NearestName.find(String(name.dropFirst(prefix.count)), in: names)
-        return "ignored unknown variable \(name)"
-            + (nearest.map { "; did you mean \(prefix)\($0)?" } ?? "")
+    /// - Parameter name: without the prefix, which would make all names similar.
+    private mutating func judge(_ name: String, isEmpty: Bool, for reader: Reader) {
+        guard !(Self.ofClients + Self.others).contains(name) else { return }
+        let known = reader == .client ? Self.ofClients : Self.names(of: Setting.all)
+        let nearest =
+            NearestName.find(name, in: known) ?? known.first { $0.hasSuffix("_" + name) }
+        let advice = nearest.map { "; did you mean \(Self.prefix)\($0)?" } ?? ""
+        guard !isEmpty, Self.seemsToProtect(name, near: nearest, for: reader) else {
+            return warnings.append("ignored unknown variable \(Self.prefix)\(name)\(advice)")
+        }
+        let reason = "unknown variable, which would protect nothing; correct or unset it"
+        refusal = refusal ?? .file(path: Self.prefix + name, reason: reason + advice)
+    }
+
+    /// Whether it is a slip of the pen away from a name that protects, or an invented relative.
+    private static func seemsToProtect(_ name: String, near nearest: String?, for reader: Reader)
+        -> Bool
+    {
+        var protecting = ofClientsProtection
+        if reader == .serverOrAgent {
+            let families = ["ACL_", "JAAS_", "KERBEROS_", "SASL_", "TLS_"]
+            if families.contains(where: name.hasPrefix) { return true }
+            let rows = Setting.securityRows + Setting.accessRows + Setting.authenticationRows
+            protecting = names(of: rows + [.allowWriteHttpFrom, .auditFile, .zooCfg])
+        }
+        return protecting.contains {
+            name.hasPrefix($0 + "_") || $0 == nearest && NearestName.isSlip(name, of: $0)
+        }
+    }
+
+    private static func names(of settings: [Setting]) -> [String] {
+        settings.map { String($0.variable.dropFirst(prefix.count)) }
     }
 
     /// Whether Kubernetes, or Docker with --link, sets the variable for a service whose name begins
@@ -38,10 +75,20 @@ package struct SettingVariables: Sendable {
             || name.hasSuffix("_PORT") && value.contains("://")
     }
 
-    /// Variables that other parts of the project read.
-    private static let others: Set<String> = [
-        "ROOST_BIN", "ROOST_CACERT", "ROOST_CLIENT_CERT", "ROOST_CLIENT_KEY", "ROOST_CONFIG",
-        "ROOST_FUZZ", "ROOST_HTTP_ADDR", "ROOST_OLD_BIN", "ROOST_REWRITE", "ROOST_TLS_SERVER_NAME",
-        "ROOST_LOCK_FENCE", "ROOST_LOCK_SESSION", "ROOST_ZNODE_AUTH", "ROOST_ZNODE_AUTH_FILE",
+    private static let ofClientsProtection = [
+        "CACERT", "CAPATH", "CLIENT_CERT", "CLIENT_KEY", "HTTP_AUTH", "HTTP_SSL",
+        "HTTP_SSL_VERIFY", "HTTP_TOKEN", "HTTP_TOKEN_FILE", "TLS_SERVER_NAME", "ZNODE_AUTH",
+        "ZNODE_AUTH_FILE",
+    ]
+    private static let ofClients = ofClientsProtection + ["HTTP_ADDR", "NAMESPACE", "PARTITION"]
+
+    /// Variables that other parts of the project read or set.
+    private static let others = [
+        "ARGUMENTS", "BENCH", "BIN", "CHURN_BIN", "CONFIG", "FUZZ", "LOCK_FENCE", "LOCK_SESSION",
+        "MACHINES", "OLD_BIN", "REWRITE", "TEST",
+    ]
+
+    private static let ofConsulsAgent = [
+        "CONSUL_LICENSE", "CONSUL_LICENSE_PATH", "CONSUL_UI_BETA", "CONSUL_UI_LEGACY",
     ]
 }

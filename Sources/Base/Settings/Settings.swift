@@ -6,8 +6,9 @@
 /// Map: `Rows/` has the rows by topic. `ConsulKey` is a row's name in Consul's configuration.
 /// `ResolvedSettings` checks the values of all sources against the rows, and is what others read;
 /// `ConfigurationError` says what is wrong. `SettingVariables` finds settings in the environment,
-/// `NearestName` the name that a mistyped one may mean. `SettingReference` is the manual's page.
-/// `IgnoredKeys` names the keys of Consul or ZooKeeper that have no row.
+/// `ClientVariables` those of clients, `NearestName` the name that a mistyped one may mean.
+/// `SettingReference` is the manual's page. `IgnoredKeys` names the keys of Consul or ZooKeeper
+/// that have no row.
 extension Setting {
     /// In the order of the reference.
     package static let all: [Setting] =

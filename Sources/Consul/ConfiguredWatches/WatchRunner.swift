@@ -3,6 +3,8 @@ import HealthChecks
 package import Logging
 import NIOCore
 import NIOPosix
+import Platform
+import Settings
 
 /// Runs the `watches` of Consul's configuration files, in a server or an agent.
 ///
@@ -45,18 +47,31 @@ package actor WatchRunner {
         }
     }
 
+    /// Of the variables. A secret that was made from a file often ends in a line break.
+    private var token: String {
+        switch ClientVariables(environment).token {
+        case nil: return ""
+        case .secret(let secret): return secret.filter { !$0.isNewline }
+        case .file(let path):
+            guard let bytes = try? FileSystem.contents(path) else {
+                logger.error("cannot read the token of watches", metadata: ["file": "\(path)"])
+                return ""
+            }
+            return String(decoding: bytes.filter { $0 > 0x20 }, as: UTF8.self)
+        }
+    }
+
     private func startThread() -> NIOLoopBoundBox<Watches?> {
         let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
         let loop = group.next()
         let box = NIOLoopBoundBox.makeEmptyBox(valueType: Watches.self, eventLoop: loop)
-        loop.execute { [api, environment, logger] in
+        loop.execute { [api, environment, logger, token] in
             let shared = RunningWatch.Surroundings(
                 api: api,
                 loop: loop,
                 handlers: HandlerRunner(on: loop, environment: environment),
                 shell: environment["SHELL"].flatMap { $0.isEmpty ? nil : $0 } ?? "/bin/sh",
-                // A secret that was made from a file often ends in a line break.
-                token: environment["CONSUL_HTTP_TOKEN", default: ""].filter { !$0.isNewline },
+                token: token,
                 logger: logger
             )
             box.value = Watches(shared: shared)

@@ -15,6 +15,21 @@ package struct ConsulFiles {
         return flags.isDevelopment ? .server : nil
     }
 
+    /// A path, with its key and that key's place.
+    package typealias NamedFile = (path: String, place: String)
+
+    /// The files of TLS, also those that no connection uses.
+    package var tlsFiles: [NamedFile] {
+        ["defaults", "https", "internal_rpc"].flatMap { block in
+            let authority = keys.text("tls.\(block).ca_file")?.isEmpty == false ? "file" : "path"
+            return ["ca_\(authority)", "cert_file", "key_file"].compactMap { name -> NamedFile? in
+                let key = "tls.\(block).\(name)"
+                guard let path = keys.text(key), !path.isEmpty else { return nil }
+                return (path, "\(keys.place(key)): \(key)")
+            }
+        }
+    }
+
     /// Only a server can.
     package var asksToBootstrap: Bool {
         keys.flag("bootstrap") == true || (keys.integer("bootstrap_expect") ?? 0) > 0

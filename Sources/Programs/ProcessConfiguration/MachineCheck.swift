@@ -3,6 +3,7 @@ import ConsulConfiguration
 import IPAddresses
 import Listeners
 import Platform
+import RaftStore
 package import Settings
 
 /// What a start finds out by trying, for `roost config check`.
@@ -26,6 +27,28 @@ extension ServerConfiguration {
             warnings.append("\(host) is not an address of this host: a start here would fail")
         }
         return warnings
+    }
+
+    /// Refuses the missing files and directories that a start would pass over.
+    package func checkNamedFiles() throws(ConfigurationError) {
+        var named = consul?.tlsFiles ?? []
+        if consul?.definitions.watches.contains(where: \.token.isEmpty) == true,
+            case .file(let path) = ClientVariables(sources.environment).token
+        {
+            named.append((path, "the token file of watches"))
+        }
+        for (path, place) in named where !FileSystem.exists(path) {
+            throw .file(path: place, reason: "there is no file \(path); fix the path, or remove it")
+        }
+        // They keep a new node from starting empty. With a zoo.cfg, the first start creates them.
+        guard zooCfg == nil, !WriteAheadLog.exists(ownLog) else { return }
+        for setting in [Setting.zookeeperDataDir, .zookeeperLogDir] {
+            let path = settings.text(setting)
+            if path.isEmpty || FileSystem.exists(path) { continue }
+            if dataDirectory.hasPrefix(path.hasSuffix("/") ? path : path + "/") { continue }
+            let source = settings.entry(setting).source
+            throw .value(setting, path, wanted: "a directory that exists", source: source)
+        }
     }
 
     /// Refuses two ports with one number on one address.

@@ -12,6 +12,7 @@ package struct ConsulSource: Sendable {
     /// Whether it only adds to a node that is set up in Roost's way. Then it changes nothing but
     /// what it names.
     let isAddition: Bool
+    let tlsFiles: [ConsulFiles.NamedFile]
     /// Whether the files' checks may be commands.
     package var allowsScripts = false
 
@@ -42,6 +43,7 @@ package struct ConsulSource: Sendable {
         self.isAddition = isAddition
         flags = files.flags
         statedRole = files.statedRole
+        tlsFiles = files.tlsFiles
         do throws(SourceError) {
             settings = try files.settings(
                 for: role,

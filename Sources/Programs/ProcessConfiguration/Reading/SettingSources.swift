@@ -9,7 +9,7 @@ package struct SettingSources: Sendable {
     private let flags: [Setting: String]
     private let file: String?
     private let consul: ConsulFlags
-    private let environment: [String: String]
+    let environment: [String: String]
     let variables: SettingVariables
     /// Contents that count in place of those of ZooKeeper's files, by path.
     var drafts: [String: [UInt8]] = [:]
@@ -39,6 +39,12 @@ package struct SettingSources: Sendable {
     package func read() throws(ConfigurationError) -> (
         settings: ResolvedSettings, source: ConsulSource?, zooCfg: ZooCfgSettings?
     ) {
+        if let refusal = variables.refusal { throw refusal }
+        // The entry script of Consul's image writes it into a directory that it then names.
+        if consul.isEmpty, environment["CONSUL_LOCAL_CONFIG"]?.isEmpty == false {
+            let reason = "is not read; put it in a file for -config-file, or unset it"
+            throw .file(path: "CONSUL_LOCAL_CONFIG", reason: reason)
+        }
         var own = variables.values.mapValues { GivenValue($0, from: .environment) }
         for (setting, text) in flags { own[setting] = GivenValue(text, from: .flag) }
         let file = try self.file.map { path throws(ConfigurationError) in try SettingsFile(at: path)
@@ -65,6 +71,9 @@ package struct SettingSources: Sendable {
         var source = try ConsulSource(files, role: role, own: own)
         let layers = [own, zooCfg?.layer ?? source.layer]
         let settings = try ResolvedSettings(layers: layers, role: role)
+        if role == .server, zooCfg == nil {
+            try StrayFlags.refuse(beside: settings, on: ZooKeeperHost(environment: environment))
+        }
         source.allowsScripts =
             settings.bool(.enableScriptChecks) || settings.bool(.enableLocalScriptChecks)
         return (settings, consul.isEmpty && file == nil ? nil : source, zooCfg)

@@ -1,5 +1,6 @@
 import ArgumentParser
 import Foundation
+import Settings
 
 /// Options of all client commands.
 struct ClientOptions: ParsableArguments {
@@ -27,15 +28,21 @@ struct ClientOptions: ParsableArguments {
         to other: String? = nil,
         silenceSeconds: Int64? = nil
     ) throws(CommandFailure) -> ConsulClient {
+        try ClientEnvironment.check()
         let environment = ProcessInfo.processInfo.environment
         let named = environment["ROOST_HTTP_ADDR"] ?? environment["CONSUL_HTTP_ADDR"]
         var client = try ConsulClient(
             address: other ?? address ?? named ?? "127.0.0.1:8500",
-            security: try tls.resolved(environment),
+            security: try tls.resolved(forCommand: environment),
             token: access.secret(environment),
             silenceSeconds: silenceSeconds
         )
-        if other == nil { client.znodeAuth = try credentials.headers(environment) }
+        let variables = ClientVariables(environment)
+        client.scope = ClientEnvironment.scope(variables)
+        if other == nil {
+            client.znodeAuth = try credentials.headers(environment)
+            client.basicAuth = variables["HTTP_AUTH"]
+        }
         client.inquiry = Inquiry()
         return client
     }

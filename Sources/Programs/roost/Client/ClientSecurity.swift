@@ -1,6 +1,7 @@
 import ArgumentParser
 import Foundation
 import NIOSSL
+import Settings
 import TransportSecurity
 
 /// TLS options of client commands, with the flags and variables of `consul`.
@@ -48,9 +49,17 @@ struct ClientSecurity: ParsableArguments {
         var verifies = true
     }
 
+    /// For a command. A directory of CAs alone does not make an agent use TLS.
+    func resolved(forCommand environment: [String: String]) throws(CommandFailure) -> Settings {
+        var result = try resolved(environment)
+        result.authority = result.authority ?? ClientVariables(environment)["CAPATH"]
+        return result
+    }
+
     func resolved(_ environment: [String: String]) throws(CommandFailure) -> Settings {
+        let variables = ClientVariables(environment)
         func value(_ flag: String?, _ name: String) -> String? {
-            let text = flag ?? environment["ROOST_\(name)"] ?? environment["CONSUL_\(name)"]
+            let text = flag ?? variables[name]
             return text?.isEmpty == false ? text : nil
         }
         var result = Settings()
@@ -58,8 +67,8 @@ struct ClientSecurity: ParsableArguments {
         result.certificate = value(clientCert, "CLIENT_CERT")
         result.key = value(clientKey, "CLIENT_KEY")
         result.serverName = value(tlsServerName, "TLS_SERVER_NAME")
-        result.prefersTLS = try Self.bool("CONSUL_HTTP_SSL", in: environment) ?? false
-        result.verifies = try Self.bool("CONSUL_HTTP_SSL_VERIFY", in: environment) ?? true
+        result.prefersTLS = try Self.bool(variables.find("HTTP_SSL")) ?? false
+        result.verifies = try Self.bool(variables.find("HTTP_SSL_VERIFY")) ?? true
         guard (result.certificate == nil) == (result.key == nil) else {
             throw .configuration("--client-cert and --client-key must be used together")
         }
@@ -68,14 +77,13 @@ struct ClientSecurity: ParsableArguments {
 
     /// Accepts the spellings that Go accepts.
     private static func bool(
-        _ name: String,
-        in environment: [String: String]
+        _ variable: (name: String, value: String)?
     ) throws(CommandFailure) -> Bool? {
-        switch environment[name] {
-        case nil, "": return nil
+        guard let (name, value) = variable else { return nil }
+        switch value {
         case "1", "t", "T", "true", "TRUE", "True": return true
         case "0", "f", "F", "false", "FALSE", "False": return false
-        case let other?: throw .configuration("\(name) is \"\(other)\"; expected true or false")
+        default: throw .configuration("\(name) is \"\(value)\"; expected true or false")
         }
     }
 }

@@ -1,29 +1,34 @@
 import ArgumentParser
 import Foundation
+import Settings
 
 /// The ACL token of client commands, from the same sources as `consul`.
 struct TokenOptions: ParsableArguments {
     @Option(
         help: """
             ACL token secret; visible to other local users, so prefer --token-file. \
-            [environment: CONSUL_HTTP_TOKEN]
+            [environment: ROOST_HTTP_TOKEN, CONSUL_HTTP_TOKEN]
             """
     )
     var token: String?
 
-    @Option(help: "File with only the token. [environment: CONSUL_HTTP_TOKEN_FILE]")
+    @Option(
+        help: """
+            File with only the token. [environment: ROOST_HTTP_TOKEN_FILE, CONSUL_HTTP_TOKEN_FILE]
+            """
+    )
     var tokenFile: String?
 
     private static let fileBytesMax = 4_096
 
-    /// The secret; empty: none. Flags take precedence, then the variable that names a file, as in
-    /// `consul`.
+    /// The secret; empty: none. Flags take precedence.
     func secret(_ environment: [String: String]) throws(CommandFailure) -> String {
         if let token { return token }
-        if let file = tokenFile ?? environment["CONSUL_HTTP_TOKEN_FILE"] {
-            return try Self.contents(of: file)
+        switch tokenFile.map(ClientVariables.Token.file) ?? ClientVariables(environment).token {
+        case .file(let path): return try Self.contents(of: path)
+        case .secret(let secret): return secret
+        case nil: return ""
         }
-        return environment["CONSUL_HTTP_TOKEN"] ?? ""
     }
 
     private static func contents(of file: String) throws(CommandFailure) -> String {

@@ -8,6 +8,7 @@ import GoFormats
 import JSON
 import NIOHTTP1
 import Platform
+import Settings
 
 /// One run of a command: its flags, and its requests. Errors have the words of Consul's Go client,
 /// behind a `context` that says what failed.
@@ -31,6 +32,7 @@ struct ConsulCall: Sendable {
     }
 
     private static func connect(_ flags: GoFlags) throws -> ConsulClient {
+        try ClientEnvironment.check()
         var environment = ProcessInfo.processInfo.environment.filter { !$0.value.isEmpty }
         // A file that `consul login` has yet to fill means no token.
         func filled(_ path: String?) -> String? {
@@ -43,8 +45,12 @@ struct ConsulCall: Sendable {
         tls.tlsServerName = flags["tls-server-name"]
         access.tokenFile = filled(flags["token-file"])
         access.token = access.tokenFile == nil ? flags["token"] : nil
-        var security = try tls.resolved(environment)
-        security.authority = security.authority ?? environment["CONSUL_CAPATH"]
+        let security = try tls.resolved(forCommand: environment)
+        if environment["ROOST_HTTP_ADDR"] != nil,
+            flags["http-addr"] ?? environment["CONSUL_HTTP_ADDR"] == nil
+        {
+            Terminal.printError("warning: ignored ROOST_HTTP_ADDR; consul reads CONSUL_HTTP_ADDR")
+        }
         let address = flags["http-addr"] ?? environment["CONSUL_HTTP_ADDR"] ?? "127.0.0.1:8500"
         var client = try ConsulClient(
             // CONSUL_HTTP_SSL wins over the address's scheme.
@@ -54,13 +60,15 @@ struct ConsulCall: Sendable {
             security: security,
             token: access.secret(environment)
         )
-        client.basicAuth = environment["CONSUL_HTTP_AUTH"]
+        let variables = ClientVariables(environment)
+        client.basicAuth = variables["HTTP_AUTH"]
         client.readsStale = flags.isOn("stale")
-        client.scope = [
-            ("dc", flags["datacenter"]),
-            ("ns", flags["namespace"] ?? environment["CONSUL_NAMESPACE"]),
-            ("partition", flags["partition"] ?? environment["CONSUL_PARTITION"]),
-        ].filter { $1 != nil && ($0 == "dc" || $1 != "default") }
+        client.scope = ClientEnvironment.scope(
+            variables,
+            namespace: flags["namespace"],
+            partition: flags["partition"]
+        )
+        if let datacenter = flags["datacenter"] { client.scope.insert(("dc", datacenter), at: 0) }
         return client
     }
 

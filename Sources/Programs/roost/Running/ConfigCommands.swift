@@ -102,6 +102,7 @@ struct ConfigCheck: AsyncParsableCommand {
                 throw CommandFailure.configuration(errors.joined(separator: "; "))
             }
             try settings.checkPorts()
+            try settings.checkNamedFiles()
             let warnings = settings.warnings + settings.machineWarnings
             guard settings.role == .agent else {
                 return warnings + (try await settings.security.checkFiles())

@@ -45,6 +45,7 @@ struct ServerCommand: AsyncParsableCommand, SettingCommand {
     static func serve(_ settings: ServerConfiguration, warnings: [String] = []) async throws {
         do {
             try ServerConfiguration.checkAddressSpace()
+            try settings.checkNamedFiles()
             defer { removeDevelopmentData(settings) }
             try await HostProcess.run(settings.settings, warnings: settings.warnings) {
                 logLevel,

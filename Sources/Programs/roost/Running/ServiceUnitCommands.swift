@@ -30,9 +30,11 @@ struct ValidateCommand: AsyncParsableCommand {
         do throws(SourceError) {
             flags = try ConsulFlags(format + paths.map { "-config-file=\($0)" })
         } catch { throw ValidationError("\(error)") }
+        let environment = ProcessInfo.processInfo.environment
         let sources = SettingSources(
             command: nil,
-            environment: ProcessInfo.processInfo.environment,
+            file: environment["ROOST_CONFIG"],
+            environment: environment,
             consul: flags
         )
         let settings = try sources.loadOrExit()

@@ -102,7 +102,8 @@ struct VerifyImport: AsyncParsableCommand {
     private func compareWithZooKeeper(_ findings: Findings) async throws(CommandFailure) {
         let environment = ProcessInfo.processInfo.environment
         let (tls, pairs) = (
-            try options.tls.resolved(environment), try options.credentials.pairs(environment)
+            try options.tls.resolved(forCommand: environment),
+            try options.credentials.pairs(environment)
         )
         let old = try await ZooKeeperReader(from, tls: tls, credentials: pairs)
         let host = URLComponents(string: try options.client.address)?.host ?? "127.0.0.1"
