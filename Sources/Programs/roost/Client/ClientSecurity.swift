@@ -1,4 +1,5 @@
 import ArgumentParser
+import Bytes
 import Foundation
 import NIOSSL
 import Settings
@@ -108,14 +109,18 @@ struct ResolvedSecurity {
             throw .file(path: error.path, reason: error.reason)
         }
         if !settings.verifies { configuration.certificateVerification = .none }
-        if settings.verifies { verifiedHost = settings.serverName ?? address.host }
-        if let name = settings.serverName, let host = address.host, address.scheme == "https" {
-            var renamed = address
-            renamed.host = name
-            renamed.path = ""
-            base = renamed.string
-            // Brackets around IPv6 addresses belong to URLs only.
-            names[name] = host.trimmingCharacters(in: CharacterSet(charactersIn: "[]"))
-        }
+        guard let host = address.host else { return }
+        // Go drops a port.
+        let serverName = settings.serverName.map { HostPort($0)?.host ?? $0 }
+        let hasZone = host.contains("%")
+        if settings.verifies { verifiedHost = serverName ?? host.replacing(/%[^\]]*/, with: "") }
+        // The library takes a zone only as an override.
+        let alias = (address.scheme == "https" ? serverName : nil) ?? (hasZone ? "localhost" : nil)
+        guard let alias else { return }
+        var renamed = address
+        renamed.host = alias
+        base = renamed.string
+        // Brackets around IPv6 addresses belong to URLs only.
+        names[alias] = host.trimmingCharacters(in: CharacterSet(charactersIn: "[]"))
     }
 }

@@ -70,8 +70,7 @@ struct ConsulClient {
         silenceSeconds: Int64? = nil
     ) throws(CommandFailure) {
         self.token = token
-        let scheme = security.prefersTLS ? "https" : "http"
-        let full = address.contains("://") ? address : "\(scheme)://\(address)"
+        let full = Self.url(of: address, prefersTLS: security.prefersTLS)
         let trimmed = String(full.reversed().drop { $0 == "/" }.reversed())
         self.address = trimmed
         let resolved: ResolvedSecurity
@@ -81,7 +80,7 @@ struct ConsulClient {
             base = socket
             host = "localhost"
         } else {
-            guard let parts = URLComponents(string: full), parts.host?.isEmpty == false,
+            guard let parts = URLComponents(string: trimmed), parts.host?.isEmpty == false,
                 ["http", "https"].contains(parts.scheme ?? ""),
                 // The library traps on a port that is out of range.
                 (1...65_535).contains(parts.port ?? 80)
@@ -93,6 +92,21 @@ struct ConsulClient {
         let http = Self.http(resolved, silenceSeconds: silenceSeconds)
         Self.clients.withLock { $0.append(http) }
         self.http = http
+    }
+
+    /// Completes an address as Go does: no host means this machine, no port that of the scheme.
+    static func url(of address: String, prefersTLS: Bool) -> String {
+        let bare = String(address.trimmingPrefix("tcp://"))
+        let full = bare.contains("://") ? bare : "\(prefersTLS ? "https" : "http")://\(bare)"
+        guard let parts = full.wholeMatch(of: /(https?:\/\/)([^\/]+?)(?::(\d*))?(\/.*)?/)
+        else { return full }
+        if parts.2.wholeMatch(of: /:\d+/) != nil {
+            return "\(parts.1)127.0.0.1\(parts.2)\(parts.4 ?? "")"
+        }
+        // A URL escapes the sign before an IPv6 address's zone.
+        let host = parts.2.replacing(/%(25)?(?=[^\]]+\])/, with: "%25")
+        let port = parts.3.map { $0.isEmpty ? "" : ":\($0)" } ?? ""
+        return "\(parts.1)\(host)\(port)\(parts.4 ?? "")"
     }
 
     /// The URL by which the HTTP client knows unix://PATH; nil for other addresses.
