@@ -24,14 +24,16 @@ enum CommandLimits {
     /// As for a new cluster's `--first-index`.
     static let firstIndexMax: UInt64 = 1 << 62
 
-    /// Of `consul debug`: the log of one interval, and the top folder's name, since tar has 99
+    /// Of `consul debug`: the log, and the top folder's name, since tar has 99
     /// bytes for a path.
-    static let debugLogBytesMax = 64 << 20
+    static let debugLogBytesMax = 256 << 20
     static let debugNameMax = 70
 
     /// Linux passes no more to a program.
     static let argumentBytesMax = 6 << 20
 
+    /// Of a file that is read whole: far above any value or configuration that a server takes.
+    static let fileBytesMax = 256 << 20
     static let filePieceBytes = 256 << 10
     /// Keys in a transaction of an import: the limit of Consul 1.8.
     static let importBatchKeysMax = 64

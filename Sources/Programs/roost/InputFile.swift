@@ -2,27 +2,40 @@ import Bytes
 import Foundation
 import Platform
 
-/// Files that are read more than once, or not in order. What is not a regular file is first copied
-/// to a temporary file that has no name, so that no secret stays behind.
+/// Files that arguments name, each of which may be a pipe. One that is read more than once, or not
+/// in order, is first copied to a temporary file that has no name, so that no secret stays behind.
 enum InputFile {
-    /// Passes a path with the contents of the argument's file; of standard input for `-`.
+    static func contents(of path: String) throws(DiskError) -> Data {
+        let bytesMax = CommandLimits.fileBytesMax
+        guard let bytes = try FileSystem.contents(path, bytesMax: bytesMax + 1) else {
+            throw DiskError(.open, path, code: ENOENT)
+        }
+        guard bytes.count <= bytesMax else { throw DiskError(.read, path, code: EFBIG) }
+        return Data(bytes)
+    }
+
+    /// The argument's file, or a copy if that is a pipe; standard input for `-`.
+    static func open(_ argument: String) throws(DiskError) -> File {
+        if argument == "-" {
+            return try copy(of: File(adopting: dup(STDIN_FILENO), path: "stdin"))
+        }
+        let file = try File(argument, .readOnly)
+        guard file.isStream else { return file }
+        return try copy(of: file)
+    }
+
+    /// Passes a path with the contents of `open`.
     static func withPath<Result>(
         of argument: String,
         _ body: (String) throws -> Result
     ) throws -> Result {
-        guard argument == "-" else { return try body(argument) }
-        let file = try SnapshotFile.naming("stdin") { try standardInputHandle() }
-        defer { withExtendedLifetime(file) {} }
-        return try body("/proc/self/fd/\(file.fileDescriptor)")
-    }
-
-    private static func standardInputHandle() throws -> FileHandle {
-        let file = try standardInput()
-        return FileHandle(fileDescriptor: dup(file.descriptor), closeOnDealloc: true)
-    }
-
-    static func standardInput() throws(DiskError) -> File {
-        try copy(of: File(adopting: dup(STDIN_FILENO), path: "stdin"))
+        let (handle, isCopy) = try SnapshotFile.naming(argument == "-" ? "stdin" : argument) {
+            let file = try open(argument)
+            let handle = FileHandle(fileDescriptor: dup(file.descriptor), closeOnDealloc: true)
+            return (handle, file.path != argument)
+        }
+        defer { withExtendedLifetime(handle) {} }
+        return try body(isCopy ? "/proc/self/fd/\(handle.fileDescriptor)" : argument)
     }
 
     static func temporary() throws(DiskError) -> File {
@@ -32,7 +45,7 @@ enum InputFile {
         return file
     }
 
-    static func copy(of stream: borrowing File) throws(DiskError) -> File {
+    private static func copy(of stream: borrowing File) throws(DiskError) -> File {
         let file = try temporary()
         var buffer = [UInt8](repeating: 0, count: CommandLimits.filePieceBytes)
         var offset = 0

@@ -97,6 +97,19 @@ public struct File: ~Copyable, Sendable {
         }
     }
 
+    /// Whether it has no positions, as a pipe or terminal, and so can be read only once.
+    public var isStream: Bool { lseek(descriptor, 0, SEEK_CUR) < 0 }
+
+    borrowing func readToEnd(bytesMax: Int) throws(DiskError) -> [UInt8] {
+        // Pipes and the files in /proc report size 0.
+        var piece = [UInt8](repeating: 0, count: min(bytesMax, max(4096, try size())))
+        var all: [UInt8] = []
+        while all.count < bytesMax, case let count = try readSome(into: &piece), count > 0 {
+            all += piece.prefix(min(count, bytesMax - all.count))
+        }
+        return all
+    }
+
     // MARK: Writing
 
     /// Writes all of `span` at `offset`.

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import Synchronization
 
 /// Operations on paths.
 public enum FileSystem {
@@ -119,15 +120,21 @@ public enum FileSystem {
         unsafe access(path, W_OK) != 0 && errno == EROFS
     }
 
-    /// A file's content, up to `bytesMax`; nil if it does not exist.
+    /// What pipes have yielded, by path. Read again, as by a reload, one would seem an empty file.
+    private static let piped = Mutex<[String: [UInt8]]>([:])
+
+    /// A file's content, up to `bytesMax`; nil if it does not exist. A pipe is read once, and
+    /// keeps that content.
     public static func contents(
         _ path: String,
         bytesMax: Int = 1 << 20
     ) throws(DiskError) -> [UInt8]? {
+        if let known = piped.withLock({ $0[path] }) { return Array(known.prefix(bytesMax)) }
         do {
             let file = try File(path, .readOnly)
-            // Files in /proc report size 0.
-            return try file.read(at: 0, count: min(bytesMax, max(4096, try file.size())))
+            let bytes = try file.readToEnd(bytesMax: bytesMax)
+            if file.isStream { piped.withLock { $0[path] = bytes } }
+            return bytes
         } catch {
             if error.isMissing { return nil }
             throw error

@@ -32,10 +32,7 @@ struct TokenOptions: ParsableArguments {
     }
 
     private static func contents(of file: String) throws(CommandFailure) -> String {
-        let data: Data
-        do { data = try Data(contentsOf: URL(fileURLWithPath: file)) } catch {
-            throw .file(path: file, reason: CommandFailure.reason(of: error))
-        }
+        let data = try ValueSource.bytes(of: "@" + file)
         let text = String(validating: data.prefix(fileBytesMax), as: UTF8.self) ?? ""
         let secret = text.trimmingCharacters(in: .whitespacesAndNewlines)
         guard !secret.isEmpty, !secret.contains(where: \.isWhitespace) else {

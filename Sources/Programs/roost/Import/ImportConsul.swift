@@ -1,6 +1,6 @@
 import ArgumentParser
-import Foundation
 import Import
+import Platform
 
 struct ImportConsul: ParsableCommand {
     static let configuration = CommandConfiguration(
@@ -25,9 +25,7 @@ struct ImportConsul: ParsableCommand {
     @OptionGroup var target: ImportTarget
 
     func run() throws {
-        let path = URL(fileURLWithPath: file).resolvingSymlinksInPath().path
-        let type = (try? FileManager.default.attributesOfItem(atPath: path))?[.type]
-        if let type = type as? FileAttributeType, type != .typeRegular {
+        if (try? FileSystem.status(file))?.isDirectory == true {
             let text = "\(file) is no regular file; make one with consul snapshot save"
             throw CommandFailure.configuration(text).reported()
         }

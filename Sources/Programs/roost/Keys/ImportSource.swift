@@ -31,13 +31,9 @@ final class ImportSource {
     }
 
     private static func open(_ argument: String, _ path: String?) throws(DiskError) -> File {
-        if let path {
-            let file = try File(path, .readOnly)
-            // Pipes have no size.
-            if try file.size() > 0 { return file }
-            return try InputFile.copy(of: file)
-        }
-        if argument == "-" { return try InputFile.standardInput() }
+        // @- is the file of that name.
+        if let path { return try InputFile.open(path == "-" ? "./-" : path) }
+        if argument == "-" { return try InputFile.open(argument) }
         let file = try InputFile.temporary()
         let bytes = Array(argument.utf8)
         try file.write(bytes.rawSpan, at: 0)

@@ -50,9 +50,10 @@ private final class FilePieces: AsyncSequence, AsyncIteratorProtocol, Sendable {
 
     init(_ path: String) throws {
         let isInput = path == "-"
-        let byteCount = isInput ? nil : try BackupFile(path).byteCount
+        // A pipe has no size.
+        let size = isInput ? 0 : try BackupFile(path).byteCount
         handle = isInput ? .standardInput : try FileHandle(forReadingFrom: URL(filePath: path))
-        reading = Mutex(Reading(progress: TransferProgress("sent", of: byteCount)))
+        reading = Mutex(Reading(progress: TransferProgress("sent", of: size > 0 ? size : nil)))
     }
 
     /// Why the file could not be read.

@@ -54,9 +54,11 @@ struct SnapshotCommands: AsyncParsableCommand {
         @Argument(help: "File to write, replaced if it exists; - for stdout.") var file: String
         @OptionGroup var options: ReadOptions
 
+        private var isToOutput: Bool { file == "-" || OutputFile(file).isStandardOutput }
+
         func validate() throws {
-            guard file == "-" else { return }
-            if options.json { throw ValidationError("--json cannot be used with -") }
+            guard isToOutput else { return }
+            if options.json { throw ValidationError("--json cannot be used with \(file)") }
             if Terminal.isOutput {
                 throw ValidationError("a snapshot is binary; redirect the output, or name a file")
             }
@@ -64,8 +66,9 @@ struct SnapshotCommands: AsyncParsableCommand {
 
         func run() async throws {
             try await options.perform { client in
-                if file == "-" { return try await Self.pass(from: client) }
-                let unfinished = "\(file).unfinished"
+                if isToOutput { return try await Self.pass(from: client) }
+                let output = OutputFile(file)
+                let unfinished = output.draft(ending: ".unfinished")
                 let head: ArchiveHead
                 do {
                     try await Self.download(client, to: unfinished, reported: file)
@@ -74,10 +77,7 @@ struct SnapshotCommands: AsyncParsableCommand {
                     discard(unfinished)
                     throw error
                 }
-                try SnapshotFile.naming(file) {
-                    try FileSystem.rename(unfinished, to: file)
-                    try FileSystem.syncDirectory(SnapshotFile.directory(of: file))
-                }
+                try SnapshotFile.naming(file) { try output.finish(from: unfinished) }
                 try SnapshotFile.show(head, of: file, options.json, "saved")
             }
         }
@@ -176,9 +176,14 @@ struct SnapshotCommands: AsyncParsableCommand {
 
         func run() throws {
             try SnapshotFile.reporting {
-                let usual = file == "-" ? FileManager.default.temporaryDirectory.path : nil
                 let head = try InputFile.withPath(of: file) { path in
-                    try SnapshotFile.verified(path, reported: file, scratch: scratch ?? usual)
+                    let temporary = FileManager.default.temporaryDirectory.path
+                    let usual = OutputFile.namesDescriptor(path) ? temporary : nil
+                    return try SnapshotFile.verified(
+                        path,
+                        reported: file,
+                        scratch: scratch ?? usual
+                    )
                 }
                 try SnapshotFile.show(head, of: file, json, "whole")
             }
