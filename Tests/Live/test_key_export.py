@@ -89,7 +89,8 @@ def test_names_that_no_path_leads_to_are_kept_or_refused(consul, name):
     assert not stored(consul, name)
     run(consul, "kv", "import", "-", stdin=json.dumps(entries).encode())
     assert exported(consul, name) == entries
-    assert [exported(consul, f"{name}/{end}") for end in "./"] == [entries[:1], entries[1:2]]
+    # Both prefixes lead to all of them, as they do for a listing.
+    assert [exported(consul, f"{name}/{end}") for end in "./"] == [entries, entries]
 
 
 @pytest.mark.roost_only

@@ -8,8 +8,6 @@ extension ConsulClient {
     struct StreamedResponse {
         var byteCount: Int?
         var contentType: String
-        /// Whether the server left out what the token may not read.
-        var isFiltered: Bool
         var body: HTTPClientResponse.Body
     }
 
@@ -26,7 +24,6 @@ extension ConsulClient {
         return StreamedResponse(
             byteCount: response.headers.first(name: "Content-Length").flatMap { Int($0) },
             contentType: response.headers.first(name: "Content-Type") ?? "",
-            isFiltered: response.headers.first(name: "X-Consul-Results-Filtered-By-ACLs") == "true",
             body: response.body
         )
     }

@@ -131,14 +131,7 @@ struct ConsulCall: Sendable {
     }
 
     static func file(_ path: String, or context: String) throws(ConsulFailure) -> Data {
-        do throws(DiskError) {
-            let file = try File(path, .readOnly)
-            var (all, piece) = (Data(), [UInt8](repeating: 0, count: CommandLimits.filePieceBytes))
-            while case let count = try file.readSome(into: &piece), count > 0 {
-                all += piece.prefix(count)
-            }
-            return all
-        } catch {
+        do throws(DiskError) { return try InputFile.contents(of: path) } catch {
             let reason = SystemError(code: error.code).text.lowercased()
             throw ConsulFailure("\(context)open \(path): \(reason)")
         }
@@ -148,7 +141,6 @@ struct ConsulCall: Sendable {
 
     private static let allStatuses = Set<UInt>(100...599)
 
-    /// - Parameter hidesReason: as reads of keys do, of which a refusal shows only the status.
     @discardableResult
     func send(
         _ method: ConsulClient.Method,
@@ -156,7 +148,6 @@ struct ConsulCall: Sendable {
         _ query: Query = [],
         body: Data? = nil,
         accepted: Set<UInt> = [],
-        hidesReason: Bool = false,
         or context: String
     ) async throws(ConsulFailure) -> ConsulClient.Response {
         let client = try client
@@ -178,13 +169,13 @@ struct ConsulCall: Sendable {
                 accepted: Self.allStatuses
             )
         } catch {
-            let url = client.request(method, path, query).url
-            let request = "\(method.name.rawValue.capitalized) \(Strconv.quoted(url))"
-            throw ConsulFailure("\(context): \(request): \(Self.text(of: error))")
+            throw ConsulFailure(
+                "\(context): \(try request(method, path, query)): \(Self.text(of: error))"
+            )
         }
         if response.status == 200 || accepted.contains(response.status) { return response }
-        let reason = hidesReason ? "" : " (\(String(decoding: response.body, as: UTF8.self)))"
-        throw ConsulFailure("\(context): Unexpected response code: \(response.status)\(reason)")
+        let reason = String(decoding: response.body, as: UTF8.self)
+        throw ConsulFailure("\(context): Unexpected response code: \(response.status) (\(reason))")
     }
 
     /// Sends JSON, and reads it. The result is null if the response is empty, or has one of the
@@ -218,13 +209,26 @@ struct ConsulCall: Sendable {
         } catch { throw ConsulFailure("\(context): \(error.text)") }
     }
 
+    private func request(_ method: ConsulClient.Method, _ path: String, _ query: Query)
+        throws(ConsulFailure) -> String
+    {
+        let url = try client.request(method, path, query).url
+        return "\(method.name.rawValue.capitalized) \(Strconv.quoted(url))"
+    }
+
     /// Runs what the commands of `roost` use too.
+    /// - Parameter asked: the request to name if there is no response.
     func perform<Result>(
+        asking asked: (method: ConsulClient.Method, path: String)? = nil,
         or context: String,
         _ body: (ConsulClient) async throws -> Result
     ) async throws -> Result {
         do { return try await body(try client) } catch let failure as CommandFailure {
-            throw ConsulFailure("\(context): \(Self.text(of: failure))")
+            var parts = [context, Self.text(of: failure)]
+            if case .unreachable = failure, let asked {
+                parts.insert(try request(asked.method, asked.path, []), at: 1)
+            }
+            throw ConsulFailure(parts.joined(separator: ": "))
         }
     }
 

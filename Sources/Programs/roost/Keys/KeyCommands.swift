@@ -1,6 +1,6 @@
 import ArgumentParser
-import Bytes
 import Foundation
+import Platform
 
 struct KeyCommands: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -52,8 +52,9 @@ struct KeyGet: AsyncParsableCommand {
     func run() async throws {
         try await options.perform(seeking: SoughtName(.key(key), to: .get)) { client in
             let consistency = consistent ? "consistent" : nil
-            let listing = try await client.records(key, isPrefix: false, consistency: consistency)
-            let record = try await client.record(of: key, listed: listing.records)
+            guard let record = try await client.record(of: key, consistency: consistency) else {
+                throw CommandFailure.absent("key '\(key)'")
+            }
             if options.json { return try Terminal.json(record) }
             Terminal.value(record.bytes)
         }
@@ -102,7 +103,7 @@ struct KeyPut: AsyncParsableCommand {
             if let release { query.append(("release", release)) }
             let response = try await client.send(
                 .put,
-                "/v1/kv/" + ConsulClient.escaped(key),
+                KeyName(key).path,
                 query,
                 body: try ValueSource.bytes(ofOptional: value),
                 what: "setting '\(key)'"
@@ -146,7 +147,7 @@ struct KeyCreate: AsyncParsableCommand {
         try await options.perform { client in
             let response = try await client.send(
                 .put,
-                "/v1/kv/" + ConsulClient.escaped(key),
+                KeyName(key).path,
                 [("cas", "0")],
                 body: try ValueSource.bytes(ofOptional: value),
                 what: "creating '\(key)'"
@@ -179,8 +180,9 @@ struct KeyStat: AsyncParsableCommand {
 
     func run() async throws {
         try await options.perform(seeking: SoughtName(.key(key), to: .get)) { client in
-            let listing = try await client.records(key, isPrefix: false)
-            var record = try await client.record(of: key, listed: listing.records)
+            guard var record = try await client.record(of: key) else {
+                throw CommandFailure.absent("key '\(key)'")
+            }
             let rows: [[String]] = [
                 ["key", record.key], ["value", "\(record.bytes.count) bytes"],
                 ["created", "index \(record.createIndex)"],
@@ -192,21 +194,6 @@ struct KeyStat: AsyncParsableCommand {
             if options.json { return try Terminal.json(record) }
             Terminal.lines(of: rows).forEach(Terminal.line)
         }
-    }
-}
-
-extension ConsulClient {
-    /// What a read of the key has listed. That read is redirected if no path leads to the name,
-    /// which a transaction or an import may have written all the same.
-    fileprivate func record(of key: String, listed: [KeyRecord]) async throws -> KeyRecord {
-        if let record = listed.first { return record }
-        let get = KeyOperation(verb: "get", key: ByteString(key))
-        if Self.exactPath(ofKey: key) == nil,
-            let record = try? await transact([get], what: "reading '\(key)'")?.first
-        {
-            return record
-        }
-        throw CommandFailure.absent("key '\(key)'")
     }
 }
 
@@ -234,13 +221,18 @@ enum ValueSource {
     }
 
     static func bytes(of argument: String) throws(CommandFailure) -> Data {
-        do {
-            if argument == "-" { return try FileHandle.standardInput.readToEnd() ?? Data() }
-            guard argument.hasPrefix("@") else { return Data(argument.utf8) }
-            return try Data(contentsOf: URL(fileURLWithPath: String(argument.dropFirst())))
-        } catch {
-            let path = argument == "-" ? "stdin" : String(argument.dropFirst())
-            throw .file(path: path, reason: "failed to read: \(CommandFailure.reason(of: error))")
+        if argument.hasPrefix("@") {
+            let path = String(argument.dropFirst())
+            do throws(DiskError) { return try InputFile.contents(of: path) } catch {
+                throw .file(path: path, reason: "failed to read: \(error.reason)")
+            }
+        }
+        guard argument == "-" else { return Data(argument.utf8) }
+        do { return try FileHandle.standardInput.readToEnd() ?? Data() } catch {
+            throw .file(
+                path: "stdin",
+                reason: "failed to read: \(CommandFailure.reason(of: error))"
+            )
         }
     }
 }
@@ -250,7 +242,8 @@ struct KeyDelete: AsyncParsableCommand {
         commandName: "delete",
         abstract: "Delete a key, or all keys under a prefix.",
         discussion: """
-            Succeeds if the key does not exist. Refuses a prefix with //, . or .. between slashes.
+            Succeeds if the key does not exist. A name with //, . or .. between slashes is \
+            refused, unless keys are stored under exactly that name.
 
             EXAMPLES
               roost kv delete app/mode
@@ -275,27 +268,13 @@ struct KeyDelete: AsyncParsableCommand {
                 "missing key; to delete all keys, use roost kv delete '' --recursive"
             )
         }
-        // The redirect would lead to another prefix: app/$UNSET/ would delete all of app/.
-        if recursive, ConsulClient.exactPath(ofKey: String(key.trimmingPrefix("/"))) == nil {
-            throw ValidationError(
-                "a prefix to delete cannot have //, . or .. between slashes, "
-                    + "or unprintable characters; check it for an empty variable"
-            )
-        }
     }
 
     func run() async throws {
         try await options.perform { client in
-            var query: [(String, String?)] = recursive ? [("recurse", nil)] : []
-            if let cas { query.append(("cas", "\(cas)")) }
-            let response = try await client.send(
-                .delete,
-                "/v1/kv/" + ConsulClient.escaped(key),
-                query,
-                what: "deleting '\(key)'"
-            )
-            if options.json { try Terminal.json(["Key": key, "Result": response.text]) }
-            guard response.text == "true" else {
+            let isDone = try await client.delete(KeyName(key), isPrefix: recursive, index: cas)
+            if options.json { try Terminal.json(["Key": key, "Result": "\(isDone)"]) }
+            guard isDone else {
                 throw CommandFailure.conditionNotMet(
                     "key '\(key)' not deleted: its ModifyIndex is not \(cas ?? 0)"
                 )
@@ -346,7 +325,7 @@ struct KeyList: AsyncParsableCommand {
         let what = "listing '\(prefix)'"
         let response = try await client.send(
             .get,
-            "/v1/kv/" + ConsulClient.escaped(prefix),
+            KeyName(prefix).path,
             query,
             what: what,
             accepted: [404]

@@ -26,8 +26,11 @@ struct KeyExport: AsyncParsableCommand {
         try await options.perform { try await write(from: $0, warnsOfNone: true) }
     }
 
-    func write(from client: ConsulClient, warnsOfNone: Bool) async throws {
-        var writer = KeyExportWriter()
+    func write(from given: ConsulClient, warnsOfNone: Bool) async throws {
+        var (client, writer) = (given, KeyExportWriter())
+        _ = try KeyName(prefix).clean
+        // An empty backup must not come from a wrong address, or from ACLs without a word.
+        client.inquiry = client.inquiry ?? Inquiry()
         if let response = try await open(client) {
             try await copy(response, from: client, to: &writer)
         } else if warnsOfNone {
@@ -35,19 +38,19 @@ struct KeyExport: AsyncParsableCommand {
                 "warning: no keys under '\(prefix)', or none that the token may read"
             )
         }
+        if client.inquiry?.evidence.isFiltered == true {
+            Terminal.printError("warning: keys that the token may not read are left out")
+        } else if client.inquiry?.evidence.deniesByDefault == true, !client.hasToken {
+            Terminal.printError("warning: \(ConsulClient.tokenHint)")
+        }
         print(writer.end)
     }
 
     private var what: String { "exporting '\(prefix)'" }
 
-    /// Consul's command drops a leading slash too.
-    private var wanted: [UInt8] {
-        Array(prefix.utf8.dropFirst(prefix.utf8.first == UInt8(ascii: "/") ? 1 : 0))
-    }
-
     /// Nil if there are no keys. The response may have more than the wanted ones.
     private func open(_ client: ConsulClient) async throws -> ConsulClient.StreamedResponse? {
-        let path = ConsulClient.path(ofKeysAround: String(decoding: wanted, as: UTF8.self))
+        let path = KeyName(prefix).pathAroundBothForms
         let query: [(String, String?)] = [("recurse", nil)]
         do throws(CommandFailure) { return try await client.stream(path, query, what: what) } catch
         {
@@ -62,17 +65,16 @@ struct KeyExport: AsyncParsableCommand {
         from client: ConsulClient,
         to writer: inout KeyExportWriter
     ) async throws {
-        if response.isFiltered {
-            Terminal.printError("warning: keys that the token may not read are left out")
-        }
         let progress = TransferProgress("exported", of: response.byteCount)
         defer { progress.end() }
         var reader = KeyExportReader()
         var byteCount = 0
-        let wanted = wanted
+        let name = KeyName(prefix)
         do {
             try await client.read(response) { piece in
-                let entries = try reader.read(piece).filter { $0.key.bytes.starts(with: wanted) }
+                let entries = try reader.read(piece).filter {
+                    name.isPrefixInEitherForm(of: $0.key.bytes)
+                }
                 entries.forEach(warnIfRenamed)
                 print(writer.text(of: entries))
                 byteCount += piece.count

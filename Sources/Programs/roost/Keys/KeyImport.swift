@@ -29,42 +29,63 @@ struct KeyImport: AsyncParsableCommand {
 
     func run() async throws {
         try await options.perform { client in
-            let source = try ImportSource(data)
-            let count = try await check(source, for: client)
-            if !dryRun { try await write(source, count: count, to: client) }
+            let job = try ImportJob(ImportSource(data), prefix: prefix, cleansNames: false)
+            let count = try await job.check(for: client)
+            if !dryRun { try await job.write(count: count, to: client) }
             if options.json { return try Terminal.json([dryRun ? "Checked" : "Imported": count]) }
             Terminal.line("\(dryRun ? "checked" : "imported") \(count) key\(count == 1 ? "" : "s")")
         }
     }
+}
 
-    func prefixed(_ entry: ExportedKey) -> ExportedKey {
-        guard !prefix.isEmpty else { return entry }
-        let slash = UInt8(ascii: "/")
-        let folder = Array(prefix.utf8.drop { $0 == slash })
-        let name = entry.key.bytes.dropFirst(entry.key.bytes.first == slash ? 1 : 0)
-        let separator = folder.isEmpty || folder.last == slash ? [] : [slash]
+/// Checks the keys of an export, and sets them.
+struct ImportJob {
+    let source: ImportSource
+    /// Empty, or with a slash at its end.
+    private let folder: String
+    /// Whether an odd name gets its clean form, as by Consul's command, or is kept.
+    private let cleansNames: Bool
+
+    init(_ source: ImportSource, prefix: String, cleansNames: Bool) throws(CommandFailure) {
+        self.source = source
+        self.cleansNames = cleansNames
+        folder = try KeyName(prefix + "/").clean
+    }
+
+    /// The entry under the name that it is stored with.
+    func placed(_ entry: ExportedKey) throws(CommandFailure) -> ExportedKey {
+        guard cleansNames || !folder.isEmpty else { return entry }
+        let name = KeyName(String(decoding: entry.key.bytes, as: UTF8.self))
         var moved = entry
-        moved.key = ByteString(folder + separator + Array(name))
+        moved.key = ByteString(
+            Array(folder.utf8) + (cleansNames ? try name.clean : name.written).utf8
+        )
         return moved
     }
 
+    private func warnIfOdd(_ given: ExportedKey, storedAs entry: ExportedKey) {
+        if cleansNames, !entry.key.bytes.reversed().starts(with: given.key.bytes.reversed()) {
+            Terminal.printError("warning: '\(given.key)' is imported as '\(entry.key)'")
+        } else if ConsulClient.exactPath(ofKey: entry.key.text) == nil {
+            Terminal.printError("warning: clients cannot read '\(entry.key)' by this name")
+        }
+    }
+
     /// Returns the number of keys.
-    func check(_ source: ImportSource, for client: ConsulClient) async throws -> Int {
+    func check(for client: ConsulClient) async throws -> Int {
         var count = 0
         var longest = (key: "", bytes: 0)
         // Among the keys that no path leads to.
         var longestTransaction = (key: "", bytes: 0)
         let keyBytesMax = ConsulLimits().keyBytesMax
         try await source.forEachEntry(as: "checked") { given in
-            let entry = prefixed(given)
+            let entry = try placed(given)
             count += 1
             guard (1...keyBytesMax).contains(entry.key.bytes.count) else {
                 let reason = "the key of entry \(count) must have 1 to \(keyBytesMax) bytes"
                 throw CommandFailure.damaged(path: source.name, reason: reason)
             }
-            if entry.key.bytes.first == UInt8(ascii: "/") {
-                Terminal.printError("warning: clients cannot read '\(entry.key)' by this name")
-            }
+            warnIfOdd(given, storedAs: entry)
             if entry.value.count > longest.bytes { longest = (entry.key.text, entry.value.count) }
             if ConsulClient.exactPath(ofKey: entry.key.text) == nil {
                 let bytes = ImportBatches.transaction([entry]).count
@@ -88,10 +109,10 @@ struct KeyImport: AsyncParsableCommand {
         return count
     }
 
-    func write(_ source: ImportSource, count: Int, to client: ConsulClient) async throws {
+    func write(count: Int, to client: ConsulClient) async throws {
         let batches = ImportBatches(client)
         do {
-            try await source.forEachEntry(as: "imported") { try await batches.add(prefixed($0)) }
+            try await source.forEachEntry(as: "imported") { try await batches.add(placed($0)) }
             try await batches.flush()
         } catch {
             Terminal.printError(

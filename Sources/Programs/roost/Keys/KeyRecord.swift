@@ -35,6 +35,20 @@ extension ConsulClient {
         var index: UInt64
     }
 
+    /// The key that the name leads to, or else the one that is stored under an odd name itself.
+    func record(of key: String, consistency: String? = nil) async throws(CommandFailure)
+        -> KeyRecord?
+    {
+        let name = KeyName(key)
+        if (try? name.path).map(Self.isExact) == true,
+            let found = try await records(key, isPrefix: false, consistency: consistency).records
+                .first
+        {
+            return found
+        }
+        return try await oddRecord(name)
+    }
+
     /// Reads one key, or all below a prefix; empty if there are none. With an index this is a
     /// blocking query of up to five minutes.
     func records(
@@ -48,7 +62,7 @@ extension ConsulClient {
         if let consistency { parameters.append((consistency, nil)) }
         let what = "reading '\(key)'"
         let response = try await query(
-            "/v1/kv/" + Self.escaped(key),
+            KeyName(key).path,
             parameters,
             after: index,
             what: what,

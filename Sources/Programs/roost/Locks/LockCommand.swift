@@ -90,7 +90,7 @@ struct LockCommand: AsyncParsableCommand {
     /// Returns the exit code.
     private func hold(_ client: ConsulClient) async throws -> Int32 {
         var run = LockRun(
-            lock: LockClient(client, name: name),
+            lock: LockClient(client, name: try KeyName(name).clean),
             command: Inheritance.bytes(ofLastArguments: command),
             title: sessionName ?? "roost lock \(name): \(command[0])",
             report: report

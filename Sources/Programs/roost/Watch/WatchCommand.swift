@@ -74,15 +74,17 @@ struct WatchCommand: AsyncParsableCommand {
         let silence = CommandLimits.streamSilenceSeconds
         var streams = try options.connect(to: reads.address, silenceSeconds: silence)
         (streams.znodeAuth, streams.inquiry) = (reads.znodeAuth, reads.inquiry)
-        return WatchedServer(subject: subject, reads: reads, streams: streams)
+        return WatchedServer(subject: try subject, reads: reads, streams: streams)
     }
 
     /// Keys are named as for `kv get`, so the stream must follow those that its path leads to.
     private var subject: Subject {
-        switch target.subject {
-        case .key(let name): .key(ConsulClient.redirected(key: name))
-        case .prefix(let name): .prefix(ConsulClient.redirected(key: name))
-        case .znode, .subtree, .service: target.subject
+        get throws(CommandFailure) {
+            switch target.subject {
+            case .key(let name): .key(try KeyName(name).clean)
+            case .prefix(let name): .prefix(try KeyName(name).clean)
+            case .znode, .subtree, .service: target.subject
+            }
         }
     }
 }

@@ -226,7 +226,7 @@ extension ConsulClient {
     /// Reads the names only.
     func keys(_ prefix: String) async throws(CommandFailure) -> [String] {
         let what = "listing '\(prefix)'"
-        let path = "/v1/kv/" + Self.escaped(prefix)
+        let path = try KeyName(prefix).path
         let response = try await send(.get, path, [("keys", nil)], what: what, accepted: [404])
         return response.status == 404 ? [] : try Self.decode([String].self, response, what: what)
     }

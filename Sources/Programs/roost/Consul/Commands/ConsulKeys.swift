@@ -10,7 +10,7 @@ import JSON
 enum ConsulKeys {
     private static let conditionFlags = """
         -cas Only if the key has -modify-index.
-        -modify-index=UINT Its ModifyIndex.
+        -modify-index=UINT Its ModifyIndex; default: 0, that of a key that does not exist.
         """
 
     static let commands: [ConsulCommand] = [
@@ -19,7 +19,7 @@ enum ConsulKeys {
             "Print a key's value, or list keys",
             flags: """
                 -recurse Print all keys with this prefix, and their values.
-                -keys Print only the names with this prefix, up to -separator.
+                -keys Print only names: up to -separator, or all with -recurse.
                 -separator=TEXT Default: /.
                 -detailed Print indexes, flags and session too.
                 -base64 Print values in base64.
@@ -66,56 +66,64 @@ enum ConsulKeys {
         ),
     ]
 
-    private static func path(of key: String) -> String { "/v1/kv/" + ConsulClient.escaped(key) }
+    private static func path(of key: String) -> String {
+        ConsulClient.keyRoute + ConsulClient.escaped(key)
+    }
 
-    /// Without a leading slash.
-    private static func key(of call: ConsulCall, mayBeEmpty: Bool) throws(ConsulFailure) -> String {
+    private static func name(of call: ConsulCall, mayBeEmpty: Bool) throws(ConsulFailure) -> KeyName
+    {
         try call.requireArguments(atMost: 1)
-        let key = String((call.arguments.first ?? "").trimmingPrefix("/"))
-        guard mayBeEmpty || !key.isEmpty else { throw ConsulFailure("Error! Missing KEY argument") }
-        return key
+        let name = KeyName(call.arguments.first ?? "")
+        guard mayBeEmpty || !name.written.isEmpty else {
+            throw ConsulFailure("Error! Missing KEY argument")
+        }
+        return name
     }
 
     private static func get(_ call: ConsulCall) async throws {
         let (flags, context) = (call.flags, "Error querying Consul agent")
-        let (isRecursive, isDetailed) = (flags.isOn("recurse"), flags.isOn("detailed"))
-        let listsNames = flags.isOn("keys") && !isRecursive
-        let key = try key(of: call, mayBeEmpty: isRecursive || listsNames)
-        let names: ConsulCall.Query = [
-            ("keys", nil), ("separator", flags.given("separator") ?? "/"),
-        ]
-        let query = flags.isOn("keys") ? names : isRecursive ? [("recurse", nil)] : []
-        let response = try await call.send(
-            .get,
-            path(of: key),
-            query,
-            accepted: [404],
-            hidesReason: true,
-            or: context
-        )
-        guard response.status == 200 else {
-            if query.isEmpty { throw ConsulFailure("Error! No key exists at: \(key)") }
-            return
+        let (isRecursive, omitsValues) = (flags.isOn("recurse"), flags.isOn("keys"))
+        let name = try name(of: call, mayBeEmpty: isRecursive || omitsValues)
+        let records: [KeyRecord]
+        if isRecursive {
+            records = try await call.perform(asking: (.get, path(of: name.written)), or: context) {
+                try await $0.records("/" + name.written, isPrefix: true).records
+            }
+        } else if omitsValues {
+            let query = [("keys", nil), ("separator", flags.given("separator") ?? "/")]
+            let path = try await call.perform(or: context) { _ in try name.path }
+            let names = try await call.json(.get, path, query, accepted: [404], or: context)
+            return ConsulOutput.lines(names.elements.map(\.shown))
+        } else {
+            let found = try await call.perform(asking: (.get, path(of: name.written)), or: context)
+            {
+                try await $0.record(of: "/" + name.written)
+            }
+            guard let found else {
+                throw ConsulFailure("Error! No key exists at: \(name.written)")
+            }
+            records = [found]
         }
-        let rows = try ConsulCall.parse(response.body, or: context).elements
-        if flags.isOn("keys") { return ConsulOutput.lines(rows.map(\.shown)) }
-        for (number, row) in rows.enumerated() {
-            let encoded = row.shown("Value")
-            let value = flags.isOn("base64") ? Data(encoded.utf8) : Data(base64: encoded)
-            let plain = isRecursive ? "\(row.shown("Key")):" : ""
-            let before = isDetailed ? (number > 0 ? "\n" : "") + details(of: row) : plain
-            ConsulOutput.line(Data(before.utf8) + value)
+        for (number, record) in records.enumerated() {
+            let value = flags.isOn("base64") ? Data((record.value ?? "").utf8) : record.bytes
+            let before =
+                flags.isOn("detailed")
+                ? (number > 0 ? "\n" : "") + details(of: record, omitsValue: omitsValues)
+                : isRecursive ? record.key + (omitsValues ? "" : ":") : ""
+            ConsulOutput.line(Data(before.utf8) + (omitsValues ? Data() : value))
         }
     }
 
     /// All but the value itself.
-    private static func details(of row: JSONValue) -> String {
+    private static func details(of record: KeyRecord, omitsValue: Bool) -> String {
         let width = 17
-        let lines = ["CreateIndex", "Flags", "Key", "LockIndex", "ModifyIndex", "Session"].map {
-            ConsulOutput.padded($0, to: width) + (row.shown($0).isEmpty ? "-" : row.shown($0))
-        }
-        let last = ConsulOutput.padded("Value", to: row.shown("Value").isEmpty ? 0 : width)
-        return (lines + [last]).joined(separator: "\n")
+        let lines = [
+            ("CreateIndex", "\(record.createIndex)"), ("Flags", "\(record.flags)"),
+            ("Key", record.key), ("LockIndex", "\(record.lockIndex)"),
+            ("ModifyIndex", "\(record.modifyIndex)"), ("Session", record.session ?? "-"),
+        ].map { ConsulOutput.padded($0, to: width) + $1 }
+        let last = ConsulOutput.padded("Value", to: record.bytes.isEmpty ? 0 : width)
+        return (lines + [omitsValue ? "" : last]).joined(separator: "\n")
     }
 
     private static func put(_ call: ConsulCall) async throws {
@@ -133,12 +141,10 @@ enum ConsulKeys {
         }
         let verb = ["cas", "acquire", "release"].first { flags.isOn($0) }
         var query = call.query(of: "flags")
+        let index = flags["modify-index"] ?? "0"
         if let verb {
-            let (flag, missing) =
-                verb == "cas"
-                ? ("modify-index", "Must specify -modify-index with -cas!")
-                : ("session", "Error! Missing -session (required with -acquire and -release)")
-            query.append((verb, try call.required(flag, or: missing)))
+            let missing = "Error! Missing -session (required with -acquire and -release)"
+            query.append((verb, verb == "cas" ? index : try call.required("session", or: missing)))
         }
         let context =
             verb == "cas" ? "Error! Did not write to \(key)" : "Error! Failed writing data"
@@ -146,11 +152,13 @@ enum ConsulKeys {
             throw ConsulFailure("\(context): Invalid key. Key must not begin with a '/': \(key)")
         }
         let response = try await call.send(.put, path(of: key), query, body: value, or: context)
+        let reason =
+            index == "0" ? "CAS performed with index=0 and key already exists." : "CAS failed"
         let (success, failure) =
             switch verb {
             case "acquire": ("Lock acquired on", "Error! Did not acquire lock")
             case "release": ("Lock released on", "Error! Did not release lock")
-            default: ("Data written to", "\(context): CAS failed")
+            default: ("Data written to", "\(context): \(reason)")
             }
         guard response.text == "true" else { throw ConsulFailure(failure) }
         ConsulOutput.line("Success! \(success): \(key)")
@@ -158,24 +166,31 @@ enum ConsulKeys {
 
     private static func delete(_ call: ConsulCall) async throws {
         let (isRecursive, isConditional) = (call.flags.isOn("recurse"), call.flags.isOn("cas"))
-        let key = try key(of: call, mayBeEmpty: isRecursive)
-        let index = call.flags["modify-index"] ?? "0"
-        if isConditional, index == "0" {
-            throw ConsulFailure("Must specify -modify-index with -cas!")
+        let name = try name(of: call, mayBeEmpty: isRecursive)
+        let index = call.flags["modify-index"].flatMap { $0 == "0" ? nil : UInt64($0) }
+        if isConditional, index == nil {
+            throw ConsulFailure(
+                "Cannot delete a key that does not exist. Provide a -modify-index greater than 0."
+            )
         }
-        if !isConditional, index != "0" {
+        if !isConditional, index != nil {
             throw ConsulFailure("Cannot specify -modify-index without -cas!")
         }
         if isConditional, isRecursive {
             throw ConsulFailure("Cannot specify both -cas and -recurse!")
         }
-        let query: ConsulCall.Query =
-            isRecursive ? [("recurse", nil)] : isConditional ? [("cas", index)] : []
-        let context = "Error! Did not delete \(isRecursive ? "prefix" : "key") \(key)"
-        guard try await call.send(.delete, path(of: key), query, or: context).text == "true" else {
-            throw ConsulFailure("\(context): CAS failed")
+        let failure =
+            isRecursive
+            ? "Error! Did not delete prefix"
+            : isConditional ? "Error! Did not delete key" : "Error deleting key"
+        let context = "\(failure) \(name.written)"
+        let isDone = try await call.perform(asking: (.delete, path(of: name.written)), or: context)
+        {
+            try await $0.delete(name, isPrefix: isRecursive, index: index)
         }
-        ConsulOutput.line("Success! Deleted \(isRecursive ? "keys with prefix" : "key"): \(key)")
+        guard isDone else { throw ConsulFailure("\(context): CAS failed") }
+        let what = isRecursive ? "keys with prefix" : "key"
+        ConsulOutput.line("Success! Deleted \(what): \(name.written)")
     }
 
     private static func importKeys(_ call: ConsulCall) async throws {
@@ -183,17 +198,16 @@ enum ConsulKeys {
         guard let data = call.arguments.first else {
             throw ConsulFailure("Error! Missing DATA argument")
         }
-        var job = try KeyImport.parse(["--", data])
-        job.prefix = call.flags["prefix"] ?? ""
-        let (source, count) = try await call.perform(or: "Cannot unmarshal data") { client in
-            let source = try ImportSource(data)
-            return (source, try await job.check(source, for: client))
+        let prefix = call.flags["prefix"] ?? ""
+        let (job, count) = try await call.perform(or: "Cannot unmarshal data") { client in
+            let job = try ImportJob(ImportSource(data), prefix: prefix, cleansNames: true)
+            return (job, try await job.check(for: client))
         }
         try await call.perform(or: "Error! Failed writing data") {
-            try await job.write(source, count: count, to: $0)
+            try await job.write(count: count, to: $0)
         }
-        try await source.forEachEntry(as: "listed") {
-            ConsulOutput.line("Imported: \(job.prefixed($0).key)")
+        try await job.source.forEachEntry(as: "listed") {
+            ConsulOutput.line("Imported: \(try job.placed($0).key)")
         }
     }
 }

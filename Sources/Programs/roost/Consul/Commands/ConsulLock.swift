@@ -36,7 +36,7 @@ enum ConsulLock {
             throw ConsulFailure("Number for 'monitor-retry' must be >= 0")
         }
         let (prefix, child) = (String(call.arguments[0].trimmingPrefix("/")), call.arguments[1...])
-        let key = ConsulClient.redirected(key: prefix + "/.lock")
+        let key = try KeyName(prefix + "/.lock").clean
         let lock = LockClient(
             try call.client,
             name: String(key.dropLast(".lock".count)),

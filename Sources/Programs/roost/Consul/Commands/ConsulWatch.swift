@@ -43,8 +43,14 @@ enum ConsulWatch {
         guard type != "agent_service", !type.hasPrefix("connect_") else {
             throw ConsulFailure("Type \(type) is not supported in the CLI tool")
         }
-        var members = ["type", "key", "prefix", "service", "state", "name", "filter"].compactMap {
+        var members = ["type", "service", "state", "name", "filter"].compactMap {
             name in call.flags[name].map { member(name, .text($0)) }
+        }
+        for name in ["key", "prefix"] {
+            guard let given = call.flags[name] else { continue }
+            do throws(CommandFailure) {
+                members.append(member(name, .text("/" + (try KeyName(given).clean))))
+            } catch { throw ConsulFailure("Error! \(error)") }
         }
         let tags = call.flags.all("tag").map { SourceValue(.text($0)) }
         if !tags.isEmpty { members.append(member("tag", .list(tags))) }
