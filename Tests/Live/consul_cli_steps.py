@@ -43,6 +43,32 @@ INTENDED = [
     (r"(?s)\n*Usage:( consul|\n).*", "\n"),
 ]
 
+# Where Consul 1.22 differs from the recorded 1.8.7, and Roost follows it: a pattern for the steps, one for 1.22's output,
+# and what 1.8.7 has in its place. test_consul_cli.py tries what 1.8.7 lacks altogether.
+LATER = [
+    ("version", "Build Date TIME\n", ""),
+    ("members", "DC Partition Segment", "DC Segment"),
+    ("members", "dc1 default <", "dc1 <"),
+    ("list-peers", " Commit Index Trails Leader By", ""),
+    ("list-peers", r"(?m)( true 3) \d+ (-|\d+ commits?)$", r"\1"),
+    ("kv get", r"(response code: \d+) \(.*\)", r"\1"),
+    ("kv put -cas a b", "exit 0\nSuccess.*", "exit 1\nMust specify -modify-index with -cas!"),
+    ("kv delete -cas a", "Cannot delete a key that does not exist.*", "Must specify -modify-index with -cas!"),
+    ("snapshot inspect", r"(?s)\n ID (.*)\n Size (.*)\n Index (.*)\n Term (.*)\n Version N\n\n Type Count Size\n.*",
+     r"\nID \1\nSize \2\nIndex \3\nTerm \4\nVersion 1\n\n"),
+    ("debug", r"\w+/listpeers.json\n", ""),
+    ("debug", "timed/index.json\ntimed/members.json\ntimed/metrics.json",
+     "timed/N\ntimed/N/metrics.json\ntimed/cluster.json\ntimed/index.json"),
+    ("acl policy create", "Missing required", "Missing require"),
+    ("acl policy read", '"id:UUID"', '"UUID"'),
+    ("acl policy read -name none", "Error (policy not found|reading policy).*",
+     "Error determining policy ID: No such policy with name none"),
+    ("acl (token|role) create", "-node-identity, -templated.* at least", "or -node-identity at least"),
+    ("acl token", "the -accessor-id", "the -id"),
+    ("acl token read", r" \(Namespace: \)", ""),
+    ("acl token list", "Description: Two\n", "Description: Two\n" + "Legacy: false\n" * 5),
+]
+
 KEYS = r"""
     consul kv put a/b one
     consul kv put -flags=42 a/f two
@@ -91,6 +117,20 @@ KEYS = r"""
     consul lock l/one consul lock -timeout=100ms l/one echo never
     consul lock -n 2 l/two consul lock -n 3 l/two echo never
     consul lock -n 2 l/two consul lock l/two echo never
+"""
+
+NAMES = r"""
+    for key in app/ app/.hidden app/db/host 'app/a b' 'app/%2F%' 'app/?x#y' app/é+; do consul kv put "$key" "$key"; done
+    for key in 'app/a b' 'app/%2F%' 'app/?x#y' app/é+ /app/ app//db/host //app/db/host app/./x/../db/host app/db/; do consul kv get "$key"; done
+    for prefix in app// app//db/ /app/db //app/db app/. app/db/.. app/.. / '' 'app/%' 'app/?'; do consul kv get -keys "$prefix"; consul kv export "$prefix" | grep -c key; done
+    consul kv get -recurse app//db/
+    for key in app//db/host /app/db/host 'app/?x#y'; do consul watch -type key -key "$key" | grep Key; done
+    for prefix in app//db/ /app/db 'app/%' /; do consul watch -type keyprefix -prefix "$prefix" | grep -c Key; done
+    for prefix in l//a /l/./a/ 'l/? #%'; do consul lock "$prefix" consul kv get -keys -separator= l/; done
+    for key in app// app/db//host app/. app/db/.. //; do consul kv delete -recurse "$key" &>/dev/null; consul kv delete "$key" &>/dev/null; done; consul kv get -recurse
+    consul kv export app/ >export; for key in 'app/%' 'app/?' '/app/a b'; do consul kv delete -recurse "$key"; done; consul kv get -keys app/
+    consul kv import @<(cat export); echo piped | consul kv put a @/dev/stdin; consul kv get a
+    for address in :${CONSUL_HTTP_ADDR##*:} http://:${CONSUL_HTTP_ADDR##*:} 0.0.0.0:${CONSUL_HTTP_ADDR##*:}; do consul kv get -http-addr $address a; done
 """
 
 CATALOG = r"""
@@ -417,6 +457,7 @@ LEAVE = r"""
 
 SCENES = {
     "keys": Scene(KEYS),
+    "names": Scene(NAMES, roles=("server",)),
     "catalog": Scene(CATALOG),
     "events": Scene(EVENTS + "consul acl token list"),
     "process": Scene(PROCESS),

@@ -3,6 +3,8 @@ import Platform
 
 /// A backup on disk.
 package struct BackupFile: Sendable {
+    package typealias KeyVisit = (_ key: [UInt8], _ valueBytes: Int) -> Void
+
     package let path: String
     package let byteCount: Int
 
@@ -79,21 +81,23 @@ package struct BackupFile: Sendable {
     /// - Parameter scratch: a directory with room for the state, which is deleted afterwards.
     package func verify(
         scratch: String,
-        progress: (Int) -> Void = { _ in }
+        progress: (Int) -> Void = { _ in },
+        eachKey: KeyVisit? = nil
     ) throws(BackupError) -> ArchiveHead {
         let state = "\(scratch)/roost-verify-\(Self.randomName).tmp"
         defer { Self.discard(state) }
-        return try unpack(to: state, progress: progress)
+        return try unpack(to: state, progress: progress, eachKey: eachKey)
     }
 
     /// As `verify`, and keeps the state at this path.
     @discardableResult
     package func unpack(
         to state: String,
-        progress: (Int) -> Void = { _ in }
+        progress: (Int) -> Void = { _ in },
+        eachKey: KeyVisit? = nil
     ) throws(BackupError) -> ArchiveHead {
         let head = try read(stateTo: state, progress: progress)
-        try StateCheck.run(head, stateAt: state)
+        try StateCheck.run(head, stateAt: state, eachKey: eachKey)
         return head
     }
 

@@ -1,3 +1,4 @@
+import Bytes
 import LMDB
 import Raft
 import RaftStore
@@ -6,7 +7,9 @@ import StateMachine
 /// Checks a copy of a state beyond its checksums: LMDB's pages form a tree, the state is the one
 /// that the backup describes, and its records refer to each other.
 enum StateCheck {
-    static func run(_ head: ArchiveHead, stateAt path: String) throws(BackupError) {
+    static func run(_ head: ArchiveHead, stateAt path: String, eachKey: BackupFile.KeyVisit? = nil)
+        throws(BackupError)
+    {
         let environment: Environment
         do throws(StoreError) {
             // Before LMDB opens the file, since it trusts its pages.
@@ -21,7 +24,7 @@ enum StateCheck {
             throw .damaged("the state: \(damage.map(\.description).joined(separator: "; "))")
         }
         let flaws: [String]
-        do throws(StateError) { flaws = try check(head, environment) } catch {
+        do throws(StateError) { flaws = try check(head, environment, eachKey) } catch {
             switch error {
             case .newerLevel: throw .state(error)
             case .damaged, .undecodable, .outOfOrder, .storage(.corrupted),
@@ -37,7 +40,8 @@ enum StateCheck {
 
     private static func check(
         _ head: ArchiveHead,
-        _ environment: Environment
+        _ environment: Environment,
+        _ eachKey: BackupFile.KeyVisit?
     ) throws(StateError) -> [String] {
         let tables = try StateTables.open(environment, create: false)
         let reading: ReadTransaction
@@ -62,6 +66,12 @@ enum StateCheck {
             return flaws.count < BackupLimits.flawsMax
         }
         try references.run()
+        if let eachKey {
+            try view.forEachKey(prefix: RawSpan()) { entry in
+                eachKey(entry.key.copiedBytes(), entry.valueBytes)
+                return .next
+            }
+        }
         return flaws
     }
 }

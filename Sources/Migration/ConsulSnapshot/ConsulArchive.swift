@@ -12,13 +12,13 @@ package final class ConsulArchive: ByteSource {
     package private(set) var id = ""
     /// Raft's, at or above every index in the state.
     package private(set) var index: UInt64 = 0
+    package private(set) var stateBytes = 0
 
     private let filePath: String
     private let tar: ByteStream
     private var isRoosts = false
     private var headSum: [UInt8] = []
     private var stateSum = SHA256()
-    private var stateBytes = 0
     private var unreadBytes = 0
 
     package var path: String { "\(filePath) (\(ArchiveLayout.stateName))" }

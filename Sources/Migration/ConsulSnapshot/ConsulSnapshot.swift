@@ -8,7 +8,7 @@
 ///
 /// Map: `ConsulArchive` unpacks and checks the sums, `MessagePack` reads values, `Fields` reads
 /// Go's structs from them. `RecordReader` yields a `ConsulRecord` for each type; `CatalogDecoding`,
-/// `ACLDecoding` and `ObjectDecoding` have the forms.
+/// `ACLDecoding` and `ObjectDecoding` have the forms. `RecordSizes` only measures.
 enum SnapshotLimits {
     /// meta.json, SHA256SUMS, and an extended header of the tar.
     static let memberBytesMax = 1 << 20

@@ -24,15 +24,12 @@ package struct AgentIdentity {
     /// - Parameter node: its entry in the catalog.
     package init(node: NodeDefinition) { self.node = node }
 
-    /// That of a Consul without one.
-    fileprivate static let buildDate: ByteString = "1970-01-01T00:00:01Z"
-
     /// /v1/agent/version, as since Consul 1.11.
     static var version: Response {
         var json = JSONWriter()
         json.beginObject()
         json.member("SHA", "" as ByteString)
-        json.member("BuildDate", buildDate)
+        json.member("BuildDate", ByteString(ConsulVersion.buildDate))
         json.member("HumanVersion", ByteString(ConsulVersion.reported))
         json.member("FIPS", "" as ByteString)
         json.endObject()
@@ -54,7 +51,7 @@ extension AgentStore {
             json.member("Revision", "roost" as ByteString)
             json.member("Server", own.peerPort != nil)
             json.member("Version", ByteString(ConsulVersion.reported))
-            json.member("BuildDate", AgentIdentity.buildDate)
+            json.member("BuildDate", ByteString(ConsulVersion.buildDate))
         }
         json.object("DebugConfig") { writeSettings(of: own, to: &$0) }
         json.name("Coord")

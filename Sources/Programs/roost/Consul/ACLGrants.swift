@@ -1,5 +1,7 @@
 import AgentState
+import ConsulConfiguration
 import GoFormats
+import HCL
 import JSON
 
 /// The flags that give rights to a token or role, as the fields of its request.
@@ -13,7 +15,14 @@ struct ACLGrants {
         -service-identity=NAME[:DC,DC] The rights of a service.
         -node-identity=NAME:DC The rights of a node.
         -templated-policy=NAME Such as builtin/dns.
-        -var=name:VALUE The variable of -templated-policy.
+        -templated-policy-file=FILE Several, with their variables.
+        -var=name:VALUE The variable of a templated policy.
+        """
+    static let templateChangeFlags = """
+        -append-templated-policy=NAME Add it to those that are there.
+        -append-templated-policy-file=FILE Add those of the file.
+        -replace-templated-policy=NAME Make it the only one.
+        -replace-templated-policy-file=FILE Make those of the file the only ones.
         """
     static let roleFlags = "-role-id=ID A role.\n-role-name=NAME A role."
 
@@ -25,6 +34,8 @@ struct ACLGrants {
     ]
 
     var isEmpty: Bool { given.values.allSatisfy(\.isEmpty) }
+
+    func has(_ field: String) -> Bool { given[field]?.isEmpty == false }
 
     /// - Parameter prefix: of the flags' names.
     init(_ call: ConsulCall, prefix: String = "") async throws {
@@ -50,12 +61,50 @@ struct ACLGrants {
             let parts = try Self.parts(of: text, count: 2...2, flag: "node-identity")
             return JSONValue([("NodeName", parts[0]), ("Datacenter", parts[1])])
         }
-        let variables = try call.flags["var"].map { text in
-            JSONValue([("name", try Self.parts(of: text, count: 2...2, flag: "var")[1])])
+        given["TemplatedPolicies"] = try Self.templates(
+            named: all("templated-policy"),
+            inFiles: all("templated-policy-file"),
+            call
+        )
+    }
+
+    /// A file has blocks such as `TemplatedPolicy "builtin/node" { Name = "a" }`, in HCL or JSON.
+    static func templates(named names: [String], inFiles files: [String], _ call: ConsulCall)
+        throws -> [JSONValue]
+    {
+        func link(_ template: String, name: String?) -> JSONValue {
+            let variables = name.map { JSONValue([("name", $0)]) }
+            return .fields(["TemplateName": JSONValue(template), "TemplateVariables": variables])
         }
-        given["TemplatedPolicies"] = all("templated-policy").map {
-            .fields(["TemplateName": JSONValue($0), "TemplateVariables": variables])
+        func blocks(_ value: JSONValue) -> [JSONValue] {
+            if case .array(let all) = value { all } else { [value] }
         }
+        let variable = try call.flags["var"].map { try parts(of: $0, count: 2...2, flag: "var")[1] }
+        var links = names.map { link($0, name: variable) }
+        for file in files {
+            let text = try ConsulPolicies.text(of: "@" + file, or: "")
+            let content: JSONValue
+            do throws(TextError) {
+                content = try HCLParser.parse(text, keepsRepeats: true).json
+            } catch { throw ConsulFailure("\(file): \(error)") }
+            let templates = content.members.filter { $0.name == "TemplatedPolicy" }
+                .flatMap { blocks($0.value) }.flatMap(\.members)
+            guard !templates.isEmpty else { throw ConsulFailure("\(file): has no TemplatedPolicy") }
+            for template in templates {
+                links += blocks(template.value).map { block in
+                    let name = block.members.last { $0.name.lowercased() == "name" }
+                    return link(template.name, name: name?.value.shown)
+                }
+            }
+        }
+        return links
+    }
+
+    /// The object with what the flags `-replace-…` and `-append-…` have given.
+    static func amending(_ object: JSONValue, _ call: ConsulCall) async throws -> JSONValue {
+        let replacing = try await ACLGrants(call, prefix: "replace-")
+        let replaced = replacing.applied(to: object) { !replacing.has($0) }
+        return try await ACLGrants(call, prefix: "append-").applied(to: replaced)
     }
 
     private static func parts(of text: String, count: ClosedRange<Int>, flag: String) throws

@@ -33,11 +33,20 @@ struct ACLKind: Sendable {
         if let partial = call.flags["id"] { return try await id(beginning: partial, call) }
         let name = try call.required("name", or: "Must specify either the -id or -name parameters")
         let context = "Error determining \(noun) ID"
-        let all = try await call.json(.get, "/v1/acl/\(listRoute)", or: context).elements
-        guard let found = all.first(where: { $0.shown("Name") == name }) else {
-            throw ConsulFailure("\(context): No such \(noun) with name \(name)")
+        guard let found = try await named(name, call, or: context) else {
+            let colon = noun == "policy" ? ":" : ""
+            throw ConsulFailure("\(context): No such \(noun) with name\(colon) \(name)")
         }
         return found.shown(idField)
+    }
+
+    /// A policy or role.
+    func named(_ name: String, _ call: ConsulCall, or context: String) async throws -> JSONValue? {
+        let route = path(of: "name/\(name)")
+        // The redirect would lead to another object, which a command may delete.
+        guard ConsulClient.isExact(route) else { return nil }
+        let found = try await call.json(.get, route, accepted: [404], or: context)
+        return found == .null ? nil : found
     }
 
     func id(beginning partial: String, _ call: ConsulCall) async throws -> String {
@@ -55,20 +64,15 @@ struct ACLKind: Sendable {
         return id
     }
 
-    /// - Parameter route: that of the ID, unless it is given.
-    func read(_ id: String, at route: String? = nil, _ call: ConsulCall) async throws -> JSONValue {
-        let context = "Error reading \(noun) \(Strconv.quoted(id))"
+    /// - Parameter title: what errors call it; default: the ID.
+    func read(_ id: String, as title: String? = nil, _ call: ConsulCall) async throws -> JSONValue {
+        let context = "Error reading \(noun) \(Strconv.quoted(title ?? id))"
         // A missing policy or token is told in the server's words.
         let accepted: Set<UInt> = noun == "policy" || noun == "token" ? [] : [404]
-        let found = try await call.json(
-            .get,
-            route ?? path(of: id),
-            accepted: accepted,
-            or: context
-        )
+        let found = try await call.json(.get, path(of: id), accepted: accepted, or: context)
         guard found == .null else { return found }
-        let field = route != nil || idField == "Name" ? "name" : "ID"
-        throw ConsulFailure("\(title) not found with \(field) \(Strconv.quoted(id))")
+        let field = idField == "Name" ? "name" : "ID"
+        throw ConsulFailure("\(self.title) not found with \(field) \(Strconv.quoted(id))")
     }
 
     // MARK: Commands
@@ -156,12 +160,18 @@ struct ACLForm {
             + line("Modify Index", object.shown("ModifyIndex"))
     }
 
+    /// The name among a template's variables, if there is one.
+    static func variable(in variables: JSONValue?) -> [String] {
+        (variables?.members ?? []).map(\.value.shown).filter { !$0.isEmpty }
+    }
+
+    static func datacenters(of link: JSONValue) -> String {
+        let names = link.list("Datacenters").map(\.shown)
+        return "Datacenters: " + (names.isEmpty ? "all" : names.joined(separator: ", "))
+    }
+
     /// The policies, roles and identities of a token or role.
     var links: [String] {
-        func datacenters(_ link: JSONValue) -> String {
-            let names = link.list("Datacenters").map(\.shown)
-            return "Datacenters: " + (names.isEmpty ? "all" : names.joined(separator: ", "))
-        }
         func section(_ title: String, _ lines: (JSONValue) -> [String]) -> [String] {
             let all = object.list(title.filter { $0 != " " }).flatMap(lines)
             return all.isEmpty ? [] : ["\(indent)\(title):"] + all.map { "\(indent)   \($0)" }
@@ -170,16 +180,14 @@ struct ACLForm {
             section($0) { ["\($0.shown("ID")) - \($0.shown("Name"))"] }
         }
         let services = section("Service Identities") {
-            ["\($0.shown("ServiceName")) (\(datacenters($0)))"]
+            ["\($0.shown("ServiceName")) (\(Self.datacenters(of: $0)))"]
         }
         let nodes = section("Node Identities") {
             ["\($0.shown("NodeName")) (Datacenter: \($0.shown("Datacenter")))"]
         }
         let templates = section("Templated Policies") { link in
-            let name = (link["TemplateVariables"]?.members ?? []).map {
-                "   Name: \($0.value.shown)"
-            }
-            return [link.shown("TemplateName")] + name + ["   " + datacenters(link)]
+            let name = Self.variable(in: link["TemplateVariables"]).map { "   Name: \($0)" }
+            return [link.shown("TemplateName")] + name + ["   " + Self.datacenters(of: link)]
         }
         return linked + services + nodes + templates
     }

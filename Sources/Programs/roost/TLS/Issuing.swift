@@ -19,7 +19,8 @@ struct Authority {
         named name: String,
         days: Int,
         now: Date,
-        domains: [String] = []
+        domains: [String] = [],
+        uri: String? = nil
     ) throws -> Authority {
         let key = Certificate.PrivateKey(P256.Signing.PrivateKey())
         let subject = try DistinguishedName { CommonName(name) }
@@ -37,6 +38,7 @@ struct Authority {
                 Critical(KeyUsage(keyCertSign: true, cRLSign: true))
                 SubjectKeyIdentifier(hash: key.publicKey)
                 if !domains.isEmpty { Critical(NameConstraints(permittedDNSDomains: domains)) }
+                if let uri { SubjectAlternativeNames([.uniformResourceIdentifier(uri)]) }
             },
             issuerPrivateKey: key
         )

@@ -18,7 +18,7 @@ enum ConsulCatalog {
             flags: """
                 -service=NAME Only those with this service.
                 \(metadataFlag)
-                -filter=EXPRESSION Only those that match.
+                -filter=EXPRESSION Only those that match; may be @FILE, or - for standard input.
                 -near=NODE Sort by the distance from it; _agent: from this one.
                 -detailed Print whole IDs, addresses and metadata.
                 """,
@@ -46,10 +46,13 @@ enum ConsulCatalog {
         try call.requireArguments(atMost: 0)
         let service = call.flags["service"]
         let path = service.map { "/v1/catalog/service/" + ConsulClient.escaped($0) }
+        let filter: ConsulCall.Query = try call.flags.all("filter").suffix(1).map {
+            ("filter", try ConsulPolicies.text(of: $0, or: "Could not process filter argument: "))
+        }
         let found = try await call.json(
             .get,
             path ?? "/v1/catalog/nodes",
-            call.query(of: "filter", "near") + metadata(call),
+            filter.filter { $1 != "" } + call.query(of: "near") + metadata(call),
             or: "Error listing nodes" + (service == nil ? "" : " for service")
         )
         guard !found.elements.isEmpty else { return nothing("nodes") }

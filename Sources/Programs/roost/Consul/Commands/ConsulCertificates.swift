@@ -15,6 +15,7 @@ enum ConsulCertificates {
             flags: """
                 -days=INT Until it expires; default: 1825.
                 \(domainFlag)
+                -cluster-id=ID Name it spiffe://ID.DOMAIN.
                 -common-name=NAME Default: a unique one.
                 -name-constraint Let it sign only names in the domain, and localhost.
                 -additional-name-constraint=DOMAIN And in this one. Repeatable.
@@ -80,7 +81,8 @@ enum ConsulCertificates {
             named: call.flags["common-name"] ?? "Consul Agent CA \(UInt64.random(in: 0 ... .max))",
             days: days(call, or: 1_825),
             now: Date(),
-            domains: call.flags.isOn("name-constraint") ? domains : []
+            domains: call.flags.isOn("name-constraint") ? domains : [],
+            uri: call.flags["cluster-id"].map { "spiffe://\($0).\(domain)" }
         )
         try save(made.certificate, made.key, as: stem)
     }
@@ -95,9 +97,8 @@ enum ConsulCertificates {
             throw ConsulFailure("-node requires -server")
         }
         let (datacenter, domain) = (flags["dc"] ?? "dc1", flags["domain"] ?? "consul")
-        let (ca, key) = (
-            flags["ca"] ?? "\(domain)-agent-ca.pem", flags["key"] ?? "\(domain)-agent-ca-key.pem"
-        )
+        let ca = (flags["ca"] ?? "#DOMAIN#-agent-ca.pem").replacing("#DOMAIN#", with: domain)
+        let key = (flags["key"] ?? "#DOMAIN#-agent-ca-key.pem").replacing("#DOMAIN#", with: domain)
         _ = try ConsulCall.file(ca, or: "Error reading CA: ")
         _ = try ConsulCall.file(key, or: "Error reading CA key: ")
         func given(_ flag: String) -> [String] {

@@ -15,7 +15,7 @@ enum ConsulDebug {
             reach: .agent,
             flags: """
                 -capture=WHAT metrics, logs, host, agent or members; default: all. Repeatable.
-                -duration=DURATION Default: 2m.
+                -duration=DURATION Default: 5m.
                 -interval=DURATION Between metrics; default: 30s.
                 -output=NAME Default: consul-debug-TIME.
                 -archive Make NAME.tar.gz, not a directory; default: true.
@@ -29,17 +29,19 @@ enum ConsulDebug {
     private typealias Member = (path: String, contents: [UInt8]?)
 
     private static let routes = [
-        "host": "/v1/agent/host", "agent": "/v1/agent/self", "cluster": "/v1/agent/members?wan=1",
-        "members": "/v1/agent/members",
+        "host": "/v1/agent/host", "agent": "/v1/agent/self", "members": "/v1/agent/members",
     ]
 
     private static func record(_ call: ConsulCall) async throws {
+        try call.requireArguments(atMost: 0)
         let flags = call.flags
-        let duration = flags.duration("duration") ?? GoDuration(milliseconds: 120_000)
+        let duration = flags.duration("duration") ?? GoDuration(milliseconds: 300_000)
         let interval = flags.duration("interval") ?? GoDuration(milliseconds: 30_000)
-        let usual = ["metrics", "logs", "host", "agent", "cluster"]
+        let usual = ["metrics", "logs", "host", "agent", "members"]
         let targets = flags.all("capture").isEmpty ? usual : flags.all("capture")
-        let name = flags["output"] ?? "consul-debug-\(wallMilliseconds() / 1_000)"
+        // To tar, a colon would name another host.
+        let time = Date().formatted(.iso8601).replacing(":", with: "-")
+        let name = flags["output"] ?? "consul-debug-\(time)"
         let refusals =
             [
                 (duration.milliseconds < 10_000, "duration must be longer than 10s"),
@@ -51,7 +53,7 @@ enum ConsulDebug {
                 (FileSystem.exists(name), "output directory already exists: \(name)"),
             ]
             + targets.map {
-                (!(usual + ["members", "pprof"]).contains($0), "target not found: \($0)")
+                (!(usual + ["cluster", "pprof"]).contains($0), "target not found: \($0)")
             }
         let context = "==> Capture validation failed"
         if let (_, reason) = refusals.first(where: \.0) {
@@ -74,68 +76,69 @@ enum ConsulDebug {
         var members: [Member] = [
             ("", nil), ("/index.json", Array(ConsulOutput.indented(index).utf8)),
         ]
-        for target in Set(targets) {
-            if let route = routes[target] {
-                members += await fetch(route, as: "/\(target).json", call)
+        for target in Set(targets.map { $0 == "cluster" ? "members" : $0 }) {
+            if let route = routes[target], let found = await fetch(route, call) {
+                members.append(("/\(target).json", found))
             }
         }
-        let isTimed = targets.contains("metrics") || targets.contains("logs")
-        for number in 0..<(isTimed ? duration.milliseconds / interval.milliseconds : 0) {
-            let time = Date().formatted(.iso8601)
-            ConsulOutput.line("==> Beginning capture interval \(time) (\(number))")
-            members += try await capture(targets, for: .milliseconds(interval.milliseconds), call)
-        }
+        members += try await capture(targets, for: duration, every: interval, call)
+        do {
+            let peers = try await ConsulOperator.peers(call).joined(separator: "\n")
+            members.append(("/listpeers.json", Array(peers.utf8)))
+        } catch let failure as ConsulFailure { ConsulOutput.error("==> \(failure.text)") }
         try save(members.sorted { $0.path < $1.path }, as: name, isPacked: isPacked)
         ConsulOutput.line("    Saved debug archive: \(output)")
     }
 
     /// What cannot be read is left out, with a warning.
-    private static func fetch(_ route: String, as path: String, _ call: ConsulCall) async
-        -> [Member]
-    {
+    private static func fetch(_ route: String, _ call: ConsulCall) async -> [UInt8]? {
         do throws(ConsulFailure) {
             let found = try await call.json(.get, route, or: "==> Capture of \(route) failed")
-            return [(path, Array(ConsulOutput.indented(found).utf8))]
+            return Array((ConsulOutput.indented(found) + "\n").utf8)
         } catch {
             ConsulOutput.error(error.text)
-            return []
+            return nil
         }
     }
 
+    /// The log, and the metrics of each interval one after the other.
     private static func capture(
         _ targets: [String],
-        for interval: Duration,
+        for duration: GoDuration,
+        every interval: GoDuration,
         _ call: ConsulCall
     ) async throws -> [Member] {
-        let folder = "/\(wallMilliseconds() / 1_000)"
+        let (wantsLog, wantsMetrics) = (targets.contains("logs"), targets.contains("metrics"))
+        guard wantsLog || wantsMetrics else { return [] }
         let client = try call.client
-        let logging = Task { () -> [Member] in
-            guard targets.contains("logs") else { return [] }
-            var log: [UInt8] = []
-            do {
-                let stream = try await client.stream(
-                    "/v1/agent/monitor",
-                    [("loglevel", "DEBUG")],
-                    what: ""
-                )
-                try await client.read(stream) { piece in
-                    log += piece
-                    return log.count < CommandLimits.debugLogBytesMax
-                }
-            } catch {
-                if !Task.isCancelled {
-                    ConsulOutput.error("==> Capture of the log failed: \(error)")
-                }
-            }
-            return [("\(folder)/consul.log", log)]
+        let logging = wantsLog ? Task { await log(of: client) } : nil
+        defer { logging?.cancel() }
+        var metrics: [UInt8] = []
+        ConsulOutput.line("==> Beginning capture interval \(Date().formatted(.iso8601)) (0)")
+        for number in 0..<duration.milliseconds / interval.milliseconds {
+            try await Task.sleep(for: .milliseconds(interval.milliseconds))
+            if wantsMetrics { metrics += await fetch("/v1/agent/metrics", call) ?? [] }
+            ConsulOutput.line("==> Capture successful \(Date().formatted(.iso8601)) (\(number))")
         }
-        try await Task.sleep(for: interval)
-        logging.cancel()
-        var members: [Member] = [(folder, nil)] + (await logging.value)
-        if targets.contains("metrics") {
-            members += await fetch("/v1/agent/metrics", as: "\(folder)/metrics.json", call)
-        }
+        logging?.cancel()
+        var members: [Member] = wantsMetrics ? [("/metrics.json", metrics)] : []
+        if let logging { members.append(("/consul.log", await logging.value)) }
         return members
+    }
+
+    /// What is logged until the task is cancelled.
+    private static func log(of client: ConsulClient) async -> [UInt8] {
+        var log: [UInt8] = []
+        do {
+            let query: ConsulCall.Query = [("loglevel", "DEBUG")]
+            try await client.read(client.stream("/v1/agent/monitor", query, what: "")) { piece in
+                log += piece
+                return log.count < CommandLimits.debugLogBytesMax
+            }
+        } catch {
+            if !Task.isCancelled { ConsulOutput.error("==> Capture of the log failed: \(error)") }
+        }
+        return log
     }
 
     private static func save(_ members: [Member], as name: String, isPacked: Bool) throws {

@@ -124,8 +124,24 @@ enum ConsulEntries {
     }
 
     private static func delete(_ call: ConsulCall) async throws {
-        let ofFile = try call.flags["filename"].map { try entry(in: $0).name }
+        let flags = call.flags
+        let isNamed = flags["kind"] != nil || flags["name"] != nil
+        guard isNamed != (flags["filename"] != nil) else {
+            throw ConsulFailure(
+                isNamed
+                    ? "filename can't be used with kind or name"
+                    : "Must specify the -kind or -filename parameter"
+            )
+        }
+        let ofFile = try flags["filename"].map { try entry(in: $0).name }
         let name = try ofFile ?? call.required("kind") + "/" + call.required("name")
+        guard flags.isOn("cas") == (flags["modify-index"] ?? "0" != "0") else {
+            throw ConsulFailure(
+                flags.isOn("cas")
+                    ? "Must specify a -modify-index greater than 0 with -cas"
+                    : "Cannot specify -modify-index without -cas"
+            )
+        }
         let context = "Error deleting config entry \(name)"
         let result = try await call.json(.delete, path(of: name), condition(call), or: context)
         guard result != .bool(false) else {

@@ -28,9 +28,12 @@ enum ConsulLogins {
         noun: "binding rule",
         route: "binding-rule",
         listRoute: "binding-rules"
-    ) { _, form in
-        let fields = form.fields("AuthMethod", "Description", "BindType", "BindName", "Selector")
-        return form.heading("ID") + fields + form.meta + form.end
+    ) { rule, form in
+        let variables = ACLForm.variable(in: rule["BindVars"]).flatMap {
+            form.line("BindVars", "") + ["\(form.isListed ? " " : "")     - Name: \($0)"]
+        }
+        let fields = form.fields("AuthMethod", "Description", "BindType", "BindName") + variables
+        return form.heading("ID") + fields + form.fields("Selector") + form.meta + form.end
     }
 
     private static let nameFlag = "-name=NAME The auth method."
@@ -191,7 +194,10 @@ enum ConsulLogins {
 
     private static func changed(rule: JSONValue, _ call: ConsulCall) -> JSONValue {
         let flags = call.flags
-        return rule.setting([
+        // The variables are those of a template, and go with it.
+        let keepsVariables = (flags["bind-type"] ?? "templated-policy") == "templated-policy"
+        let kept = rule.members.filter { keepsVariables || $0.name != "BindVars" }
+        return JSONValue.object(kept).setting([
             "AuthMethod": flags.json("method"), "Description": flags.json("description"),
             "Selector": flags.given("selector").map { JSONValue($0) },
             "BindType": flags.json("bind-type") ?? rule["BindType"] ?? JSONValue("service"),
@@ -214,11 +220,16 @@ enum ConsulLogins {
         ])
         let token = try await call.json(.post, "/v1/acl/login", body: body, or: "Error logging in")
         let secret = Array(token.shown("SecretID").utf8)
-        do throws(DiskError) {
+        do {
+            try FileManager.default.createDirectory(
+                atPath: SnapshotFile.directory(of: sink),
+                withIntermediateDirectories: true
+            )
+            let output = OutputFile(sink)
             // A new file, since another user may have prepared one with a known name.
-            let unfinished = "\(sink).\(UUID()).unfinished"
+            let unfinished = output.draft()
             try FileSystem.create(unfinished, with: secret, mode: 0o600)
-            try FileSystem.rename(unfinished, to: sink)
+            try output.finish(from: unfinished)
         } catch { throw ConsulFailure("Error writing token to file sink: \(error)") }
     }
 }

@@ -92,22 +92,23 @@ enum ConsulMembers {
             let role = ["consul": "server", "node": "client"][tags.shown("role")] ?? "unknown"
             let own = tags.shown("segment").isEmpty ? "<default>" : tags.shown("segment")
             let shown = segment == "_all" && role == "server" ? "<all>" : own
-            tags = tags.setting(["segment": JSONValue(shown)])
+            let partition = tags.shown("ap").isEmpty ? "default" : tags.shown("ap")
+            tags = tags.setting(["segment": JSONValue(shown), "ap": JSONValue(partition)])
             let address = HostPort(host: member.shown("Addr"), port: member["Port"]?.integer ?? 0)
             let build = String(tags.shown("build").prefix { $0 != ":" })
             let rest =
                 isDetailed
                 ? [tags.entries().joined(separator: ",")]
-                : [role, build, tags.shown("vsn"), tags.shown("dc"), shown]
+                : [role, build, tags.shown("vsn"), tags.shown("dc"), partition, shown]
             let status = statuses[member.shown("Status")] ?? "none"
-            return (
-                [shown, member.shown("Name")], [member.shown("Name"), address.text, status] + rest
-            )
+            let order = [role == "server" ? "0" : "1", shown, member.shown("Name")]
+            return (order, [member.shown("Name"), address.text, status] + rest)
         }
         let kept = rows.filter { $0.cells[2].contains(wanted) || pattern.isEmpty }
         guard !kept.isEmpty else { throw ConsulFailure("", code: 2) }
         ConsulOutput.table(
-            "Node Address Status " + (isDetailed ? "Tags" : "Type Build Protocol DC Segment"),
+            "Node Address Status "
+                + (isDetailed ? "Tags" : "Type Build Protocol DC Partition Segment"),
             kept.sorted { $0.order.lexicographicallyPrecedes($1.order) }.map(\.cells)
         )
     }

@@ -6,7 +6,9 @@ import JSON
 /// `consul operator`: Raft's members, and autopilot.
 enum ConsulOperator {
     static let commands: [ConsulCommand] = [
-        ConsulCommand("operator raft list-peers", "List the servers and their roles", run: peers),
+        ConsulCommand("operator raft list-peers", "List the servers and their roles") {
+            ConsulOutput.lines(try await peers($0))
+        },
         ConsulCommand(
             "operator raft remove-peer",
             "Remove a server that has failed",
@@ -60,18 +62,44 @@ enum ConsulOperator {
         ),
     ]
 
-    private static func peers(_ call: ConsulCall) async throws {
+    /// The lines of their table.
+    static func peers(_ call: ConsulCall) async throws -> [String] {
         let context = "Error getting peers: Failed to retrieve raft configuration"
-        let found = try await call.json(.get, "/v1/operator/raft/configuration", or: context)
-        let rows = found.list("Servers").map { server in
-            let version = server.shown("ProtocolVersion")
+        let servers = try await call.json(.get, "/v1/operator/raft/configuration", or: context)
+            .list("Servers")
+        let leader = servers.first { $0["Leader"]?.isTrue == true }?.shown("ID")
+        let indexes = leader == nil ? [:] : try await lastIndexes(of: servers, call)
+        let rows = servers.map { server in
+            let (id, version) = (server.shown("ID"), server.shown("ProtocolVersion"))
+            var lag = "-"
+            if let leader, id != leader, let own = indexes[id], let top = indexes[leader] {
+                let count = top - min(own, top)
+                lag = "\(count) commit\(count == 1 ? "" : "s")"
+            }
             return [
-                server.shown("Node"), server.shown("ID"), server.shown("Address"),
-                server["Leader"]?.isTrue == true ? "leader" : "follower", server.shown("Voter"),
-                version.isEmpty ? "unknown" : version,
+                server.shown("Node"), id, server.shown("Address"),
+                id == leader ? "leader" : "follower", server.shown("Voter"),
+                version.isEmpty ? "unknown" : version, "\(indexes[id] ?? 0)", lag,
             ]
         }
-        ConsulOutput.table("Node ID Address State Voter RaftProtocol", rows)
+        let names = [
+            "Node", "ID", "Address", "State", "Voter", "RaftProtocol", "Commit Index",
+            "Trails Leader By",
+        ]
+        return Terminal.lines(of: [names] + rows)
+    }
+
+    /// By ID. Where the configuration lacks them, autopilot has them; the table is of use without.
+    private static func lastIndexes(of servers: [JSONValue], _ call: ConsulCall) async throws
+        -> [String: UInt64]
+    {
+        var known = servers
+        if servers.allSatisfy({ $0["LastIndex"] == nil }) {
+            let state = try await call.client.probe("/v1/operator/autopilot/state")
+            let found = state.flatMap { try? ConsulCall.parse($0.body, or: "") }
+            known = found?["Servers"]?.members.map(\.value) ?? []
+        }
+        return known.reduce(into: [:]) { $0[$1.shown("ID")] = UInt64($1.shown("LastIndex")) }
     }
 
     private static func removePeer(_ call: ConsulCall) async throws {
@@ -144,7 +172,8 @@ enum ConsulOperator {
         let state = try await call.json(.get, "/v1/operator/autopilot/state", or: context)
         if wantsJSON { return ConsulOutput.json(state) }
         let fields = [
-            ("Healthy", "Healthy"), ("Failure Tolerance", "FailureTolerance"), ("Leader", "Leader"),
+            ("Healthy", "Healthy"), ("Failure Tolerance", "FailureTolerance"),
+            ("Optimistic Failure Tolerance", "OptimisticFailureTolerance"), ("Leader", "Leader"),
         ]
         var lines = fields.map { ConsulOutput.padded("\($0):", to: 30) + state.shown($1) }
         lines += ["Voters:"] + state.list("Voters").map { "   \($0.shown)" } + ["Servers:"]
@@ -153,7 +182,11 @@ enum ConsulOperator {
             lines += serverFields.map {
                 "      " + ConsulOutput.padded("\($0):", to: 17) + server.value.shown($1)
             }
+            let meta = (server.value["Meta"]?.members ?? []).sorted { $0.name < $1.name }.map {
+                "         \(Strconv.quoted($0.name)): \(Strconv.quoted($0.value.shown))"
+            }
+            if !meta.isEmpty { lines += ["      Meta"] + meta }
         }
-        ConsulOutput.lines(lines)
+        ConsulOutput.lines(lines + [""])
     }
 }

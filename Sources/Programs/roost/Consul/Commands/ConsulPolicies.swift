@@ -11,7 +11,10 @@ enum ConsulPolicies {
         noun: "policy",
         route: "policy",
         listRoute: "policies",
-        builtIn: ["global-management": "00000000-0000-0000-0000-000000000001"],
+        builtIn: [
+            "global-management": "00000000-0000-0000-0000-000000000001",
+            "builtin/global-read-only": "00000000-0000-0000-0000-000000000002",
+        ],
         shape: [
             ("ID", nil), ("Name", nil), ("Description", nil), ("Rules", nil),
             ("Datacenters", JSONValue.null),
@@ -66,11 +69,18 @@ enum ConsulPolicies {
             ConsulCommand(
                 "acl role update",
                 "Change a role",
-                flags: "\(choiceFlags)\n\(ACLGrants.flags)\n\(descriptionFlags)\n\(mergeFlag)",
+                flags: """
+                    \(choiceFlags)
+                    \(ACLGrants.flags)
+                    \(ACLGrants.templateChangeFlags)
+                    \(descriptionFlags)
+                    \(mergeFlag)
+                    """,
                 example: "-name=team -policy-name=db"
             ) { call in
                 let old = described(try await present(role, call), call)
-                try await role.update(await ACLGrants(call).applied(to: old), call)
+                let merged = try await ACLGrants(call).applied(to: old)
+                try await role.update(await ACLGrants.amending(merged, call), call)
             },
             ConsulCommand(
                 "acl translate-rules RULES",
@@ -88,13 +98,7 @@ enum ConsulPolicies {
                 "Print a \(noun)",
                 flags: "\(choiceFlags)\n\(form)",
                 example: "-name=app"
-            ) { call in
-                // A token that may read one role need not list them all.
-                guard noun == "role", call.flags["id"] == nil, let name = call.flags["name"] else {
-                    return try kind.show(await kind.read(kind.chosenID(call), call), call)
-                }
-                try kind.show(await kind.read(name, at: kind.path(of: "name/\(name)"), call), call)
-            },
+            ) { try kind.show(await chosen(kind, $0), $0) },
             ConsulCommand("acl \(noun) list", "List \(kind.listRoute)", flags: form) {
                 try await kind.list($0)
             },
@@ -107,8 +111,25 @@ enum ConsulPolicies {
         ]
     }
 
+    private static func chosen(_ kind: ACLKind, _ call: ConsulCall) async throws -> JSONValue {
+        let isPolicy = kind.noun == "policy"
+        guard call.flags["id"] == nil, let name = call.flags["name"] else {
+            let id = try await kind.chosenID(call)
+            return try await kind.read(id, as: isPolicy ? "id:\(id)" : id, call)
+        }
+        let title = Strconv.quoted(isPolicy ? "name:\(name)" : name)
+        guard
+            let found = try await kind.named(name, call, or: "Error reading \(kind.noun) \(title)")
+        else {
+            throw ConsulFailure(
+                isPolicy ? "Error policy not found: \(name)" : "Role not found with name \(title)"
+            )
+        }
+        return found
+    }
+
     private static func requireName(_ call: ConsulCall) throws(ConsulFailure) {
-        if call.flags["name"] == nil { throw call.misuse("Missing require '-name' flag") }
+        if call.flags["name"] == nil { throw call.misuse("Missing required '-name' flag") }
     }
 
     /// What an update begins with.
@@ -148,7 +169,8 @@ enum ConsulPolicies {
         guard !grants.isEmpty else {
             throw ConsulFailure(
                 "Cannot create a role without specifying -policy-name, -policy-id, "
-                    + "-service-identity, or -node-identity at least once"
+                    + "-service-identity, -node-identity, -templated-policy-file or "
+                    + "-templated-policy at least once"
             )
         }
         try await role.create(grants.applied(to: described(.null, call)), call)

@@ -69,7 +69,7 @@ enum ConsulProcesses {
     private static func version(_ call: ConsulCall) async throws {
         guard try call.wantsJSON else {
             return ConsulOutput.lines([
-                "Consul v\(ConsulVersion.reported)",
+                "Consul v\(ConsulVersion.reported)", "Build Date \(ConsulVersion.buildDate)",
                 "Protocol 2 spoken by default, understands 2 to 3 (agent will automatically use "
                     + "protocol >2 when speaking to compatible agents)", "",
             ])
@@ -79,7 +79,8 @@ enum ConsulProcesses {
         ])
         let version = JSONValue.fields([
             "Version": JSONValue(ConsulVersion.reported), "Revision": JSONValue(""),
-            "Prerelease": JSONValue(""), "RPC": protocols,
+            "Prerelease": JSONValue(""), "BuildDate": JSONValue(ConsulVersion.buildDate),
+            "RPC": protocols,
             "RoostVersion": JSONValue(Roost.configuration.version),
         ])
         ConsulOutput.line(ConsulOutput.indented(version, by: 3))

@@ -48,9 +48,11 @@ enum ConsulServices {
 
     /// The services of the files, with Go's names of their fields.
     private static func defined(in paths: [String]) throws(ConsulFailure) -> [JSONValue] {
+        // A pipe has no extension; HCL's parser takes JSON too.
+        let format = paths.contains(where: OutputFile.namesDescriptor) ? ["-config-format=hcl"] : []
         let definitions: ConsulDefinitions
         do throws(SourceError) {
-            definitions = try ConsulFiles(ConsulFlags(paths.map { "-config-file=\($0)" }))
+            definitions = try ConsulFiles(ConsulFlags(format + paths.map { "-config-file=\($0)" }))
                 .definitions
         } catch { throw ConsulFailure("Error: \(error)") }
         for warning in definitions.warnings { ConsulOutput.error("Warning: \(warning)") }

@@ -1,3 +1,4 @@
+import AgentState
 import Backup
 import ByteStreams
 import Bytes
@@ -14,6 +15,7 @@ enum ConsulSnapshots {
         ConsulCommand(
             "snapshot save FILE",
             "Save the cluster's state, and verify the file",
+            flags: "-append-filename=version,dc Add these to the name, before its extension.",
             example: "monday.snap",
             run: save
         ),
@@ -32,17 +34,16 @@ enum ConsulSnapshots {
             "snapshot inspect FILE",
             "Verify a snapshot, and describe it",
             reach: .local,
-            flags: "-format=FORMAT pretty or json.",
+            flags: """
+                -format=FORMAT pretty or json.
+                -kvdetails Add up the keys by their prefixes.
+                -kvdepth=INT Segments of such a prefix; default: 2.
+                -kvfilter=PREFIX Only the keys that begin with this.
+                """,
             example: "monday.snap",
             run: inspect
         ),
     ]
-
-    private struct Description {
-        var id: String
-        var size: Int
-        var index: UInt64
-    }
 
     private static func file(of call: ConsulCall) throws(ConsulFailure) -> String {
         try call.requireArguments(atMost: 1)
@@ -61,58 +62,114 @@ enum ConsulSnapshots {
     }
 
     /// Reads the whole file, and compares its checksums.
-    private static func verify(_ path: String, or context: String) throws -> Description {
+    /// - Parameter countsRecords: whether the state in it is read too.
+    private static func read(
+        _ path: String,
+        into summary: inout SnapshotSummary,
+        countsRecords: Bool
+    )
+        throws
+    {
         do throws(BackupError) {
-            let head = try BackupFile(path).read(stateTo: nil)
-            let manifest = head.manifest
-            return Description(
-                id: head.id,
-                size: manifest.byteCount,
-                index: manifest.index.rawValue
-            )
+            let file = try BackupFile(path)
+            var own = summary
+            let head =
+                countsRecords
+                ? try file.verify(
+                    scratch: FileManager.default.temporaryDirectory.path,
+                    eachKey: { own.add("KVS", byteCount: $0.count + $1, key: $0) }
+                ) : try file.read(stateTo: nil)
+            let (count, byteCount) = (Int(clamping: head.counts.znodes), head.counts.znodeBytes)
+            if count > 0 { own.add("Znode", count: count, byteCount: Int(clamping: byteCount)) }
+            (own.id, own.stateBytes) = (head.id, head.manifest.byteCount)
+            own.index = head.manifest.index.rawValue
+            summary = own
+            return
         } catch {
-            guard case .foreign = error else { throw ConsulFailure("\(context): \(error)") }
+            guard case .foreign = error else { throw error }
         }
-        do {
-            let archive = try ConsulArchive(FileSource(path))
-            var size = 0
-            while case let piece = try archive.nextPiece(), !piece.isEmpty { size += piece.count }
-            _ = try archive.finish()
-            return Description(id: archive.id, size: size, index: archive.index)
-        } catch { throw ConsulFailure("\(context): \(error)") }
+        let archive = try ConsulArchive(FileSource(path))
+        if countsRecords {
+            try RecordSizes.forEach(in: archive) { summary.add($0, byteCount: $1, key: $2) }
+        }
+        _ = try archive.finish()
+        (summary.id, summary.stateBytes) = (archive.id, archive.stateBytes)
+        summary.index = archive.index
+    }
+
+    /// The state.bin in a data directory of Consul, with meta.json beside it.
+    private static func read(unpacked path: String, into summary: inout SnapshotSummary) throws {
+        let context = "Error reading meta.json from internal snapshot dir"
+        let text = try ConsulCall.file(
+            SnapshotFile.directory(of: path) + "/meta.json",
+            or: "\(context): "
+        )
+        let meta = try ConsulCall.parse(text, or: context)
+        (summary.id, summary.stateBytes) = (meta.shown("ID"), Int(meta.shown("Size")) ?? 0)
+        summary.index = UInt64(meta.shown("Index")) ?? 0
+        try RecordSizes.forEach(in: FileSource(path)) { summary.add($0, byteCount: $1, key: $2) }
+    }
+
+    /// The argument with what `-append-filename` asks for.
+    private static func target(of call: ConsulCall) async throws -> String {
+        let path = try file(of: call)
+        let wanted = (call.flags["append-filename"] ?? "").split(separator: ",")
+        var added = ""
+        if wanted.contains("version") {
+            // An unhealthy cluster is described too, with 429.
+            let context = "Error fetching version of Consul agent Leader"
+            let route = "/v1/operator/autopilot/health"
+            let health = try await call.send(.get, route, accepted: [429], or: context)
+            let leader = try ConsulCall.parse(health.body, or: context).list("Servers")
+                .first { $0["Leader"]?.isTrue == true }
+            added += "-" + (leader?.shown("Version") ?? "")
+        }
+        if wanted.contains("dc") {
+            added += "-" + (try await call.identity()["Config"]?.shown("Datacenter") ?? "")
+        }
+        let end = path.firstRange(of: /\.[^.\/]*$/)?.lowerBound ?? path.endIndex
+        return path[..<end] + added + path[end...]
     }
 
     private static func save(_ call: ConsulCall) async throws {
-        let path = try file(of: call)
-        let unfinished = "\(path).\(UUID()).unfinished"
+        let output = OutputFile(try await target(of: call))
+        let unfinished = output.draft()
         // After a success it is gone; otherwise its name says that it can be deleted.
         defer { _ = try? FileSystem.remove(unfinished) }
         try await call.perform(or: "Error saving snapshot") {
             try await SnapshotCommands.Save.download(
                 $0,
                 to: unfinished,
-                reported: path,
+                reported: output.path,
                 checks: false
             )
         }
-        let found = try verify(unfinished, or: "Error verifying snapshot file")
-        try FileSystem.rename(unfinished, to: path)
-        try FileSystem.syncDirectory(SnapshotFile.directory(of: path))
-        ConsulOutput.line("Saved and verified snapshot to index \(found.index)")
+        var summary = SnapshotSummary()
+        do { try read(unfinished, into: &summary, countsRecords: false) } catch {
+            throw ConsulFailure("Error verifying snapshot file: \(error)")
+        }
+        try SnapshotFile.naming(output.path) { try output.finish(from: unfinished) }
+        let text = "Saved and verified snapshot to index \(summary.index)"
+        if output.isStandardOutput { ConsulOutput.error(text) } else { ConsulOutput.line(text) }
     }
 
     private static func inspect(_ call: ConsulCall) async throws {
-        let wantsJSON = try call.wantsJSON
-        let found = try verify(existingFile(of: call), or: "Error verifying snapshot")
-        let term = UInt64(found.id.prefix { $0 != "-" }) ?? 0
-        let meta = JSONValue.fields([
-            "ID": JSONValue(found.id), "Size": .number("\(found.size)"),
-            "Index": .number("\(found.index)"), "Term": .number("\(term)"), "Version": .number("1"),
-        ])
-        if wantsJSON {
-            return ConsulOutput.line(ConsulOutput.indented(.fields(["Meta": meta]), by: 3))
+        let (flags, wantsJSON, file) = (call.flags, try call.wantsJSON, try existingFile(of: call))
+        var summary = SnapshotSummary(
+            keyDepth: flags.isOn("kvdetails") ? flags.integer("kvdepth") ?? 2 : nil,
+            keyFilter: flags["kvfilter"] ?? ""
+        )
+        do {
+            if file.split(separator: "/").last?.lowercased() == "state.bin" {
+                try read(unpacked: file, into: &summary)
+            } else {
+                try InputFile.withPath(of: file) {
+                    try read($0, into: &summary, countsRecords: true)
+                }
+            }
+        } catch let failure as ConsulFailure { throw failure } catch {
+            throw ConsulFailure("Error reading snapshot: \(error)")
         }
-        let lines = meta.members.map { ConsulOutput.padded($0.name, to: 13) + $0.value.shown }
-        ConsulOutput.lines(lines + [""])
+        ConsulOutput.lines(wantsJSON ? [ConsulOutput.indented(summary.json, by: 3)] : summary.lines)
     }
 }

@@ -43,23 +43,24 @@ enum ConsulTokens {
         ConsulCommand(
             "acl token read",
             "Print a token",
-            flags: "\(idFlag)\n-self The token of this command.\n\(ACLKind.formFlags)",
-            example: "-self"
-        ) { call in
-            let found =
-                call.flags.isOn("self")
-                ? try await call.json(.get, token.path(of: "self"), or: "Error reading token")
-                : try await token.read(chosenID(call), call)
-            try token.show(found, call)
-        },
+            flags: """
+                \(idFlag)
+                -self The token of this command.
+                -expanded Print the rules of its policies, roles and identities too.
+                \(ACLKind.formFlags)
+                """,
+            example: "-self",
+            run: read
+        ),
         ConsulCommand(
             "acl token update",
-            "Change a token; rights that are given replace all that it has",
+            "Change a token; rights that are given replace those of their kind",
             flags: """
                 \(idFlag)
                 \(ACLGrants.flags)
                 \(ACLGrants.roleFlags)
                 \(additionFlags)
+                \(ACLGrants.templateChangeFlags)
                 \(descriptionFlags)
                 """,
             example: "-id=anonymous -append-policy-name=dns",
@@ -98,7 +99,7 @@ enum ConsulTokens {
     private static let additionFlags: String = {
         let appended = [
             "policy-id=ID", "policy-name=NAME", "role-id=ID", "role-name=NAME",
-            "service-identity=NAME", "node-identity=NAME:DC", "templated-policy=NAME",
+            "service-identity=NAME", "node-identity=NAME:DC",
         ]
         let lines =
             appended.map { "-append-\($0) Add it to those that the token has." }
@@ -108,14 +109,22 @@ enum ConsulTokens {
 
     private static func lines(of token: JSONValue, form given: ACLForm) -> [String] {
         var form = given
-        (form.width, form.indent) = (18, "")
-        var lines = form.fields("AccessorID") + (form.isListed ? [] : form.fields("SecretID"))
-        lines += form.fields("Description", "Local")
-        lines += form.optional("Auth Method", token.shown("AuthMethod"))
+        form.indent = ""
+        return head(of: token, form: form) + form.links + [""]
+    }
+
+    /// All but the rights.
+    private static func head(of token: JSONValue, form given: ACLForm) -> [String] {
+        var form = given
+        form.width = 18
+        var lines = form.fields("AccessorID", "SecretID", "Description", "Local")
+        if case let method = token.shown("AuthMethod"), !method.isEmpty {
+            let namespace = token.shown("AuthMethodNamespace")
+            lines += form.line("Auth Method", "\(method) (Namespace: \(namespace))")
+        }
         lines += form.line("Create Time", time(token.shown("CreateTime")))
-        lines += form.optional("Expiration Time", time(token.shown("ExpirationTime")))
-        if form.isListed { lines += form.line("Legacy", "\(token["Legacy"]?.isTrue == true)") }
-        return lines + form.meta + form.links + [""]
+        return lines + form.optional("Expiration Time", time(token.shown("ExpirationTime")))
+            + form.meta
     }
 
     /// A time of JSON, as Go prints it.
@@ -125,13 +134,39 @@ enum ConsulTokens {
         return "\(match.1) \(match.2) " + (offset == "Z" ? "+0000 UTC" : "\(offset) \(offset)")
     }
 
-    private static let noIDToUpdate = "Cannot update a token without specifying the -id parameter"
+    private static let noIDToUpdate =
+        "Cannot update a token without specifying the -accessor-id parameter"
 
     private static func chosenID(
         _ call: ConsulCall,
-        or missing: String = "Must specify the -id parameter"
+        or missing: String = "Must specify the -accessor-id parameter"
     ) async throws -> String {
         try await token.id(beginning: call.required("accessor-id", or: missing), call)
+    }
+
+    private static func read(_ call: ConsulCall) async throws {
+        let isExpanded = call.flags.isOn("expanded")
+        if call.flags.isOn("self") {
+            guard !isExpanded else {
+                throw ConsulFailure(
+                    "Cannot use both -expanded and -self. Instead, use -expanded and "
+                        + "-accessor-id=<accessor id>."
+                )
+            }
+            let own = try await call.json(.get, token.path(of: "self"), or: "Error reading token")
+            return try token.show(own, call)
+        }
+        let id = try await chosenID(call)
+        let found = try await call.json(
+            .get,
+            token.path(of: id),
+            isExpanded ? [("expanded", "true")] : [],
+            or: "Error reading token \(Strconv.quoted(id))"
+        )
+        guard isExpanded, try !call.wantsJSON else { return try token.show(found, call) }
+        let form = ACLForm(found, isListed: false, showsMeta: call.flags.isOn("meta"))
+        let rights = try await ExpandedToken(token: found, call: call).lines()
+        ConsulOutput.lines(head(of: found, form: form) + rights)
     }
 
     private static func secret(in source: String) throws(ConsulFailure) -> String {
@@ -156,7 +191,8 @@ enum ConsulTokens {
         guard !grants.isEmpty else {
             throw ConsulFailure(
                 "Cannot create a token without specifying -policy-name, -policy-id, -role-name, "
-                    + "-role-id, -service-identity, or -node-identity at least once"
+                    + "-role-id, -service-identity, -node-identity, -templated-policy, or "
+                    + "-templated-policy-file at least once"
             )
         }
         let own = JSONValue.fields([
@@ -171,10 +207,12 @@ enum ConsulTokens {
         let old = try await token.read(chosenID(call, or: noIDToUpdate), call)
             .setting(["Description": call.flags.json("description")])
         let grants = try await ACLGrants(call)
-        let replaced = grants.applied(to: old) {
-            grants.isEmpty || call.flags.isOn(merged[$0] ?? "")
+        let replaced = grants.applied(to: old) { field in
+            if call.flags.isOn(merged[field] ?? "") { return true }
+            // Consul drops the identities that are not repeated, even for a new description.
+            return field.hasSuffix("Identities") ? grants.isEmpty : !grants.has(field)
         }
-        try await token.update(await ACLGrants(call, prefix: "append-").applied(to: replaced), call)
+        try await token.update(await ACLGrants.amending(replaced, call), call)
     }
 
     private static let agentTokens = [
