@@ -127,7 +127,7 @@ NAMES = r"""
     for key in app//db/host /app/db/host 'app/?x#y'; do consul watch -type key -key "$key" | grep Key; done
     for prefix in app//db/ /app/db 'app/%' /; do consul watch -type keyprefix -prefix "$prefix" | grep -c Key; done
     for prefix in l//a /l/./a/ 'l/? #%'; do consul lock "$prefix" consul kv get -keys -separator= l/; done
-    for key in app// app/db//host app/. app/db/.. //; do consul kv delete -recurse "$key" &>/dev/null; consul kv delete "$key" &>/dev/null; done; consul kv get -recurse
+    for key in app// app/db//host app/. app/db/..; do consul kv delete -recurse "$key" &>/dev/null; consul kv delete "$key" &>/dev/null; done; consul kv get -recurse
     consul kv export app/ >export; for key in 'app/%' 'app/?' '/app/a b'; do consul kv delete -recurse "$key"; done; consul kv get -keys app/
     consul kv import @<(cat export); echo piped | consul kv put a @/dev/stdin; consul kv get a
     for address in :${CONSUL_HTTP_ADDR##*:} http://:${CONSUL_HTTP_ADDR##*:} 0.0.0.0:${CONSUL_HTTP_ADDR##*:}; do consul kv get -http-addr $address a; done

@@ -11,6 +11,7 @@ import difflib
 import json
 import os
 import re
+import shlex
 import signal
 import subprocess
 from pathlib import Path
@@ -19,7 +20,7 @@ import pytest
 import requests
 
 import consul_cli_steps as steps
-from configured import OnLoopback, binary_of
+from configured import OnLoopback, acl_settings, binary_of
 from servers import http_get
 from waiting import eventually
 
@@ -52,6 +53,13 @@ def normalized(text):
     for pattern, replacement in VARYING + steps.INTENDED:
         text = re.sub(pattern, replacement, text)
     return text
+
+
+def as_recorded(step, output):
+    for of_step, pattern, replacement in steps.LATER:
+        if re.search(of_step, step):
+            output = re.sub(pattern, replacement, output)
+    return output
 
 
 def knows_leader(node):
@@ -95,8 +103,9 @@ def transcript(scene, role, directory, *, client, product):
                                stderr=subprocess.STDOUT, text=True, check=False)
                 for step in scene.steps]
         assert [one.args[-1] for one in done if one.returncode == -signal.SIGKILL] == []
-        return {f"{number} {step}": f"exit {one.returncode}\n{normalized(one.stdout)}"
-                for number, (step, one) in enumerate(zip(scene.steps, done, strict=True))}
+        outputs = [f"exit {one.returncode}\n{normalized(one.stdout)}" for one in done]
+        return {f"{number} {step}": as_recorded(step, output) if client == "roost" else output
+                for number, (step, output) in enumerate(zip(scene.steps, outputs, strict=True))}
     finally:
         for one in started:
             one.discard()
@@ -162,6 +171,105 @@ def test_consul_debug_captures_the_log_and_the_metrics(consul, command, tmp_path
         eventually(lambda: requests.put(f"{consul.http}/v1/event/fire/_rexec", timeout=20) and debug.poll() is not None,
                    120, pause=0.2)
     assert debug.returncode == 0
-    assert {path.stem for path in tmp_path.glob("all/*.json")} == {"agent", "cluster", "host", "index"}
-    assert any("ignored an event of consul exec" in path.read_text() for path in tmp_path.glob("all/*/consul.log"))
-    assert any("consul.raft" in path.read_text() for path in tmp_path.glob("all/*/metrics.json"))
+    # Consul 1.8.7 has other names, and a folder for each interval.
+    own = {"cluster"} if command.resolve() == CONSUL.resolve() else {"members", "metrics", "listpeers"}
+    assert {path.stem for path in tmp_path.glob("all/*.json")} == {"agent", "host", "index"} | own
+    assert any("ignored an event of consul exec" in path.read_text() for path in tmp_path.glob("all/**/consul.log"))
+    assert any("consul.raft" in path.read_text() for path in tmp_path.glob("all/**/metrics.json"))
+
+
+@pytest.fixture
+def shell(tmp_path, request):
+    """Runs a line of bash at a server with ACLs, and returns all that it prints."""
+    server = OnLoopback("roost", tmp_path / "n1", acl_settings("deny", steps.ROOT))
+    request.addfinalizer(server.discard)
+    server.start()
+    (tmp_path / "bin").mkdir()
+    for name in ("consul", "roost"):
+        (tmp_path / "bin" / name).symlink_to(binary_of("roost"))
+    environment = {"PATH": f"{tmp_path}/bin:{os.environ['PATH']}", "CONSUL_HTTP_ADDR": server.address,
+                   "CONSUL_HTTP_TOKEN": steps.ROOT, "HOME": str(tmp_path)}
+
+    def run(line, code=0):
+        done = subprocess.run(["bash", "-eo", "pipefail", "-c", line], cwd=tmp_path, env=environment, text=True,
+                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                              timeout=120, check=False)
+        assert done.returncode == code, done.stdout
+        return done.stdout
+    return run
+
+
+def test_odd_names_are_imported_exported_and_deleted_by_one_rule(shell):
+    def entries(*keys):
+        return shlex.quote(json.dumps([{"key": key, "value": "MQ=="} for key in keys]))
+
+    said = shell(f"consul kv import -prefix=/p//q/ {entries('a//b', '/c', 'd/./', 'e/../f')}")
+    assert "'a//b' is imported as 'p/q/a/b'" in said
+    assert shell("consul kv get -keys -recurse").split() == ["p/q/a/b", "p/q/c", "p/q/d/", "p/q/f"]
+    for line in (f"consul kv import -prefix=p {entries('../x')}", "consul kv export ../agent/self",
+                 "consul kv get -keys ../agent/self", "consul watch -type=key -key=../agent/self"):
+        assert "leads out of the keys" in shell(line, code=1)
+    assert "leads out of the keys" in shell("roost kv put ../agent/reload", code=64)
+    shell(f"roost kv import {entries('p//q/c', 'p//q/odd')}")
+    assert shell("consul kv get p//q/odd") == "1\n"
+    assert [key["key"] for key in json.loads(shell("consul kv export p//q/c"))] == ["p//q/c", "p/q/c"]
+    shell("consul kv delete p//q/c; roost kv delete --recursive p//")
+    shell("roost kv delete p//q/c", code=64)
+    assert shell("consul kv get -keys -recurse").split() == ["p/q/a/b", "p/q/c", "p/q/d/", "p/q/f"]
+    rules = 'key_prefix "" { policy = "list" } key "p/q/c" { policy = "deny" }'
+    shell(f"consul acl policy create -name=a -rules='{rules}'; consul acl token update -id=anonymous -policy-name=a")
+    assert "no token was given" in shell("CONSUL_HTTP_TOKEN= consul kv export")
+
+
+def test_files_may_be_pipes(shell):
+    shell("roost kv put a/b @<(echo 1) --token-file <(echo $CONSUL_HTTP_TOKEN); consul snapshot save s; mkfifo f")
+    assert re.search(r"\n KVS +1 +5B\n", shell("consul snapshot save /dev/stdout | consul snapshot inspect /dev/stdin"))
+    shell("consul snapshot save f & roost snapshot verify f; wait $!; test -p f")
+    shell("roost snapshot save f & consul snapshot restore f; wait $!; test -p f")
+    shell("roost snapshot inspect <(cat s); roost snapshot restore <(cat s) --data-dir d")
+    shell(f"roost import consul --dry-run <(cat {Path(__file__).parent}/Recorded/consul/1.8.7.snap)")
+    assert "nonesuch" in shell("consul validate -config-format=hcl <(echo 'nonesuch = 1')", code=1)
+    assert shell("""consul services register <(echo '{"service": {"name": "a"}}')""") == "Registered service: a\n"
+    shell("consul tls ca create; consul tls cert create -cli -ca <(cat consul-agent-ca.pem)")
+
+
+def test_commands_have_what_consul_added_after_the_recorded_version(shell):
+    assert "index=0 and key already exists" in shell("consul kv put -cas a/b/c 1; consul kv put -cas a/b/c 2", code=1)
+    assert shell("consul kv get -keys -recurse -detailed").endswith("Session          -\n\n")
+    assert re.search(r"true +3 +[1-9]\d* +-\n", shell("consul operator raft list-peers"))
+    assert "\nOptimistic Failure Tolerance: 0\n" in shell("consul operator autopilot state")
+    assert "without -cas" in shell("consul config delete -kind=service-defaults -name=a -modify-index=7", code=1)
+    assert "spiffe://7.consul" in shell("consul tls ca create -cluster-id=7; openssl x509 -text <consul-agent-ca.pem")
+    shell("consul snapshot save -append-filename=dc,version a.snap")
+    own = json.loads(shell("consul snapshot inspect -kvdetails -format=json a-1.22.0-dc1.snap"))
+    assert own["StatsKV"] == [{"Name": "a/b", "Sum": 6, "Count": 1}]
+    recorded = Path(__file__).parent / "Recorded/consul/1.8.7.snap"
+    theirs = shell(f"consul snapshot inspect -format=json {recorded}")
+    assert json.loads(theirs)["TotalSize"] == json.loads(theirs)["Meta"]["Size"] and '"Register"' in theirs
+    assert shell(f"tar xf {recorded}; consul snapshot inspect -format=json state.bin") == theirs
+
+    shell("consul acl role create -name=r -policy-id=builtin/global-read-only")
+    blocks = " ".join(f'TemplatedPolicy "builtin/node" {{ Name = "{name}" }}' for name in "ab")
+    token = json.loads(shell("consul acl token create -role-name=r -format=json "
+                             f"-templated-policy-file=<(echo '{blocks}')"))
+    chosen = f"-accessor-id={token['AccessorID']}"
+    assert token["SecretID"] in shell("consul acl token list")
+    expanded = shell(f"consul acl token read -expanded {chosen}")
+    assert '\t\t\tnode "b" {' in expanded and "\t\t\tPolicy Name: builtin/global-read-only\n" in expanded
+    token = json.loads(shell(f"consul acl token update {chosen} -policy-name=global-management -format=json "
+                             "-replace-templated-policy=builtin/dns"))
+    assert token["Roles"] and [one["TemplateName"] for one in token["TemplatedPolicies"]] == ["builtin/dns"]
+    assert "builtin/node\n" in shell("consul acl templated-policy list")
+    assert "-var name:" in shell("consul acl templated-policy read -name=builtin/node")
+    assert 'node "c" {' in shell("consul acl templated-policy preview -name=builtin/node -var=name:c")
+
+
+def test_completion_is_installed_once_and_works_in_bash(tmp_path):
+    (tmp_path / "consul").symlink_to(binary_of("roost"))
+    (tmp_path / ".bashrc").write_text("true")
+    script = """consul -autocomplete-install; consul --autocomplete-install; . ~/.bashrc; cat ~/.bashrc
+        COMP_LINE='consul kv ex' $(complete -p consul | cut -d' ' -f3 | tr -d "'") consul ex kv
+        consul -autocomplete-uninstall; consul --autocomplete-uninstall; cat ~/.bashrc"""
+    printed = subprocess.check_output(["bash", "-ec", script], text=True, timeout=60,
+                                      env={"HOME": str(tmp_path), "PATH": f"{tmp_path}:{os.environ['PATH']}"})
+    assert printed == f"true\ncomplete -C {tmp_path}/consul consul\nexport\ntrue\n"

@@ -58,7 +58,7 @@ struct SoughtName {
     }
 
     /// As one word of a shell.
-    private static func quoted(_ name: String) -> String {
+    static func quoted(_ name: String) -> String {
         let isPlain = name.allSatisfy { $0.isLetter || $0.isNumber || "/._-:".contains($0) }
         return isPlain ? name : "'" + name.replacing("'", with: #"'\''"#) + "'"
     }

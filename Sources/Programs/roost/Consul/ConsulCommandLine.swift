@@ -2,11 +2,12 @@ import ArgumentParser
 import Foundation
 import Platform
 
-/// The program under the name `consul`: the commands, flags, output and exit codes of Consul 1.8.7,
-/// and the flags that later versions added.
+/// The program under the name `consul`: the commands, flags, output and exit codes of Consul 1.22,
+/// and the flags that earlier versions had.
 ///
 /// Map: a `ConsulCommand` is a row of the table, and `Commands/` has the rows of each topic with
-/// what they do. `GoFlags` parses, `ConsulCall` asks the server, `ConsulOutput` prints.
+/// what they do. `GoFlags` parses, `ConsulCall` asks the server, `ConsulOutput` prints,
+/// `ShellCompletion` completes.
 enum ConsulCommandLine {
     static let commands: [ConsulCommand] = [
         ConsulProcesses.commands, ConsulMembers.commands, ConsulOperator.commands,
@@ -14,6 +15,7 @@ enum ConsulCommandLine {
         ConsulEntries.commands, ConsulEvents.commands, ConsulWatch.commands, ConsulLock.commands,
         ConsulSnapshots.commands, ConsulCertificates.commands, ConsulDebug.commands,
         ConsulPolicies.commands, ConsulTokens.commands, ConsulLogins.commands,
+        ConsulTemplates.commands,
     ].flatMap(\.self).sorted { $0.name < $1.name }
 
     private static let ofMesh = ["connect", "intention", "peering", "troubleshoot", "resource"]
@@ -47,6 +49,15 @@ enum ConsulCommandLine {
     }
 
     private static func dispatch(_ given: [String]) async throws {
+        let environment = ProcessInfo.processInfo.environment
+        if let line = environment["COMP_LINE"], !line.isEmpty {
+            let point = environment["COMP_POINT"].flatMap { UInt($0) }.map { Int(clamping: $0) }
+            let typed = String(line.prefix(point ?? line.count))
+            return ConsulOutput.lines(ShellCompletion.candidates(for: typed))
+        }
+        if let action = given.first.flatMap(ShellCompletion.Action.init(flag:)) {
+            return try ShellCompletion(environment: environment).perform(action)
+        }
         if ["-v", "-version", "--version"].contains(given.first) {
             return try await dispatch(["version"])
         }

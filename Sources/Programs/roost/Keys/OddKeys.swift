@@ -22,7 +22,9 @@ extension ConsulClient {
         }
         let key = ByteString(name.written)
         let get = KeyOperation(verb: isPrefix ? "get-tree" : "get", key: key)
-        guard try await transact([get], what: what)?.isEmpty == false else {
+        // People mean the folder by app/., and not the keys in it that begin with a dot.
+        let hasOnlyOddKeys = !isPrefix || KeyName("/\(name.written)x").isOdd
+        guard hasOnlyOddKeys, try await transact([get], what: what)?.isEmpty == false else {
             throw .usage(
                 "no key is stored as '\(name.written)', and a \(isPrefix ? "prefix" : "key") to "
                     + "delete cannot have //, . or .. between slashes otherwise; check it for an "
