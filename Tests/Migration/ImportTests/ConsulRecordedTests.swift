@@ -37,7 +37,7 @@ import Testing
         let other = try #require(try scene.key("other"))
         let index = try scene.read { view in
             let prefix = Array("gone/".utf8)
-            return try view.treeIndex(prefix: prefix.rawSpan, highestModifyIndex: 0)
+            return try view.treeIndex(prefix: prefix.rawSpan, highestModifyIndex: 1)
         }
         #expect(index == other.modifyIndex + 4)
     }

@@ -115,6 +115,17 @@ import Testing
         #expect(try state.tree("").index == 7)
     }
 
+    /// The index fell back to that of an older tombstone, and blocking queries slept on.
+    @Test(arguments: ["a/", "a", ""])
+    func `the deletion of a tree raises the index of a list within it`(tree: String) throws {
+        let state = try StateFixture()
+        try state.key(.set, "a/b/old", "x")
+        try state.key(.delete, "a/b/old")
+        try state.key(.set, "a/b/new", "x")
+        try state.key(.deleteTree, tree)
+        #expect(try state.tree("a/b/") == ([], 4))
+    }
+
     @Test func `reaping forgets old tombstones and keeps newer ones of the same key`() throws {
         let state = try StateFixture()
         try state.key(.set, "a/1", "x")

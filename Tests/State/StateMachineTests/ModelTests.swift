@@ -176,6 +176,8 @@ import Testing
 
         func index(_ prefix: String) -> UInt64? {
             let there = entries.filter { $0.key.hasPrefix(prefix) }.map(\.value.modify)
+            // An empty list has the index of the table.
+            guard !there.isEmpty else { return nil }
             return (there + buried.filter { $0.key.hasPrefix(prefix) }.map(\.value)).max()
         }
     }
@@ -226,7 +228,7 @@ import Testing
             let list = try state.tree(name)
             let below = model.entries.keys.filter { $0.hasPrefix(name) }.sorted()
             #expect(list.keys == below)
-            if let index = model.index(name) { #expect(list.index == index) }
+            #expect(try list.index == model.index(name) ?? state.tree("").index)
             let entry = try state.entry(name)
             let found = entry.map { entry in
                 KeyModel.Entry(

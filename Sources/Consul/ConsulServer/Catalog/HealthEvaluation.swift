@@ -25,7 +25,8 @@ package enum HealthEvaluation {
     ) throws(StateError) -> QueryResult {
         let all = try view.checks(service: service)
         let checks = try selection.admitted(all, in: view) { $0.definition.node }
-        let index = try view.serviceIndex(service, withChecks: true)
+        // The checks of a renamed instance keep the old name, whose index ignores their node.
+        let index = try selection.index(view.serviceIndex(service, withChecks: true), in: view)
         return list(checks, index: index, for: query)
     }
 

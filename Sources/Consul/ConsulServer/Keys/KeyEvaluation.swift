@@ -7,7 +7,7 @@ import LogCommands
 import StateMachine
 
 /// KV reads. The index of a key is its ModifyIndex; of a prefix the highest below it, including
-/// deletions; of a missing key that of the table.
+/// deletions; of a missing key or an empty list that of the table.
 enum KeyEvaluation {
     static func key(
         _ key: ByteString,

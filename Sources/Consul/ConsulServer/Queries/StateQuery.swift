@@ -103,8 +103,9 @@ package struct StateQuery: Hashable, Sendable {
         case .address: [.nodes, .services]
         case .node(let name), .nodeServices(let name): [.node(name)]
         case .nodeHealth(let name): [.nodeChecks(name), .node(name)]
-        case .serviceChecks(let name, _), .serviceHealth(let name, _, _):
-            [.service(name), .serviceChecks(name)]
+        case .serviceChecks(let name, let selection):
+            [.service(name), .serviceChecks(name)] + selection.topics
+        case .serviceHealth(let name, _, _): [.service(name), .serviceChecks(name)]
         case .state(_, let selection): [.checks] + selection.topics
         case .agentService(let node, _): [.node(node)]
         case .usage: [.services, .nodes]

@@ -182,17 +182,20 @@ extension StateView {
         }
     }
 
-    /// Consul's index for a list of the keys under `prefix`: the highest ModifyIndex of an entry or
-    /// tombstone there; the table's for an empty prefix, or if nothing is there.
+    /// The index for a list of the keys under `prefix`: the highest ModifyIndex of an entry or
+    /// tombstone there; the table's for an empty prefix, or if no entry is there.
+    ///
+    /// The deletion of a tree above `prefix` leaves no tombstone under it, and that of all keys
+    /// none at all. Both empty the list, and every later entry has at least their index.
     /// - Parameter highestModifyIndex: that of the entries, which the caller has just visited.
     public func treeIndex(
         prefix: RawSpan,
         highestModifyIndex: UInt64
     ) throws(StateError) -> UInt64 {
-        guard prefix.byteCount > 0 else { return try missingKeyIndex }
+        guard prefix.byteCount > 0, highestModifyIndex > 0 else { return try missingKeyIndex }
         var highest = highestModifyIndex
         try forEachTombstone(prefix: prefix) { index in highest = max(highest, index) }
-        return highest > 0 ? highest : try missingKeyIndex
+        return highest
     }
 
     private func forEachTombstone(

@@ -1,7 +1,7 @@
 internal import Bytes
 
-/// The index of a deleted key or prefix, kept until it is reaped, so that the index of a list never
-/// goes back.
+/// The index of a deleted key or prefix, which raises the index of the lists that had it. As in
+/// Consul, such a list's index falls back to that of its entries when the tombstone is reaped.
 ///
 /// ```
 /// index varint, the whole key
