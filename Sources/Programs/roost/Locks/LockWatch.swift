@@ -110,9 +110,8 @@ struct LockWatch: Sendable {
                 if let refusedSince, (ContinuousClock.now - refusedSince).inSeconds > trustSeconds {
                     return lockLost("\(Self.tokenRefused): \(error)")
                 }
-                // Consul's clients pause for two seconds.
-                let pause = Duration.seconds(retriesMax == nil ? 1 : 2)
-                do { try await Task.sleep(for: pause) } catch { return }
+                // As `consul lock`: three retries end before a silent server loses its sessions.
+                do { try await Task.sleep(for: .seconds(1)) } catch { return }
             }
         }
     }
