@@ -129,7 +129,10 @@ def test_a_leader_leaves_and_returns_and_a_dead_peer_is_removed(cluster_of):
     assert found["Voters"] == list(ids.values()) and found["Servers"][found["Leader"]]["Status"] == "leader"
     # The one that remains would be no majority.
     make_leader(first)
+    session = requests.put(f"{second.http}/v1/session/create", timeout=60).json()["ID"]
     assert requests.put(f"{second.http}/v1/agent/leave", timeout=60).status_code in (409, 500) and second.alive()
+    assert requests.get(f"{second.http}/v1/session/info/{session}", timeout=60).json()
+    assert requests.put(f"{second.http}/v1/session/create", timeout=60).ok
 
     eventually(lambda: operator(second, "DELETE", f"raft/peer?address={third.peer}").ok or "n3" not in voters(second))
     assert len(health(first, 200)["Servers"]) == 2

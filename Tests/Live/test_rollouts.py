@@ -5,6 +5,7 @@ import os
 import shutil
 import signal
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import requests
@@ -143,6 +144,26 @@ def test_a_server_closes_its_clients_ports_before_it_leaves(cluster):
     eventually(lambda: "left the cluster" in third.log(), pause=0.001)
     assert http_get(f"{third.http}/livez")[0] is None
     assert third.process.wait(30) == 0 and voters(first) == {"n1", "n2"}
+
+
+@pytest.mark.parametrize("how", ["leave", "leave as leader", "terminate", "remove"])
+def test_the_holder_of_a_lock_learns_of_its_loss_from_a_server_that_departs(cluster, how):
+    """The session ended after the server had closed, so a semaphore's holder worked on beside its successor."""
+    first, _, third = cluster(arguments=["--leave-on-terminate=true"]).nodes
+    make_leader(third if how == "leave as leader" else first)
+    created = eventually(lambda: requests.put(f"{third.http}/v1/session/create", timeout=30))
+    key = f"{third.http}/v1/kv/held"
+    assert requests.put(key, params={"acquire": created.json()["ID"]}, timeout=30).json()
+    index = requests.get(key, timeout=30).headers["X-Consul-Index"]
+    with ThreadPoolExecutor() as pool:
+        watch = pool.submit(requests.get, f"{key}?consistent&index={index}&wait=30s", timeout=60)
+        if how == "terminate":
+            third.process.terminate()
+        elif how == "remove":
+            remove("n3", at=first)
+        else:
+            leave(third)
+        assert "Session" not in watch.result().json()[0]
 
 
 def test_a_server_returns_after_force_leave(cluster):

@@ -28,7 +28,8 @@ import Synchronization
 /// `SerfHealthReporter`, a joined node `VoterPromotion`, and each member a `MemberDescriber`. All
 /// reach the local replica through `ReplicaClient` and `OneShotRequest`. `Legacy` has the leaders
 /// below level 4, and the directories of versions before level 3.
-/// `SafeStop` holds a member's stop while it would end the quorum.
+/// `SafeStop` holds a member's stop while it would end the quorum; `SessionEnding` lets the holders
+/// of locks at a departing server learn of their loss.
 package final class Cluster: Sendable {
     package let members: MemberRegistry
     package let links: PeerLinks

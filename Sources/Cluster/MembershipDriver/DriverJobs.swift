@@ -26,6 +26,9 @@ extension ClusterAdmin {
         case .call(let node):
             return await ownReport(of: node)?.content == nil
                 ? .failed(.failed("no response")) : .done
+        case .endSessions(let name):
+            await endSessions(ofServer: name)
+            return .done
         case .deregisterIfUnused(let name):
             try await deregisterIfUnused(ByteString(name))
             return .done

@@ -18,6 +18,12 @@ enum MemberLimits {
     /// How often a stop asks the leader whether it is safe, and how often a member tries to leave.
     static let stopPollMilliseconds = 100
     static let leaveAttemptsMax = 3
+    /// How long a server's departure waits for its sessions to end.
+    static let sessionsEndMilliseconds: Int64 = 2_000
+    /// How many of them are ended together.
+    static let endingSessionsMax = 512
+    /// How long their clients are served afterwards. One may be between two blocking queries.
+    static let afterSessionsMilliseconds = 500
     /// Timeout of the leadership transfer before a shutdown.
     static let shutdownTransferMilliseconds: Int64 = 2_000
     /// How long the leader waits for a server to respond at a member's address.

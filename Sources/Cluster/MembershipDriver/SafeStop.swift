@@ -1,4 +1,5 @@
 import AdminProtocol
+import LogCommands
 import Logging
 import Membership
 import PeerProtocol
@@ -20,7 +21,13 @@ extension ClusterAdmin {
         }
         guard !Task.isCancelled else { return }
         if waited == nil { logger.warning("stopping although the quorum may end") }
-        if leaves { leaving.withLock { if $0 == .no { $0 = .due } } }
+        guard leaves else { return }
+        leaving.withLock { if $0 == .no { $0 = .due } }
+        // The leader would end the sessions only after this server has closed its ports.
+        let status = sharedStatus.current
+        guard status.knowsLeader, !status.isAlone, status.level >= .four else { return }
+        sharedStatus.update { $0.isLeaving = true }
+        await endSessions(ofServer: status.name)
     }
 
     /// Call it when the clients have their responses: a released member hears no results.

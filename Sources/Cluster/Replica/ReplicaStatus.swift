@@ -41,6 +41,8 @@ package struct ReplicaStatus: Sendable {
     package var isTakingOver = false
     /// The process has been signalled to stop; it is not ready then.
     package var isStopping = false
+    /// This node is about to leave the cluster; its catalog node gets no new sessions then.
+    package var isLeaving = false
     /// An event loop has not run for so long that the node is not ready.
     package var hasStalledLoop = false
     /// As the leader's `ClusterHealth.isOutOfSpace`.

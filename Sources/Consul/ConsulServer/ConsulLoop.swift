@@ -264,6 +264,8 @@ package final class ConsulLoop {
     private func dropStalled() {
         let now = replica.clock.monotonic()
         guard pause.isOver(now: now, interval: ConsulLimits.sweepMilliseconds) else { return }
+        // No change reaches a node that was removed, so its blocking queries end with the reason.
+        if replica.status.notServingReason != nil { queries.respondToAll(on: self) }
         for handler in connections.handlers { handler.checkProgress(now: now) }
         for connection in connections.all { connection.checkProgress(now: now) }
     }

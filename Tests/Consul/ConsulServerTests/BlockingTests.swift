@@ -2,6 +2,7 @@ import Bytes
 import Foundation
 import LogCommands
 import NIOEmbedded
+import Replica
 import Testing
 import VirtualReplica
 
@@ -38,6 +39,26 @@ struct BlockingTests {
         #expect(response.status == 200)
         #expect(response.index > index)
         #expect(response.body.contains("\"Value\":\"Mg==\""))
+    }
+
+    /// They waited until their timeouts, though no change could reach the server any more.
+    @Test("blocking queries end when their server is removed")
+    func removed() throws {
+        let (client, _) = try block("/v1/kv/a")
+        node.replica.sharedStatus.update { $0.isRemoved = true }
+        try node.replica.advance(milliseconds: 2_000)
+        let response = TestAnswer(try client.received())
+        #expect(response.status == 500 && response.body.contains("removed from the cluster"))
+    }
+
+    @Test("a server that leaves makes no session that would end unnoticed")
+    func leaving() throws {
+        try register("web")
+        node.replica.sharedStatus.update { $0.isLeaving = true }
+        let refused = try writer.ask("PUT", "/v1/session/create")
+        #expect(refused.status == 500 && refused.body == "the server is leaving the cluster")
+        let elsewhere = #"{"Node":"a","NodeChecks":[]}"#
+        #expect(try writer.ask("PUT", "/v1/session/create", elsewhere).status == 200)
     }
 
     /// Makes each evaluation seem to take 10 ms, so that its query rests for 90.

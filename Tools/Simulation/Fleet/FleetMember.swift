@@ -199,7 +199,7 @@ final class FleetMember {
         case .call(let other):
             let runs = peers[other]?.target.member?.status.isStopping == false
             driver.finished(ticket, runs ? .done : .failed(.failed("no response")))
-        case .deregisterIfUnused: driver.finished(ticket, .done)
+        case .endSessions, .deregisterIfUnused: driver.finished(ticket, .done)
         case .apply(let payload):
             guard case .proposed(let index) = perform(.propose([payload]), &consensus) else {
                 return driver.finished(ticket, .failed(.notLeader))

@@ -53,11 +53,12 @@ extension Planner {
         case .demote: return try demote(node)
         case .remove:
             try checkRemovable(node)
-            return remove(node) + forget(node)
+            return endSessions(of: node) + remove(node) + forget(node)
         case .release:
             try checkRemovable(node)
             // `consul force-leave` also takes a dead member's services out of the catalog.
-            return release(node) + deregister(view.hasFailed(node) ? roster[node]?.name : nil)
+            let dead = view.hasFailed(node) ? roster[node]?.name : nil
+            return endSessions(of: node) + release(node) + deregister(dead)
         case .refill:
             guard isCorrupt else {
                 throw .conflict(
@@ -66,6 +67,12 @@ extension Planner {
             }
             return [.perform(.refill(node))]
         }
+    }
+
+    /// A server that runs must learn of this while it is a member, to tell the holders of locks.
+    private func endSessions(of node: NodeID) -> Steps {
+        guard view.isReachable(node), let name = roster[node]?.name else { return [] }
+        return [.start(.endSessions(name: name))]
     }
 
     private func demote(_ node: NodeID) throws(AdminError) -> Steps {

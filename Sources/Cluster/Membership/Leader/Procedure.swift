@@ -46,6 +46,8 @@ package enum DriverJob: Sendable {
     case probe([String])
     /// Asks a released member whether it runs, and is not leaving.
     case call(NodeID)
+    /// Ends the sessions that depend on a server's health, and gives their clients time to notice.
+    case endSessions(name: String)
     /// Takes a server's node out of the catalog, unless clients have registered something there.
     case deregisterIfUnused(name: String)
     /// Proposes a client's encoded command, whose outcome the client needs.

@@ -36,6 +36,9 @@ enum SessionHandler {
         on loop: ConsulLoop
     ) throws(StateError) -> HandlerAction {
         if body.node?.bytes.isEmpty == true { return .respond(.text(500, "Must provide Node")) }
+        if loop.status.isLeaving, body.node?.equalsIgnoringCase(loop.place.node) ?? true {
+            return .respond(.text(500, "the server is leaving the cluster"))
+        }
         let claim = body.node.flatMap { NodeClaim(of: request, to: $0) }
         let header = request.definitionHeader(loop)
         // From level 3 on the entry checks the claim, so the usual session needs no barrier.

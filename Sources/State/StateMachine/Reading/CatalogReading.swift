@@ -110,7 +110,7 @@ extension StateView {
     }
 
     /// The sessions that end when this check becomes critical or is removed.
-    func consulSessions(
+    public func consulSessions(
         node: ByteString,
         check: ByteString
     ) throws(StateError) -> [SessionRecord] {
