@@ -144,7 +144,8 @@ extension ZooKeeperLoop {
         var report = ServerReport()
         report.zxid = summary.clientIndex
         report.digest = summary.digest
-        report.znodeCount = summary.znodeCount
+        // ZooKeeper counts the root twice, as "" and as "/" (DataTree).
+        report.znodeCount = summary.znodeCount + 1
         report.ephemeralCount = summary.ephemeralCount
         report.dataBytes = summary.znodeBytes
         report.sessionCount = summary.zooKeeperSessionCount
