@@ -4,6 +4,7 @@ import ConsulProtocol
 import DNSServer
 import HTTP
 import IPAddresses
+import Listeners
 package import Settings
 
 extension AgentConfiguration {
@@ -50,7 +51,8 @@ extension AgentConfiguration {
     /// "": the address that servers see. `--bind` is where clients connect, but Consul's
     /// `bind_addr` is where the cluster does.
     private static func advertised(by settings: ResolvedSettings) -> String {
-        let (given, bind) = (settings.text(.advertise), settings.text(.bind))
+        let given = ListenAddress.withoutBrackets(settings.text(.advertise))
+        let bind = ListenAddress.withoutBrackets(settings.text(.bind))
         guard given.isEmpty, case .consul = settings.entry(.bind).source,
             !HostText.isWildcard(bind)
         else { return given }

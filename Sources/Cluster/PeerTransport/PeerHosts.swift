@@ -28,7 +28,7 @@ extension HostResolver {
         on loop: any EventLoop,
         _ limits: PeerLimits
     ) -> EventLoopFuture<[String]> {
-        if (try? SocketAddress(ipAddress: host, port: 0)) != nil {
+        if SocketAddress(numericHost: host, port: 0) != nil {
             return loop.makeSucceededFuture([host])
         }
         if let known = cachedAddresses(of: host) {

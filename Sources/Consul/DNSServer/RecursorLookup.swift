@@ -1,4 +1,5 @@
 package import Bytes
+import Listeners
 package import Logging
 package import NIOCore
 package import Platform
@@ -9,15 +10,14 @@ package enum RecursorLookup {
 
     /// HOST or HOST:PORT, where HOST is an IP address or a host name; nil for anything else.
     package static func parse(_ text: String) -> HostPort? {
-        let isBracketed = text.first == "[" && text.last == "]"
-        let bare = isBracketed ? String(text.dropFirst().dropLast()) : text
+        let bare = ListenAddress.withoutBrackets(text)
         return [HostPort(host: bare, port: defaultPort), HostPort(text)].compactMap { $0 }
             .first { address(of: $0) != nil || isHostName($0.host) }
     }
 
     /// Nil for a host name.
     package static func address(of recursor: HostPort) -> SocketAddress? {
-        try? SocketAddress(ipAddress: recursor.host, port: recursor.port)
+        SocketAddress(numericHost: recursor.host, port: recursor.port)
     }
 
     /// A mistyped IP address is none: the last label of a name is not a number (RFC 1123, 2.1).

@@ -14,10 +14,13 @@ package struct ListenAddress: Sendable {
 
     /// The hosts of a list with commas; at least one.
     package static func hosts(in list: String) -> [String] {
-        let hosts = list.split { $0 == "," || $0 == " " }.map { host in
-            String(host.first == "[" && host.last == "]" ? host.dropFirst().dropLast() : host)
-        }
+        let hosts = list.split { $0 == "," || $0 == " " }.map { withoutBrackets(String($0)) }
         return hosts.isEmpty ? [list] : hosts
+    }
+
+    /// `::1` for `[::1]`.
+    package static func withoutBrackets(_ host: String) -> String {
+        host.first == "[" && host.last == "]" ? String(host.dropFirst().dropLast()) : host
     }
 
     /// Leaves out what another address of the list includes, since the kernel would refuse it.
@@ -53,8 +56,26 @@ extension SocketAddress {
     /// Looks up names only: getaddrinfo refuses or maps a numeric address of a family in which the
     /// host has only a loopback (`AI_ADDRCONFIG`).
     package init(host: String, port: Int) throws {
-        // Only the lookup keeps the zone of an IPv6 address.
-        let numeric = host.contains("%") ? nil : try? SocketAddress(ipAddress: host, port: port)
-        self = try numeric ?? Self.makeAddressResolvingHost(host, port: port)
+        self =
+            try Self(numericHost: host, port: port)
+            ?? Self.makeAddressResolvingHost(host, port: port)
+    }
+
+    /// Nil unless the host is an IP address. One of IPv6 may have a zone: the name or the number of
+    /// an interface. The C library takes a name only for link-local addresses, while Java and Go
+    /// take it for any, and Java itself writes the loopback as `0:0:0:0:0:0:0:1%lo`.
+    package init?(numericHost host: String, port: Int) {
+        var text = host
+        if let mark = host.firstIndex(of: "%") {
+            guard let index = Self.interface(String(host[mark...].dropFirst())) else { return nil }
+            text = index == 0 ? String(host[..<mark]) : "\(host[..<mark])%\(index)"
+        }
+        guard let address = try? SocketAddress(ipAddress: text, port: port) else { return nil }
+        self = address
+    }
+
+    private static func interface(_ zone: String) -> Int? {
+        if let number = UInt32(zone) { return Int(number) }
+        return try? System.enumerateDevices().first { $0.name == zone }?.interfaceIndex
     }
 }

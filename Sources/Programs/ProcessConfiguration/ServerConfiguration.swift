@@ -5,6 +5,7 @@ import ConsulServer
 package import DNSServer
 import Foundation
 import IPAddresses
+import Listeners
 package import Logging
 package import Membership
 import ProcessOutputs
@@ -127,7 +128,7 @@ package struct ServerConfiguration: Sendable {
         guard !directory.isEmpty else { throw .value(.dataDir, "", wanted: "a directory") }
         dataDirectory =
             DataPath.isSnapshot(directory) ? directory : DataPath.directory(of: directory)
-        bind = settings.text(.bind)
+        bind = ListenAddress.hosts(in: settings.text(.bind)).joined(separator: ",")
         clientAddresses = ClientAddresses(reading: settings, bind: bind)
         zooKeeperPort = settings.port(.zookeeperPort)
         httpPort = settings.port(.httpPort)
@@ -149,7 +150,7 @@ package struct ServerConfiguration: Sendable {
             throw .value(.httpPort, "-1", wanted: "a port, unless \(Setting.httpsPort.flag) is set")
         }
         join = try Self.addresses(of: .join, in: settings, port: peerPort).first
-        advertise = settings.text(.advertise)
+        advertise = ListenAddress.withoutBrackets(settings.text(.advertise))
         if advertise.isEmpty {
             advertise = HostText.isWildcard(bind) ? ProcessInfo.processInfo.hostName : bind
         }

@@ -36,6 +36,20 @@ import Testing
         #expect(try ListenAddress.resolve(list, port: 1).map(\.isIPv6Only) == only)
     }
 
+    @Test(arguments: [
+        ("::1%lo", "::1%1"), ("[0:0:0:0:0:0:0:1%lo]", "::1%1"), ("fe80::1%lo", "fe80::1%1"),
+        ("[fe80::1%1]", "fe80::1%1"), ("::1%0", "::1"),
+    ])
+    func `an address of IPv6 may name its interface`(host: String, numeric: String) throws {
+        let found = try ListenAddress.resolve(host, port: 1).map(\.socketAddress)
+        #expect(try found == [SocketAddress(ipAddress: numeric, port: 1)])
+    }
+
+    @Test(arguments: ["::1%none0", "::1%", "127.0.0.1%lo", "::1%-1", "localhost%lo"])
+    func `a zone needs IPv6 and an interface`(host: String) {
+        #expect(SocketAddress(numericHost: host, port: 1) == nil)
+    }
+
     @Test func `any free port has one number on all addresses`() async throws {
         let port = try await bind("127.0.0.1,127.0.0.2")
         #expect(port.number > 0 && port.datagramSockets.count == 2)

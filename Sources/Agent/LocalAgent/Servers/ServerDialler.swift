@@ -140,9 +140,8 @@ struct ServerDialler {
                 }
             }
         // The resolver has threads of its own, and refuses a numeric address of a family in which
-        // this machine has only a loopback. But only it keeps the zone of an IPv6 address.
-        if !host.contains("%"), let address = try? SocketAddress(ipAddress: host, port: port.number)
-        {
+        // this machine has only a loopback.
+        if let address = SocketAddress(numericHost: host, port: port.number) {
             return bootstrap.connect(to: address)
         }
         return bootstrap.connect(host: host, port: port.number)
