@@ -42,8 +42,19 @@ class Realm(Server):
             self._run("kadmin.local", "-q", f"addprinc -randkey {principal}")
             self._run("kadmin.local", "-q", f"ktadd -k {directory}/{keytab}.keytab {principal}")
 
-    def _run(self, *words):
-        subprocess.run(words, env=self.environment, check=True, capture_output=True, timeout=60)
+    def _run(self, *words, lines=""):
+        subprocess.run(words, env=self.environment, check=True, capture_output=True, timeout=60, input=lines, text=True)
+
+    def set_password(self, principal, password):
+        """It raises the version of the principal's key."""
+        self._run("kadmin.local", "-q", f"cpw -pw {password} {principal}")
+
+    def write_keytab(self, path, keys):
+        """Replaces it, as for Active Directory: each key is a principal, a version and a password."""
+        lines = [f"addent -password -p {name} -k {version} -e aes256-cts-hmac-sha1-96\n{password}"
+                 for name, version, password in keys]
+        self._run("ktutil", lines="\n".join([*lines, f"wkt {path}.new", ""]))
+        os.replace(f"{path}.new", path)
 
     def command(self):
         return ["krb5kdc", "-n"]

@@ -152,6 +152,23 @@ def test_a_ticket_for_another_service_of_the_keytab_proves_nothing(start, folder
         realm.discard()
 
 
+@pytest.mark.roost_only
+def test_a_key_counts_whatever_its_version(start, folder, request):
+    """A keytab that was made from a password, with another version than the KDC's, admitted nobody."""
+    realm = Realm(folder, "ROOST.TEST", ["kafka/broker1"]).start()
+    request.addfinalizer(realm.discard)
+    own, keytab = "zookeeper/127.0.0.1@ROOST.TEST", folder / "server.keytab"
+    server = start(kerberos_keytab=keytab, kerberos_principal=own)
+    realm.set_password(own, "right")
+    realm.set_password("kafka/broker1", "other")
+    realm.write_keytab(folder / "kafka.keytab", [("kafka/broker1", 1, "other")])
+    realm.write_keytab(keytab, [("kafka/broker1", 3, "other"), (own, 1, "former"), (own, 300, "right")])
+    kafka = ("com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true "
+             f'keyTab="{folder}/kafka.keytab" principal="kafka/broker1@ROOST.TEST"')
+    assert "sasl: kafka" in cli(server, "whoami", login=kafka, server_principal=own)
+    assert "state:AuthFailed" in cli(server, "whoami", login=kafka, server_principal="kafka/broker1@ROOST.TEST")
+
+
 @pytest.mark.parametrize(("settings", "name"), [
     ({}, "kafka/broker1@ROOST.TEST"), ({"kerberos_remove_host": "true", "kerberos_remove_realm": "true"}, "kafka")])
 def test_kerberos_names_the_client(start, folder, settings, name):

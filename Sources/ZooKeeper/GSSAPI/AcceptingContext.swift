@@ -27,10 +27,13 @@ import ZooKeeperAuth
     }
 
     func acquireCredentials() throws(AuthenticationError) {
-        var name = unsafe try ownName()
+        var name = unsafe try serviceName()
         defer { unsafe release(name: &name) }
+        let keys = try acceptor.keysOfPrincipal()
+        defer { extendLifetime(keys) }
+        let keytab = keys?.name ?? acceptor.keytab
         var texts = ["rcache", "file2:\(acceptor.replayCache)"]
-        if !acceptor.keytab.isEmpty { texts += ["keytab", acceptor.keytab] }
+        if !keytab.isEmpty { texts += ["keytab", keytab] }
         let copies = unsafe texts.map { unsafe strdup($0) }
         defer { unsafe copies.forEach { unsafe free($0) } }
         var entries = unsafe stride(from: 0, to: texts.count, by: 2).map {
@@ -55,20 +58,15 @@ import ZooKeeperAuth
         }
     }
 
-    /// Nil: any of the keytab.
-    private func ownName() throws(AuthenticationError) -> UnsafeMutableRawPointer? {
-        var (text, type) = (acceptor.principal, library.principalNameType)
-        guard !text.isEmpty, text != "*" else { return nil }
-        let parts = text.prefix { $0 != "@" }.split(separator: "/")
-        if parts.count == 2, parts[1] == "_HOST" {
-            (text, type) = (String(parts[0]), library.serviceNameType)
-        }
+    /// Nil: any key of the keytab is tried.
+    private func serviceName() throws(AuthenticationError) -> UnsafeMutableRawPointer? {
+        guard let text = acceptor.service else { return nil }
         var name: UnsafeMutableRawPointer?
         _ = unsafe try library.call(input: Array(text.utf8)) { minor, input, _ in
             unsafe library.importName(
                 &minor,
                 &input,
-                UnsafeMutableRawPointer(bitPattern: type),
+                UnsafeMutableRawPointer(bitPattern: library.serviceNameType),
                 &name
             )
         }

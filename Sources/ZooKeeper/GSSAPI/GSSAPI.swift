@@ -7,12 +7,15 @@ package import ZooKeeperAuth
 /// module.
 ///
 /// Map: `KerberosAcceptor` is a server's identity, `AcceptingContext` one client's security
-/// context, `GSSLibrary` the functions.
+/// context, with the `PrincipalKeys` that it tries. `GSSLibrary` and `KerberosLibrary` are the
+/// functions of the `SharedLibrary`.
 package struct KerberosAcceptor: Sendable {
     let library: GSSLibrary
     let keytab: String
     private(set) var principal: String
     let replayCache: String
+    /// Of krb5.conf; "" if it names none.
+    package let defaultRealm: String
 
     /// Checks that the library loads, and that the keytab has a key of the principal.
     /// - Parameters:
@@ -27,6 +30,7 @@ package struct KerberosAcceptor: Sendable {
         libraryName: String = "libgssapi_krb5.so.2"
     ) throws(AuthenticationError) {
         library = try GSSLibrary(named: libraryName)
+        defaultRealm = try library.kerberos.defaultRealm()
         self.keytab = keytab
         self.principal = principal
         self.replayCache = replayCache
@@ -39,8 +43,17 @@ package struct KerberosAcceptor: Sendable {
         try AcceptingContext(self).acquireCredentials()
     }
 
-    /// Of krb5.conf; "" if it names none.
-    package var defaultRealm: String { library.defaultRealm }
+    /// Of `service/_HOST`.
+    var service: String? {
+        let parts = principal.prefix { $0 != "@" }.split(separator: "/")
+        return parts.count == 2 && parts[1] == "_HOST" ? String(parts[0]) : nil
+    }
+
+    /// Reads the keytab; nil if the principal stands for several.
+    func keysOfPrincipal() throws(AuthenticationError) -> PrincipalKeys? {
+        guard principal != "*", service == nil else { return nil }
+        return try PrincipalKeys(of: principal, in: keytab, library.kerberos)
+    }
 
     package func makeContext() -> any SecurityContext { AcceptingContext(self) }
 }

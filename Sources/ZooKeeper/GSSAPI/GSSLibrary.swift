@@ -1,8 +1,7 @@
 import CGSSAPI
-import Glibc
 import ZooKeeperAuth
 
-/// The functions of MIT's library. It stays loaded until the process ends.
+/// The functions of MIT's GSS-API library.
 @safe struct GSSLibrary: Sendable {
     let importName: GSSImportName
     let displayName: GSSDisplayName
@@ -15,62 +14,27 @@ import ZooKeeperAuth
     let deleteContext: GSSDeleteContext
     private let displayStatus: GSSDisplayStatus
     private let releaseBuffer: GSSReleaseBuffer
-    /// Addresses of constants: two kinds of names, and the set with Kerberos as its one mechanism.
-    let principalNameType: UInt
+    /// Addresses of constants: the name type of services, and the set of mechanisms with Kerberos.
     let serviceNameType: UInt
     let kerberosOnly: UInt
-    let defaultRealm: String
+    let kerberos: KerberosLibrary
 
     init(named name: String) throws(AuthenticationError) {
-        let advice = "Kerberos needs \(name); install it (Debian: libgssapi-krb5-2)"
-        guard let handle = unsafe dlopen(name, RTLD_NOW | RTLD_LOCAL) else {
-            throw AuthenticationError(advice)
-        }
-        func symbol<Pointer>(_ name: String) throws(AuthenticationError) -> Pointer {
-            guard let address = unsafe dlsym(handle, name) else {
-                throw AuthenticationError("\(advice); the installed one lacks \(name)")
-            }
-            return unsafe unsafeBitCast(address, to: Pointer.self)
-        }
-        func constant(_ name: String) throws(AuthenticationError) -> UInt {
-            let address: UnsafePointer<UInt> = unsafe try symbol(name)
-            return unsafe address.pointee
-        }
-        unsafe importName = try symbol("gss_import_name")
-        unsafe displayName = try symbol("gss_display_name")
-        unsafe acquireFrom = try symbol("gss_acquire_cred_from")
-        unsafe accept = try symbol("gss_accept_sec_context")
-        unsafe wrap = try symbol("gss_wrap")
-        unsafe unwrap = try symbol("gss_unwrap")
-        unsafe releaseName = try symbol("gss_release_name")
-        unsafe releaseCredentials = try symbol("gss_release_cred")
-        unsafe deleteContext = try symbol("gss_delete_sec_context")
-        unsafe displayStatus = try symbol("gss_display_status")
-        unsafe releaseBuffer = try symbol("gss_release_buffer")
-        principalNameType = try constant("GSS_KRB5_NT_PRINCIPAL_NAME")
-        serviceNameType = try constant("GSS_C_NT_HOSTBASED_SERVICE")
-        kerberosOnly = try constant("gss_mech_set_krb5")
-        defaultRealm = unsafe try Self.defaultRealm(
-            open: symbol("krb5_init_context"),
-            read: symbol("krb5_get_default_realm"),
-            free: symbol("krb5_free_default_realm"),
-            close: symbol("krb5_free_context")
-        )
-    }
-
-    private static func defaultRealm(
-        open: KerberosInit,
-        read: KerberosDefaultRealm,
-        free: KerberosFreeRealm,
-        close: KerberosFree
-    ) -> String {
-        var context: UnsafeMutableRawPointer?
-        guard unsafe open(&context) == 0 else { return "" }
-        defer { unsafe close(context) }
-        var realm: UnsafeMutablePointer<CChar>?
-        guard unsafe read(context, &realm) == 0, let text = unsafe realm else { return "" }
-        defer { unsafe free(context, text) }
-        return unsafe String(cString: text)
+        let library = try SharedLibrary(named: name)
+        unsafe importName = try library.symbol("gss_import_name")
+        unsafe displayName = try library.symbol("gss_display_name")
+        unsafe acquireFrom = try library.symbol("gss_acquire_cred_from")
+        unsafe accept = try library.symbol("gss_accept_sec_context")
+        unsafe wrap = try library.symbol("gss_wrap")
+        unsafe unwrap = try library.symbol("gss_unwrap")
+        unsafe releaseName = try library.symbol("gss_release_name")
+        unsafe releaseCredentials = try library.symbol("gss_release_cred")
+        unsafe deleteContext = try library.symbol("gss_delete_sec_context")
+        unsafe displayStatus = try library.symbol("gss_display_status")
+        unsafe releaseBuffer = try library.symbol("gss_release_buffer")
+        serviceNameType = try library.constant("GSS_C_NT_HOSTBASED_SERVICE")
+        kerberosOnly = try library.constant("gss_mech_set_krb5")
+        kerberos = try KerberosLibrary(in: library)
     }
 
     /// Makes a call that reads `input` and fills a buffer.
