@@ -22,6 +22,8 @@ package struct ZooKeeperHost {
     package var name = "localhost"
     package var hasIPv6 = false
     package var hasDirectory: (_ path: String) -> Bool = { _ in false }
+    /// Of a directory, without those of directories. It throws if there is no such directory.
+    package var fileNames: (_ directory: String) throws -> [String] = { _ in [] }
     /// Nil if the file does not exist. Reads at most one byte more than `bytesMax`.
     private let contents: (_ path: String, _ bytesMax: Int) throws -> [UInt8]?
 
@@ -63,6 +65,8 @@ enum ZooCfgLimits {
     static let fileBytesMax = 1 << 20
     /// Keys of a file.
     static let keysMax = 2_000
+    /// A krb5.conf with all that it includes.
+    static let kerberosFilesMax = 200
     /// With `group` lines, for which each set of voters is tried.
     static let groupedVotersMax = 9
     /// All that scripts read and expand.

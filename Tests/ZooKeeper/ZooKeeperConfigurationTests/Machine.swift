@@ -29,6 +29,11 @@ struct Machine {
         host.environment = environment
         host.name = "here"
         host.hasDirectory = { path in files.keys.contains { $0.hasPrefix(path + "/") } }
+        host.fileNames = { directory in
+            let paths = files.keys.filter { $0.hasPrefix(directory + "/") }
+            if paths.isEmpty { throw ConfigurationError.file(path: directory, reason: "missing") }
+            return paths.map { String($0.dropFirst(directory.count + 1)) }
+        }
         let own = flags.mapValues { GivenValue($0, from: .flag) }
         let found = try ZooCfg.translate(own: own, on: host)
         return (

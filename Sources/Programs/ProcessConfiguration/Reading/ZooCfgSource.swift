@@ -24,6 +24,11 @@ extension ZooCfgSettings {
             throw .value(.zooCfg, "", wanted: "a file", source: .flag)
         }
         var host = ZooKeeperHost(environment: environment, drafts: drafts)
+        host.fileNames = { directory in
+            try FileSystem.list(directory).filter {
+                (try? FileSystem.status("\(directory)/\($0)"))?.isDirectory != true
+            }
+        }
         host.name = ProcessInfo.processInfo.hostName
         host.hasIPv6 = HostInterface.all().contains { $0.text.contains(":") }
         return try ZooCfg.translate(own: own, on: host)

@@ -148,7 +148,7 @@ extension ZooCfgTranslation {
         let (realm, file) = (take("java.security.krb5.realm"), take("java.security.krb5.conf"))
         if let realm { return set(.kerberosRealm, from: realm) }
         guard let file, !own.isGiven(.kerberosRealm) else { return }
-        guard let found = try KerberosFile.defaultRealm(in: file.value, on: host) else {
+        guard let found = try KerberosFile.defaultRealm(namedBy: file, on: host) else {
             let advice = "that of the system counts, unless \(Setting.kerberosRealm.flag) is set"
             return note(file, "found no default_realm in \(file.value.shown); \(advice)")
         }
