@@ -162,6 +162,7 @@ def test_refusals_have_zookeepers_names(plain, kazoo):
         ("GET", "/r/none", None, {}, (404, "NoNode")),
         ("PUT", "/r/none", data, {}, (404, "NoNode")),
         ("POST", "/r/none/x", None, {}, (404, "NoNode")),
+        ("POST", "/r/none/x", None, {"parents": "false"}, (404, "NoNode")),
         ("POST", "/r", None, {"parents": ""}, (409, "NodeExists")),
         ("POST", "/r/e/x/y", None, {"parents": ""}, (409, "NoChildrenForEphemerals")),
         ("DELETE", "/r", None, {}, (409, "NotEmpty")),

@@ -152,7 +152,7 @@ def test_children_return_below_a_list_that_allows_no_more(server, kazoo):  # noq
     client = kazoo(server)
     client.create("/full/child", makepath=True)
     client.set_acls("/full", [make_acl("world", "anyone", read=True, delete=True)])
-    assert call(server, "DELETE", "roost/znode", None, ROOT, path="/full", recurse="false").status_code == 400
+    assert call(server, "DELETE", "roost/znode", None, ROOT, path="/full", recurse="false").text.startswith("NotEmpty")
     assert call(server, "DELETE", "roost/znode", None, ROOT, path="/full", recurse="").ok
     operator = token_with(server, "o", 'operator = "write"')
     done(server, "undo", token=operator, entry=newest(server, znode="/full")["Index"])

@@ -162,6 +162,12 @@ public struct ConsulLimits: Sendable {
     public var registrationMilliseconds: Int64 = 30_000
     /// How long registrations wait for a new cluster to raise its level and list its servers.
     public static let startWaitMilliseconds: Int64 = 2_000
+    /// Characters of an unknown parameter's name in the log: fewer than a token has.
+    public static let loggedParameterLengthMax = 16
+    /// The file of the changes that a server has taken without a leader.
+    public static let pendingChangesBytesMax = 8 << 20
+    /// How long a blocking query waits at most for what is not in the catalog yet.
+    public static let pendingWaitMilliseconds: Int64 = 500
     /// A server that has not learnt the cluster's protection: how often it looks, how soon it asks
     /// again without a leader, and how long it holds a request.
     public static let protectionPollMilliseconds: Int64 = 10

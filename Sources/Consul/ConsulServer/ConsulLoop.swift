@@ -36,6 +36,8 @@ package final class ConsulLoop {
     var refusedConnections = 0
     /// Of logins that bind nothing.
     var loginLines = LogLineLimiter()
+    /// Of parameters that a write ignores.
+    var parameterLines = LogLineLimiter()
     var counts: ConsulCounts
     let memberCounter = MemberCounter()
     /// Requests answered from the open snapshot, which are measured together.

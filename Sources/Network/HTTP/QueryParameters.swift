@@ -68,6 +68,8 @@ public struct QueryParameters: Equatable, Sendable {
         pairs.filter { $0.name == name }.map(\.value)
     }
 
+    public mutating func remove(_ name: String) { pairs.removeAll { $0.name == name } }
+
     /// `url.Values.Encode`: sorted by name.
     public func encoded() -> String {
         let sorted = pairs.enumerated().sorted { left, right in

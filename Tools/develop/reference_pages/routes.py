@@ -15,8 +15,6 @@ JSON = "application/json"
 # A parameter that more routes take is described once.
 REPEATS_MAX = 5
 PARAMETER_COLUMNS = ("parameter", "type", "meaning", "default")
-# It is said once, in the template.
-PRESENCE = " Counts if present, whatever its value."
 
 
 def name_of(node: Node) -> str:
@@ -68,9 +66,9 @@ def content(title: str, holder: Node) -> Iterator[str]:
 def parameter(node: Node) -> tuple[str, str, str, str]:
     schema, meaning = node.get("schema", {}), node.get("description", "")
     default = json.dumps(schema["default"]).strip('"') if "default" in schema else ""
+    shown = "switch" if schema.get("type") == "boolean" else kind(schema)
     return (f"`{node['name']}`" + (" (header)" if node["in"] == "header" else ""),
-            ("switch" if PRESENCE in meaning else kind(schema)) + (", required" if node.get("required") else ""),
-            meaning.replace(PRESENCE, ""), default and f"`{default}`")
+            shown + (", required" if node.get("required") else ""), meaning, default and f"`{default}`")
 
 
 def operation(heading: str, node: Node, components: Node, shared: set[str]) -> Iterator[str]:

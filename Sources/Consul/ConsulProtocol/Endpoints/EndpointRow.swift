@@ -40,7 +40,7 @@ package final class EndpointRow: Sendable {
         self.audit = audit
         self.caching = caching
         self.body = body
-        self.flags = flags
+        self.flags = paths[0].hasPrefix("/v1/roost/") ? flags.union(.own) : flags
         self.metric = metric
     }
 
@@ -129,6 +129,8 @@ package final class EndpointRow: Sendable {
         package static let ignoresDefaultPolicy = Flags(rawValue: 1 << 11)
         /// Every error of its decoder is reported before an unknown token, not only 400 and 413.
         package static let errorsBeforeToken = Flags(rawValue: 1 << 12)
+        /// Consul lacks it, so Roost's rules hold for its parameters. All below /v1/roost/ have it.
+        package static let own = Flags(rawValue: 1 << 13)
 
         package static let stateRead: Flags = [.readOptions, .indexOnError]
         package static let catalogRead: Flags = [.stateRead, .refusesPeers]

@@ -6,6 +6,19 @@ import StateMachine
 /// Makes the checks that all endpoints share, then passes a request to its endpoint's row.
 enum Dispatch {
     static func step(_ request: Request, on loop: ConsulLoop) -> HandlerAction {
+        guard request.endpoint.flags.contains(.own), !request.parameters.isEmpty else {
+            return serve(request, on: loop)
+        }
+        do throws(Response) {
+            var request = request
+            request.parameters = try OwnParameters.withoutSwitchesThatAreOff(request.parameters)
+            return serve(request, on: loop)
+        } catch {
+            return .respond(error)
+        }
+    }
+
+    private static func serve(_ request: Request, on loop: ConsulLoop) -> HandlerAction {
         if let refusal = refusal(request, on: loop) { return .respond(refusal) }
         let flags = request.endpoint.flags
         if let reason = loop.status.notServingReason, !flags.contains(.stateless) {

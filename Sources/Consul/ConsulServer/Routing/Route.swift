@@ -23,8 +23,18 @@ package struct Route: Sendable {
             @escaping @Sendable (Input, Request, ConsulLoop) throws(StateError) -> HandlerAction
     ) {
         endpoint = Endpoint(path: path)
-        gatedHandler = { (request: Request, loop: ConsulLoop) throws(StateError) -> HandlerAction in
-            try TokenGate.serve(request, on: loop, needs: need, decode: decode, handler: handler)
+        var act = handler
+        if endpoint.flags.contains(.own) {
+            act = { (input: Input, request: Request, loop: ConsulLoop) throws(StateError) in
+                if let refusal = OwnParameters.refusal(of: request, on: loop) {
+                    return .respond(refusal)
+                }
+                return try handler(input, request, loop)
+            }
+        }
+        gatedHandler = {
+            [act] (request: Request, loop: ConsulLoop) throws(StateError) -> HandlerAction in
+            try TokenGate.serve(request, on: loop, needs: need, decode: decode, handler: act)
         }
     }
 

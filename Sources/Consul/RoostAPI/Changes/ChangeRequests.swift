@@ -37,11 +37,7 @@ struct ChangeSelection {
     }
 
     static func showsValues(in parameters: QueryParameters) throws(Response) -> Bool {
-        let values = parameters.first("values")
-        guard let shows = values.isEmpty ? true : try? Strconv.parseBool(values) else {
-            throw Response.text(400, "invalid ?values=: must be true or false")
-        }
-        return shows
+        try parameters.switchValue("values") ?? true
     }
 
     static func itemsMax(in parameters: QueryParameters, limits: ConsulLimits) throws(Response)

@@ -46,6 +46,9 @@ struct ReversalRequest: Sendable {
         guard selector.kind != .service else {
             throw Response.text(400, "services cannot be rewound; give ?prefix=, ?key= or ?znode=")
         }
+        guard !request.parameters.has("exact") || !request.parameters.has("prefix") else {
+            throw Response.text(400, "?prefix= takes no ?exact; give ?key= for a single key")
+        }
         let text = request.parameters.first("to")
         let time = GoTime.milliseconds(parsing: Array(text.utf8))
         guard let moment = UInt64(text).map(Moment.index) ?? time.map(Moment.time) else {
@@ -56,10 +59,6 @@ struct ReversalRequest: Sendable {
 
     private init(_ scope: Scope, _ request: Request, limits: ConsulLimits) throws(Response) {
         let parameters = request.parameters
-        // A client that believes in it would change what it wanted to look at.
-        if request.method != .get, parameters.has("dry-run") {
-            throw Response.text(400, "there is no ?dry-run: GET shows what PUT would do")
-        }
         self.scope = scope
         isPreview = request.method == .get
         previewIndex = UInt64(parameters.first("cas"))

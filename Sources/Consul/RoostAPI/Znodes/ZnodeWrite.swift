@@ -33,7 +33,9 @@ struct ZnodeWrite {
         let parameters = request.parameters
         self.settings = settings
         level = loop.level
-        try Self.refuseOtherParameters(of: request)
+        for name in ["version", "cas"] where parameters.has("recurse") && parameters.has(name) {
+            throw Response.text(400, "BadArguments: ?recurse takes no ?\(name)")
+        }
         isSequential = parameters.has("sequential")
         createsParents = parameters.has("parents")
         deletesTree = parameters.has("recurse")
@@ -50,22 +52,6 @@ struct ZnodeWrite {
             try ZnodeBody(json, isCreation: isCreation)
         }
         (data, acl) = (body.data, body.acl)
-    }
-
-    /// A condition or a mode that was ignored would do harm.
-    private static func refuseOtherParameters(of request: Request) throws(Response) {
-        let parameters = request.parameters
-        var others = request.method == .post ? ["version", "cas"] : ["parents", "sequential"]
-        if request.method != .delete { others.append("recurse") }
-        for name in others + ["ephemeral", "ttl"] where parameters.has(name) {
-            throw Response.text(400, "BadArguments: \(request.method.name) takes no ?\(name)")
-        }
-        guard ["", "true"].contains(parameters.first("recurse")) else {
-            throw Response.text(400, "BadArguments: ?recurse takes no value but true")
-        }
-        for name in ["version", "cas"] where parameters.has("recurse") && parameters.has(name) {
-            throw Response.text(400, "BadArguments: ?recurse takes no ?\(name)")
-        }
     }
 
     private static func number<Number: FixedWidthInteger>(

@@ -1,0 +1,98 @@
+import ConsulProtocol
+import GoFormats
+package import HTTP
+import Logging
+import MetricTypes
+import Replica
+
+/// The rules for the parameters of the routes that Consul lacks. In Consul's own routes most
+/// switches count whatever their value, and unknown parameters are ignored.
+enum OwnParameters {
+    /// Those that are off unless they are given. Handlers only ask whether one is there.
+    private static let switches = [
+        "stale", "consistent", "verbose", "recurse", "exact", "parents", "sequential", "ephemeral",
+        "container", "dry-run", "force",
+    ]
+
+    /// What some route, command or protocol takes for a condition, a mode or the object of a write.
+    /// A client that sends one expects another write than it would get without it.
+    private static let decisive: Set = [
+        "cas", "version", "acquire", "release", "flags", "acl", "data", "ttl", "recurse",
+        "recursive", "exact", "parents", "sequential", "sequence", "ephemeral", "container",
+        "dry-run", "dryrun", "force", "path", "entry", "to", "key", "prefix", "znode", "service",
+        "member", "level", "duration", "acls", "zookeeper-auth",
+    ]
+
+    /// Client libraries add these to any request.
+    private static let common: Set = [
+        "token", "dc", "datacenter", "ns", "partition", "pretty", "stale", "consistent",
+    ]
+
+    // swift-format-ignore
+    /// The parameters of the writes, by method and path.
+    private static let served: [String: Set<String>] = [
+        "POST /v1/roost/znode":          ["path", "parents", "sequential"],
+        "PUT /v1/roost/znode":           ["path", "version", "cas"],
+        "DELETE /v1/roost/znode":        ["path", "version", "cas", "recurse"],
+        "PUT /v1/roost/undo":            ["entry", "cas", "values", "limit"],
+        "PUT /v1/roost/rewind":          ["key", "prefix", "znode", "service", "exact", "to",
+                                          "cas", "values", "limit"],
+        "PUT /v1/roost/members/remove":  ["member"],
+        "PUT /v1/roost/members/promote": ["member"],
+        "PUT /v1/roost/members/demote":  ["member"],
+        "PUT /v1/roost/members/refill":  ["member"],
+        "PUT /v1/roost/leader/transfer": ["member"],
+        "PUT /v1/roost/level/raise":     [],
+        "PUT /v1/roost/protection":      ["acls", "zookeeper-auth"],
+        "PUT /v1/roost/log-level":       ["level", "duration"],
+    ]
+
+    /// The response to a write with a parameter that it must not ignore. Others are logged.
+    static func refusal(of request: Request, on loop: ConsulLoop) -> Response? {
+        guard request.method != .get, !request.hasWaited, request.outcomes.isEmpty else {
+            return nil
+        }
+        let route = "\(request.method.name) \(request.endpoint.row.name)"
+        guard let known = served[route]?.union(common) else { return nil }
+        let others = Set(request.parameters.pairs.map(\.name)).subtracting(known).sorted()
+        if let name = others.first(where: isDecisive) {
+            let kind = request.endpoint.subject == .znodes ? "BadArguments: " : ""
+            return .text(400, "\(kind)\(route) takes no ?\(name)")
+        }
+        let now = loop.replica.clock.monotonic()
+        if let name = others.first, loop.parameterLines.admit(now: now) != nil {
+            let shown = Strconv.quoted(String(name.prefix(ConsulLimits.loggedParameterLengthMax)))
+            loop.logger.warning(
+                "ignored an unknown parameter",
+                metadata: ["route": "\(route)", "parameter": "\(shown)"]
+            )
+        }
+        return nil
+    }
+
+    static func withoutSwitchesThatAreOff(_ given: QueryParameters) throws(Response)
+        -> QueryParameters
+    {
+        var parameters = given
+        for name in switches where try given.switchValue(name) == false {
+            parameters.remove(name)
+        }
+        return parameters
+    }
+
+    private static func isDecisive(_ name: String) -> Bool {
+        decisive.contains(name.lowercased().replacing("_", with: "-"))
+    }
+}
+
+extension QueryParameters {
+    /// Whether a switch of Roost's own routes is on, as one without a value is; nil: not given.
+    package func switchValue(_ name: String) throws(Response) -> Bool? {
+        guard has(name) else { return nil }
+        switch first(name).lowercased() {
+        case "", "true", "t", "1", "yes", "on": return true
+        case "false", "f", "0", "no", "off": return false
+        default: throw .text(400, "invalid ?\(name)=: must be true or false")
+        }
+    }
+}
