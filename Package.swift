@@ -225,10 +225,10 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
     ],
     "Programs": [
         "CatalogChecks": """
-        AgentState Bytes ConfiguredWatches ConsulACL ConsulConfiguration ConsulProtocol ConsulServer
-        Daemon GoFormats HealthChecks IPAddresses LogCommands Logging MembershipDriver NIOCore
-        NIOPosix NodeRuntime Platform ProcessConfiguration Raft Replica ServerPorts StateMachine
-        Watches
+        AdminProtocol AgentState Bytes ConfiguredWatches ConsulACL ConsulConfiguration
+        ConsulProtocol ConsulServer Daemon GoFormats HealthChecks IPAddresses LogCommands Logging
+        MembershipDriver NIOCore NIOPosix NodeRuntime Platform ProcessConfiguration Raft Replica
+        ServerPorts StateMachine Watches
         """,
         "ClientFormats": "Bytes GoFormats JSON",
         "NodeRuntime": """
@@ -269,8 +269,8 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         RequestTracing RoostAPI StateMachine ZooKeeperProtocol ZooKeeperServer
         """,
         "ServerPorts": """
-        AdminProtocol AgentState Bytes ClusterOverview ConsulServer CoreMetrics DNSServer Daemon
-        GoFormats HTTP KeyRotation Listeners Logging Membership MembershipDriver
+        AdminProtocol AgentState Bytes ClusterOverview ConsulProtocol ConsulServer CoreMetrics
+        DNSServer Daemon GoFormats HTTP KeyRotation Listeners Logging Membership MembershipDriver
         NIOConcurrencyHelpers NIOCore NIOPosix NodeRuntime NodeServices PeerProtocol PeerTransport
         Platform ProcessConfiguration Raft RaftStore Replica RoostAPI ServerBackups ServerMetrics
         Settings StateMachine TransportSecurity Watches Workers ZnodeAccess ZooKeeperAdmin

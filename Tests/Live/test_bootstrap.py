@@ -3,6 +3,7 @@
 import json
 
 import pytest
+import requests
 
 from cluster import expecting, free_address, joining, listing, remove, voters
 from jute import Closed, Session
@@ -130,6 +131,31 @@ def test_a_waiting_node_is_alive_and_says_why_it_is_not_ready(plan, flags, reaso
         Session(waiting.zookeeper)
     three.start([first, third])
     eventually(waiting.is_ready, 20, "it is ready")
+
+
+def test_what_a_waiting_server_has_taken_reaches_the_catalog(plan):
+    """It refused all but `members` and `join`, so a script that registers first never joined."""
+    three = plan(flags=expecting)
+    first, *others = three.nodes
+
+    def start_alone():
+        first.spawn()
+        eventually(lambda: found_by(first) == [first.name], 20, "it responds")
+
+    start_alone()
+    service = {"Name": "web", "Check": {"TCP": first.peer, "Interval": "1s"}}
+    for path, body in [("service/register", service), ("maintenance?enable=true", None), ("reload", None)]:
+        assert requests.put(f"{first.http}/v1/agent/{path}", json=body, timeout=10).status_code == 200
+    first.kill()
+    start_alone()
+    three.start(others)
+
+    def checks():
+        found = requests.get(f"{others[0].http}/v1/health/service/web", timeout=10).json()
+        return {check["CheckID"]: check["Status"] for entry in found for check in entry["Checks"]}
+
+    expected = {"serfHealth": "passing", "service:web": "passing", "_node_maintenance": "critical"}
+    eventually(lambda: checks() == expected, 20, "the catalog has them")
 
 
 # MARK: Afterwards

@@ -2,7 +2,7 @@ package import Bytes
 package import ConsulACL
 import ConsulProtocol
 package import HTTP
-import LogCommands
+package import LogCommands
 
 /// What a client needs for one call, as Consul's agent decides it (agent/acl.go).
 package enum AgentRequirement: Equatable {
@@ -110,7 +110,7 @@ extension AgentStore {
 
 extension CheckDefinition {
     /// A check belongs to its service, or else to its node.
-    func right(to access: AccessRight.Access) -> AccessRight {
+    package func right(to access: AccessRight.Access) -> AccessRight {
         serviceID.bytes.isEmpty
             ? AccessRight(.node, access, on: node) : AccessRight(.service, access, on: serviceName)
     }

@@ -6,8 +6,8 @@ package import LogCommands
 ///
 /// A request of an `AgentRoute` is decoded to an `AgentCall`. The route's row and the store give
 /// its `AgentRequirement`. An allowed call has an `AgentOutcome`: the response, or what the owner
-/// of the store has to do. There are two stores: a server's entries in the catalog, and the state
-/// of an agent.
+/// of the store has to do. There are two stores: a server's entries in the catalog, with those
+/// that wait for a leader, and the state of an agent.
 ///
 /// It must never change a store, resolve a token, or read a clock.
 ///
@@ -49,7 +49,7 @@ package protocol AgentStore {
 
 /// A check, and how it is run.
 package struct ListedCheck {
-    let definition: CheckDefinition
+    package let definition: CheckDefinition
     let probe: CheckProbe?
 
     /// - Parameter probe: may be nil for a check that is not run.

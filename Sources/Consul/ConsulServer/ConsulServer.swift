@@ -19,8 +19,9 @@ package import LongReads
 /// (rate limits), `Queries` (reads, and the clients that wait for them), `Surveys` (reads of the
 /// whole catalog, off the loop). `Protection` (the cluster's, and this server's part in it).
 /// By feature: `Keys`, `Sessions`, `Catalog`, `Agent` (/v1/agent/ at
-/// a server), `Members` (the catalog nodes of agents and of this server), `Tokens` (access control
-/// and /v1/acl), `Login` (auth methods), `Operator` (status, admin requests, keyring), `Snapshots`,
+/// a server), `Pending` (the same without a leader),
+/// `Members` (the catalog nodes of agents and of this server), `Tokens` (access control and
+/// /v1/acl), `Login` (auth methods), `Operator` (status, admin requests, keyring), `Snapshots`,
 /// `Events`, `Objects` (stored objects, and the routes of `PreparedQueries`, `ConfigEntries`,
 /// `Coordinates` and `Mesh`).
 package enum ConsulFrontEnd {}

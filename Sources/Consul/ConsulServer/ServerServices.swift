@@ -21,6 +21,7 @@ package struct ServerServices: Sendable {
     package var audit: AuditLog?
     package var rates: RequestRateLimiter
     package var workers: WorkerPool
+    package var pending: PendingChanges
     let surveys = SurveyBudget()
     /// `acl.tokens.default`: the secret used for clients that send none; "": they are anonymous.
     /// It can change at any time.
@@ -63,6 +64,7 @@ package struct ServerServices: Sendable {
         audit: AuditLog?,
         rates: RequestRateLimiter,
         workers: WorkerPool,
+        pending: PendingChanges,
         defaultToken: @escaping @Sendable () -> ByteString,
         setToken: @escaping @Sendable (String, ByteString, @escaping Reply<AdminResponse>) -> Void,
         bootstrapReset: @escaping @Sendable () -> UInt64,
@@ -86,6 +88,7 @@ package struct ServerServices: Sendable {
         self.audit = audit
         self.rates = rates
         self.workers = workers
+        self.pending = pending
         self.defaultToken = defaultToken
         self.setToken = setToken
         self.bootstrapReset = bootstrapReset
@@ -116,36 +119,6 @@ package struct NodeFacts: Sendable {
     package var hasPeerKey = false
 
     package init() {}
-}
-
-/// What the HTTP API needs from a node that is not in a cluster yet.
-package struct WaitingServices: Sendable {
-    /// `acl.tokens.default`.
-    let defaultToken: ByteString
-    /// Nil: off.
-    let audit: AuditLog?
-    /// Serves the probes.
-    let inquire: @Sendable (NodeQuery) -> Response
-    let overview: @Sendable (@escaping ServerServices.Reply<AdminResponse>) -> Void
-    /// Serves a request to join.
-    let invite: @Sendable (_ address: String, @escaping ServerServices.Reply<AdminResponse>) -> Void
-
-    package init(
-        defaultToken: ByteString,
-        audit: AuditLog?,
-        inquire: @escaping @Sendable (NodeQuery) -> Response,
-        overview: @escaping @Sendable (@escaping ServerServices.Reply<AdminResponse>) -> Void,
-        invite:
-            @escaping @Sendable (_ address: String, @escaping ServerServices.Reply<AdminResponse>)
-            ->
-            Void
-    ) {
-        self.defaultToken = defaultToken
-        self.audit = audit
-        self.inquire = inquire
-        self.overview = overview
-        self.invite = invite
-    }
 }
 
 /// Output format of /v1/agent/metrics.

@@ -1,7 +1,7 @@
 import ConfiguredWatches
 package import ConsulConfiguration
 import ConsulProtocol
-import ConsulServer
+package import ConsulServer
 package import Daemon
 import Foundation
 import LogCommands
@@ -20,6 +20,7 @@ package struct ConfiguredServices: Service {
     private let status: SharedStatus
     private let consul: ConsulLoops
     private let checks: ServerChecks
+    private let pending: PendingChanges
     private let watches: WatchRunner
     private let loop: any EventLoop
     private let definitions: AsyncStream<DefinitionsUpdate>
@@ -30,12 +31,14 @@ package struct ConfiguredServices: Service {
         _ consul: ConsulLoops,
         _ definitions: AsyncStream<DefinitionsUpdate>,
         checks: ServerChecks,
+        pending: PendingChanges,
         logger: Logger
     ) {
         replica = engine.replicaClient
         status = engine.sharedStatus
         self.consul = consul
         self.checks = checks
+        self.pending = pending
         let api = OwnAPI(loops: engine.loops.group) {
             try ConsulFrontEnd.configure($0, loop: consul.loop(of: $0), policy: HTTPPortPolicy())
         }
@@ -64,11 +67,24 @@ package struct ConfiguredServices: Service {
                 await earlier?.value
                 await register(wanted)
                 if !Task.isCancelled { update.markRegistered() }
+                // Pending changes may concern what the files define.
+                async let delivered: Void = delivery.run()
                 await ConfiguredEntries(replica: replica, status: status, logger: logger)
                     .store(definitions.configEntries)
+                await delivered
             }
             await watches.run(definitions.watches)
         }
+    }
+
+    private var delivery: PendingDelivery {
+        PendingDelivery(
+            pending: pending,
+            replica: replica,
+            consul: consul,
+            loop: loop,
+            logger: logger
+        )
     }
 
     /// Tries until the catalog has the definitions.
@@ -151,7 +167,7 @@ package struct DefinitionsUpdate: Sendable {
 }
 
 extension FileDefinitions {
-    init(_ definitions: ConsulDefinitions) {
+    package init(_ definitions: ConsulDefinitions) {
         self.init(
             services: definitions.services.map(\.body),
             checks: definitions.checks.map(\.body)

@@ -19,7 +19,8 @@ import Synchronization
 /// the catalog other than by proposals.
 ///
 /// Map: `CheckFollower` finds the checks and writes their results, with `AliasHealth`.
-/// `ConfiguredServices` and `ConfiguredEntries` register what Consul's files define.
+/// `ConfiguredServices` and `ConfiguredEntries` register what Consul's files define, and
+/// `PendingDelivery` what programs have changed without a leader.
 /// `ServiceRescue` moves a dead server's services. `ContainerNetworks` tells which clients are on
 /// this machine.
 package final class ServerChecks: Sendable {

@@ -1,7 +1,7 @@
+import ConsulServer
 import Logging
 import MembershipDriver
 import NodeRuntime
-import NodeServices
 import ProcessConfiguration
 import RaftStore
 import ServerPorts
@@ -14,7 +14,7 @@ enum ClusterEntry {
         in directory: DataDirectory,
         configuration: ServerConfiguration,
         security: Security,
-        controls: RequestControls,
+        waiting: WaitingServices.Own,
         logger: Logger
     ) async throws {
         var frontEnd: WaitingFrontEnd?
@@ -32,7 +32,7 @@ enum ClusterEntry {
                     bootstrap,
                     configuration,
                     security,
-                    controls
+                    waiting
                 )
             }
         } catch let error as ClusterError {
@@ -49,7 +49,7 @@ enum ClusterEntry {
         _ storage: Storage,
         _ configuration: ServerConfiguration,
         _ security: Security,
-        _ controls: RequestControls,
+        _ waiting: WaitingServices.Own,
         logger: Logger
     ) async throws {
         try storage.check(configuration)
@@ -64,7 +64,7 @@ enum ClusterEntry {
                 logger: logger
             )
         } catch { throw StartupError(error) }
-        let frontEnd = try await WaitingFrontEnd.open(wait, configuration, security, controls)
+        let frontEnd = try await WaitingFrontEnd.open(wait, configuration, security, waiting)
         var failure: (any Error)?
         do { try await wait.complete() } catch let error as ClusterError {
             failure = StartupError(error)

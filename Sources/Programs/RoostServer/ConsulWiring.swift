@@ -1,6 +1,7 @@
 import AdminProtocol
 import CatalogChecks
 import ConsulServer
+import Glibc
 import KeyRotation
 import Logging
 import LoginProviders
@@ -36,6 +37,7 @@ extension ServerServices {
             audit: shared.controls.audit,
             rates: shared.controls.rates,
             workers: .shared,
+            pending: shared.reload.pending,
             defaultToken: tokens.fallback,
             setToken: { kind, secret, respond in
                 Task { respond(await tokens.set(kind, to: secret)) }
@@ -72,6 +74,36 @@ extension ServerServices {
             },
             beginUpload: { [restorer = shared.restorer] respond in
                 Task { respond(await modes.beginUpload(to: restorer)) }
+            }
+        )
+    }
+}
+
+extension WaitingServices.Own {
+    /// - Parameter advertised: where other nodes reach this one.
+    init(_ reload: Reload, advertised: String) {
+        let networks = ContainerNetworks.current(advertised: advertised)
+        self.init(
+            process: HostProcess.parts,
+            audit: reload.controls.audit,
+            pending: reload.pending,
+            defaultToken: reload.tokens.fallback,
+            setToken: { kind, secret, respond in
+                Task { respond(await reload.tokens.set(kind, to: secret)) }
+            },
+            reload: { respond in
+                Task {
+                    do {
+                        try await reload.perform()
+                        respond(.done)
+                    } catch { respond(.failure(.failed("\(error)"))) }
+                }
+            },
+            hasPeerKey: { reload.hasKeys },
+            isOnMachine: { networks.contains($0) },
+            stop: {
+                reload.logger.notice("stopping as asked, without a cluster to leave")
+                kill(getpid(), SIGTERM)
             }
         )
     }

@@ -1,8 +1,8 @@
+import ConsulServer
 import Logging
 import Membership
 import MembershipDriver
 import NodeRuntime
-import NodeServices
 import PeerProtocol
 import PeerTransport
 import ProcessConfiguration
@@ -18,7 +18,7 @@ extension Engine {
     static func open(
         _ configuration: ServerConfiguration,
         _ security: Security,
-        _ controls: RequestControls,
+        _ waiting: WaitingServices.Own,
         registry: MetricsRegistry,
         logger: Logger
     ) async throws -> Engine {
@@ -42,13 +42,13 @@ extension Engine {
                 throw StartupError.storage(error)
             }
         }
-        try await OwnAddressWait.run(configuration, security, controls, logger: logger)
+        try await OwnAddressWait.run(configuration, security, waiting, logger: logger)
         if let storage, try storage.asksOthersFirst(configuration) {
             try await ClusterEntry.awaitVoters(
                 storage,
                 configuration,
                 security,
-                controls,
+                waiting,
                 logger: logger
             )
         }
@@ -57,7 +57,7 @@ extension Engine {
                 in: directory,
                 configuration: configuration,
                 security: security,
-                controls: controls,
+                waiting: waiting,
                 logger: logger
             )
         }

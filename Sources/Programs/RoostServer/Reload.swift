@@ -1,5 +1,6 @@
 import CatalogChecks
 import ConsulConfiguration
+import ConsulServer
 import KeyRotation
 import Logging
 import NodeServices
@@ -26,6 +27,7 @@ struct Reload: Sendable {
     let dataDirectory: String
     let controls: RequestControls
     let tokens: ServerTokens
+    let pending: PendingChanges
 
     /// - Throws: `ConfigurationError` or `CredentialError`; what could not be read stays as it was.
     /// - Returns: nil without Consul's files.
@@ -38,6 +40,7 @@ struct Reload: Sendable {
             let errors = found.validationErrors(allowsScripts: source.allowsScripts)
             for text in found.warnings + errors { logger.warning("\(text)") }
             let new = DefinitionsUpdate(found)
+            pending.adopt(FileDefinitions(found))
             definitions.yield(new)
             update = new
         }
@@ -76,5 +79,5 @@ struct Reload: Sendable {
         }
     }
 
-    private var hasKeys: Bool { !peerKeys.local.policy.keys.isEmpty }
+    var hasKeys: Bool { !peerKeys.local.policy.keys.isEmpty }
 }

@@ -1,4 +1,5 @@
 import CatalogChecks
+import ConsulConfiguration
 import ConsulServer
 import DNSServer
 import Daemon
@@ -66,6 +67,8 @@ package struct Server: Sendable {
         let settings = configuration.settings
         let controls = try RequestControls(settings, registry: registry, logger: logger)
         let tokens = try ServerTokens(settings, directory: configuration.dataDirectory)
+        let pending = try PendingFile.open(in: configuration.dataDirectory)
+        pending.adopt(FileDefinitions(configuration.consul?.definitions ?? ConsulDefinitions()))
         let reload = Reload(
             credentialStore: security.credentialStore,
             source: configuration.consul,
@@ -76,7 +79,8 @@ package struct Server: Sendable {
             authentication: configuration.authentication,
             dataDirectory: configuration.dataDirectory,
             controls: controls,
-            tokens: tokens
+            tokens: tokens,
+            pending: pending
         )
         // Starts before the engine: peers may refuse this node until its certificate is renewed.
         async let _: Void = reload.watch(signals.hangups)
@@ -84,7 +88,7 @@ package struct Server: Sendable {
         let engine = try await Engine.open(
             configuration,
             security,
-            controls,
+            WaitingServices.Own(reload, advertised: configuration.advertise),
             registry: registry,
             logger: logger
         )
@@ -168,6 +172,7 @@ package struct Server: Sendable {
                 frontEnds.consulLoops,
                 definitions,
                 checks: shared.checks,
+                pending: shared.reload.pending,
                 logger: logger
             ),
         ]

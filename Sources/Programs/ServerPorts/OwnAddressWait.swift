@@ -1,11 +1,11 @@
 package import AdminProtocol
+package import ConsulServer
 import Listeners
 package import Logging
 import Membership
 import MembershipDriver
 import NIOCore
 import NIOPosix
-package import NodeServices
 package import PeerProtocol
 import Platform
 package import ProcessConfiguration
@@ -24,7 +24,7 @@ package struct OwnAddressWait: ClusterWait {
     package static func run(
         _ configuration: ServerConfiguration,
         _ security: Security,
-        _ controls: RequestControls,
+        _ waiting: WaitingServices.Own,
         logger: Logger
     ) async throws {
         let host = configuration.bind
@@ -36,7 +36,7 @@ package struct OwnAddressWait: ClusterWait {
         logger.warning("waiting for this node's host name", metadata: ["reason": "\(reason)"])
         let wait = OwnAddressWait(progress: (reason, []))
         // The clients' ports may have the same name. Any other error returns when they are opened.
-        let frontEnd = try? await WaitingFrontEnd.open(wait, configuration, security, controls)
+        let frontEnd = try? await WaitingFrontEnd.open(wait, configuration, security, waiting)
         repeat {
             try await Task.sleep(for: .milliseconds(PortLimits.ownAddressPollMilliseconds))
         } while await !isOwn(host)

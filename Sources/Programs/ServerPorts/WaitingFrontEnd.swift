@@ -1,7 +1,7 @@
 import AdminProtocol
 import Bytes
 import ClusterOverview
-import ConsulServer
+package import ConsulServer
 import HTTP
 import Listeners
 import Logging
@@ -9,7 +9,7 @@ import Membership
 package import MembershipDriver
 import NIOCore
 import NodeRuntime
-package import NodeServices
+import NodeServices
 import PeerProtocol
 import Platform
 package import ProcessConfiguration
@@ -20,8 +20,8 @@ import Synchronization
 import ZooKeeperProtocol
 import ZooKeeperServer
 
-/// The clients' ports of a node that is not in a cluster yet: probes, `consul members` and
-/// `consul join` work, and all else is told that there is no leader.
+/// The clients' ports of a node that is not in a cluster yet: probes and the routes of Consul's
+/// agent work, and all else is told that there is no leader.
 package struct WaitingFrontEnd {
     private let loops: ClientLoops
     private let listeners: [Listener]
@@ -36,12 +36,12 @@ package struct WaitingFrontEnd {
         _ bootstrap: some ClusterWait,
         _ configuration: ServerConfiguration,
         _ security: Security,
-        _ controls: RequestControls
+        _ own: WaitingServices.Own
     ) async throws -> WaitingFrontEnd {
         let loops = ClientLoops(count: 1) { preconditionFailure("loops without a state: \($0)") }
         let invitations = PendingCount()
         let settings = try settings(configuration)
-        let services = services(bootstrap, configuration, controls, invitations)
+        let services = services(bootstrap, configuration, own, invitations)
         let policy = configuration.httpPolicy
         let words = ZooKeeperSettings.whitelist(in: configuration.settings)
         let ports = ClientPorts(configuration, security: security)
@@ -58,23 +58,7 @@ package struct WaitingFrontEnd {
         do {
             let gate = ConsulFrontEnd.makeProbeGate()
             consul = try await bind(ports.consulEndpoints, loops, httpLimiter, gate) { channel in
-                let seconds = wallMilliseconds() / 1_000
-                try WaitingConsulConnection.configure(
-                    channel,
-                    settings,
-                    policy,
-                    services: services,
-                    wallSeconds: seconds
-                ) {
-                    bootstrap.progress.servers.map {
-                        ReplicaStatus.Server(
-                            node: $0.node,
-                            name: $0.name,
-                            address: $0.address,
-                            isVoter: false
-                        )
-                    }
-                }
+                try WaitingConsulConnection.configure(channel, settings, policy, services: services)
             }
         } catch {
             try await zooKeeper.close()
@@ -134,12 +118,22 @@ package struct WaitingFrontEnd {
     private static func services(
         _ bootstrap: some ClusterWait,
         _ configuration: ServerConfiguration,
-        _ controls: RequestControls,
+        _ own: WaitingServices.Own,
         _ invitations: PendingCount
     ) -> WaitingServices {
         WaitingServices(
-            defaultToken: ByteString(configuration.settings.text(.aclDefaultToken)),
-            audit: controls.audit,
+            own: own,
+            wallTime: wallMilliseconds,
+            servers: {
+                bootstrap.progress.servers.map {
+                    ReplicaStatus.Server(
+                        node: $0.node,
+                        name: $0.name,
+                        address: $0.address,
+                        isVoter: false
+                    )
+                }
+            },
             inquire: { query in
                 guard case .health(let health) = query else {
                     return .text(500, "node is starting")

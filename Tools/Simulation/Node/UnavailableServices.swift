@@ -17,6 +17,7 @@ extension ServerServices {
             audit: nil,
             rates: RequestRateLimiter { _ in },
             workers: WorkerPool { $0() },
+            pending: PendingChanges { $1(refusal) },
             defaultToken: { "" },
             setToken: { $2(refusal) },
             bootstrapReset: { 0 },

@@ -1,8 +1,6 @@
 import AgentAPI
 import Bytes
 import ConsulProtocol
-import Discovery
-import GoFormats
 import LogCommands
 import Replica
 import StateMachine
@@ -10,7 +8,7 @@ import StateMachine
 /// A server's store of /v1/agent/, as one client sees it.
 ///
 /// Consul's agent keeps services and checks in files and copies them to the catalog. Here the
-/// catalog's entries of this node are the only copy, so nothing has to be synchronized. The
+/// catalog's entries of this node are the only copy, apart from `PendingChanges`. The
 /// server's own service and check are left out. An ID can also mean what another server's node has,
 /// see `AgentPlacement`.
 struct AgentCatalog: AgentStore {
@@ -27,54 +25,13 @@ struct AgentCatalog: AgentStore {
     var process: ProcessParts { loop.services.process }
 
     func identity() throws(StateError) -> AgentIdentity {
-        let (settings, status) = (loop.settings, loop.status)
-        var entry = SelfRegistration.node(settings)
-        entry.id = settings.catalogNodeID
-        var identity = AgentIdentity(node: entry)
-        identity.peerPort = settings.peerPort
-        identity.coordinate = settings.coordinates[entry.name] ?? Coordinate()
-        identity.hasACLs = settings.tokens.isEnabled
-        identity.hasOneServer = status.isAlone
-        identity.httpPort = settings.httpPort
-        identity.httpsPort = settings.httpsPort
-        identity.dnsAddresses = settings.dnsAddresses
-        identity.statistics["consul"] = [
-            "bootstrap": "\(status.isAlone)", "known_datacenters": "1",
-            "leader": "\(status.isLeader)", "leader_addr": status.leaderAddress,
-        ]
-        let facts = loop.services.facts()
-        identity.statistics["raft"] = try raftTable(facts)
-        identity.statistics["serf_lan"] = try loop.memberCounter.counts(on: loop)?.table ?? [:]
-        identity.statistics["serf_lan"]?["encrypted"] = "\(facts.hasPeerKey)"
-        return identity
-    }
-
-    /// The versions are those that hashicorp/raft reports.
-    private func raftTable(_ facts: NodeFacts) throws(StateError) -> [String: String] {
-        let status = loop.status
-        let contact = GoDuration(milliseconds: status.lastContactMilliseconds).description
-        return [
-            "applied_index": "\(status.applied)", "commit_index": "\(status.commit)",
-            "last_contact": status.isLeader ? "0" : contact,
-            "fsm_pending": "\(status.commit - min(status.commit, status.applied))",
-            "last_log_term": "\(facts.lastLogTerm)",
-            "last_snapshot_index": "\(facts.snapshotIndex)",
-            "last_snapshot_term": "\(facts.snapshotTerm)",
-            "latest_configuration": try AgentMembers.raftConfiguration(on: loop),
-            "latest_configuration_index": "\(facts.membershipIndex)",
-            "protocol_version_min": "0", "protocol_version_max": "3",
-            "snapshot_version_min": "0", "snapshot_version_max": "1",
-            "last_log_index": "\(max(status.last, status.commit))",
-            "num_peers": "\(status.isVoter ? max(0, status.peerAddresses.count - 1) : 0)",
-            "protocol_version": "3",
-            "state": Self.raftState(status), "term": "\(status.term)",
-        ]
-    }
-
-    /// A voter without a leader is reported as Candidate; hashicorp/raft has no other state for it.
-    private static func raftState(_ status: ReplicaStatus) -> String {
-        if status.isLeader { return "Leader" }
-        return status.knowsLeader || !status.isVoter ? "Follower" : "Candidate"
+        AgentIdentity(
+            of: loop.settings,
+            status: loop.status,
+            facts: loop.services.facts(),
+            configuration: try AgentMembers.raftConfiguration(on: loop),
+            members: try loop.memberCounter.counts(on: loop)
+        )
     }
 
     func services() throws(StateError) -> [ServiceDefinition] {

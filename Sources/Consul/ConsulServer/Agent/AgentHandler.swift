@@ -54,13 +54,12 @@ enum AgentHandler {
         for request: Request,
         on loop: ConsulLoop
     ) throws(StateError) -> Requirement {
-        let catalog = AgentCatalog(client: request.client, loop: loop)
-        switch try catalog.requirement(of: input.call, for: input.request) {
+        switch try store(for: request, on: loop).requirement(of: input.call, for: input.request) {
         case .rights(let rights):
             return .rights(rights.map(WriteRight.fixed))
         case .missing(let right, let response):
             // A follower may not have yet what another server has just registered.
-            let wait = input.call.isChange ? request.wait(for: .leader, on: loop) : nil
+            let wait = input.call.isChange ? waitForLeader(request, on: loop) : nil
             return .missing(right, otherwise: wait ?? .respond(response))
         }
     }
@@ -72,10 +71,17 @@ enum AgentHandler {
     ) throws(StateError) -> HandlerAction {
         // Changes compare with the newest state, not a follower's: a check that the leader has just
         // made critical must become passing again by an entry.
-        if input.call.isChange, let wait = request.wait(for: .leader, on: loop) { return wait }
-        let catalog = AgentCatalog(client: request.client, loop: loop)
+        if input.call.isChange, let wait = waitForLeader(request, on: loop) { return wait }
+        let catalog = store(for: request, on: loop)
         switch try catalog.outcome(of: input.call, for: request.caller) {
         case .respond(let response): return .respond(response)
+        case .wait(let service, _, let options)
+        where catalog.entry(ofService: service.definition.id) != nil:
+            let response = ServiceDescription.response(
+                service.definition,
+                datacenter: catalog.datacenter
+            )
+            return respond(response, after: options.pendingWait, on: loop)
         case .wait(let service, _, var options):
             let subject = StateQuery.Subject.agentService(
                 node: service.node,
@@ -86,9 +92,58 @@ enum AgentHandler {
             }
             return QueryRequest(query: StateQuery(subject: subject), options: options)
                 .action(for: request)
-        case .change(let change): return try AgentChanges.action(change, for: request, on: loop)
+        case .change(let change): return try perform(change, for: request, on: loop)
         case .operate(let operation): return try perform(operation, for: request, on: loop)
         }
+    }
+
+    private static func store(for request: Request, on loop: ConsulLoop) -> PendingStore<
+        AgentCatalog
+    > {
+        let catalog = AgentCatalog(client: request.client, loop: loop)
+        return PendingStore(lower: catalog, entries: loop.services.pending.entries)
+    }
+
+    /// This server is the agent of its own machine's programs, and serves them also without a
+    /// leader. Others are refused, so that they try a server that has one.
+    private static func waitForLeader(_ request: Request, on loop: ConsulLoop) -> HandlerAction? {
+        guard case .wait(var request, let consistency)? = request.wait(for: .leader, on: loop)
+        else {
+            return nil
+        }
+        if loop.level >= .two, loop.machine(of: request.client) == loop.place.machine {
+            request.leaderNeed = .preferred
+        }
+        return .wait(request, consistency)
+    }
+
+    private static func respond(_ response: Response, after pause: TimeAmount, on loop: ConsulLoop)
+        -> HandlerAction
+    {
+        .respondLater { deferred in
+            loop.eventLoop.assumeIsolated().scheduleTask(in: pause) {
+                if deferred.isWanted { deferred.send(response) }
+            }
+        }
+    }
+
+    private static func perform(
+        _ change: AgentChange,
+        for request: Request,
+        on loop: ConsulLoop
+    ) throws(StateError) -> HandlerAction {
+        let (pending, isCutOff) = (loop.services.pending, request.leaderNeed == .missed)
+        guard isCutOff || pending.concern(change), change.isOf(node: loop.place.node) else {
+            if isCutOff { return .respond(OutcomeResponse.respond(Refusal.noLeader)) }
+            return try AgentChanges.action(change, for: request, on: loop)
+        }
+        let author = PendingEntries.Author(
+            secret: loop.secret(sent: request.sentSecret),
+            machine: loop.place.storedMachine(loop.machine(of: request.client))
+        )
+        let catalog = AgentCatalog(client: request.client, loop: loop)
+        return try pending.take(change, by: author, over: catalog).map(HandlerAction.respond)
+            ?? .savePending
     }
 
     private static func perform(
@@ -112,6 +167,13 @@ enum AgentHandler {
                 ? .setToken(kind: kind, secret: secret)
                 : .respond(.text(401, "ACL support disabled"))
         }
+    }
+}
+
+extension ReadOptions {
+    /// No change wakes a query for what is not in the catalog, so its client is made to ask again.
+    var pendingWait: TimeAmount {
+        .milliseconds(min(waitMilliseconds, ConsulLimits.pendingWaitMilliseconds))
     }
 }
 

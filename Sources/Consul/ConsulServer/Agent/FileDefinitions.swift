@@ -20,9 +20,18 @@ package struct FileDefinitions: Sendable {
         }
     }
 
+    var definedServices: [ServiceDefinition] {
+        services.map { $0.definition().withTaggedAddresses }
+    }
+
+    /// With those of the services.
+    var definedChecks: [CheckBody] {
+        services.flatMap { $0.namedChecks(of: $0.definition().id) } + checks
+    }
+
     package var commands: FileCommands {
         var probes: [ByteString: ByteString] = [:]
-        for check in services.flatMap({ $0.namedChecks(of: $0.definition().id) }) + checks {
+        for check in definedChecks {
             let isCommand = !check.probe.arguments.isEmpty
             probes[check.id] = isCommand ? ByteString(check.probe.definitionJSON()) : nil
         }

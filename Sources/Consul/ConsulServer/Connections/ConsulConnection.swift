@@ -251,6 +251,7 @@ final class ConsulConnection: LoopClient, RequestReceiver {
         case .stream(let source): ResponseStream(on: self).start(source)
         case .respondLater(let start): start(DeferredResponse(on: self))
         case .reload: callService(.none) { $0.reload($1) }
+        case .savePending: callService(.none) { $0.pending.save($1) }
         case .setToken(let kind, let secret): callService(.none) { $0.setToken(kind, secret, $1) }
         case .collect(let format):
             callService(format == .json ? .json : .prometheus) { $0.collect(format, $1) }

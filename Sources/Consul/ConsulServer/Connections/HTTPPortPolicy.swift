@@ -146,7 +146,7 @@ package final class HTTPPortPolicy: Sendable {
         )
     }
 
-    /// The same decision about a change, at a node that is not in a cluster yet.
+    /// The same decision at a node that is not in a cluster yet.
     func refusal(
         of endpoint: Endpoint,
         head: RequestHead,
@@ -156,7 +156,8 @@ package final class HTTPPortPolicy: Sendable {
     ) -> Response? {
         var client = client(from: origin, isAgent: head.clusterTag != nil, settings)
         client.znodeRole = znodeRole(head.znodeAuth, origin.certificate?.subject)
-        return rules.refusal(of: endpoint, isChange: true, to: client, hasACLs: hasACLs)
+        let isChange = head.method == "PUT"
+        return rules.refusal(of: endpoint, isChange: isChange, to: client, hasACLs: hasACLs)
     }
 
     private func client(

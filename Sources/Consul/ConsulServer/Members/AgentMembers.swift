@@ -55,15 +55,21 @@ enum AgentMembers {
         return "[\(servers.joined(separator: " "))]"
     }
 
-    /// The JSON of servers that have no cluster yet.
-    static func list(_ servers: [ReplicaStatus.Server], _ settings: ConsulSettings) -> [UInt8] {
+    /// Of servers that have no cluster yet.
+    static func list(
+        _ servers: [ReplicaStatus.Server],
+        isWAN: Bool,
+        filter: Filter?,
+        for caller: AgentCaller,
+        _ settings: ConsulSettings
+    ) -> Response {
         tags(settings, hasOneServer: false).list(
             servers.map(member(_:)),
-            isWAN: false,
-            filter: nil,
-            for: .unrestricted,
+            isWAN: isWAN,
+            filter: filter,
+            for: caller,
             limits: settings.limits
-        ).body
+        )
     }
 
     private static func tags(_ settings: ConsulSettings, hasOneServer: Bool) -> MemberTags {

@@ -23,6 +23,9 @@ package final class SelfRegistration: LoopClient {
     /// restored.
     private var isRegistered = false
 
+    /// Whether the catalog has the node, and the state the tokens of the configuration.
+    package var isComplete: Bool { isRegistered && !lacksTokens }
+
     package init(loop: ConsulLoop) {
         self.loop = loop
         lacksTokens = loop.settings.tokens.isEnabled

@@ -41,6 +41,15 @@ package struct Request {
         }
     }
 
+    /// What follows if the request's wait finds no leader.
+    enum LeaderNeed {
+        /// It fails.
+        case required
+        /// It is handled again, as `missed`.
+        case preferred
+        case missed
+    }
+
     package var endpoint: Endpoint
     package var method: Method
     /// The path after the endpoint's prefix: a key, a name, an identifier.
@@ -77,6 +86,7 @@ package struct Request {
     var skipsACLs = false
     /// Whether the wait of `HandlerAction.wait` is over.
     var hasWaited = false
+    var leaderNeed = LeaderNeed.required
     /// The result of `HandlerAction.verify`.
     var verification: VerificationResult?
     /// Of its commands with `ResponseKind.handleAgain`, in order.
@@ -153,6 +163,8 @@ package enum HandlerAction {
     case collect(MetricsFormat)
     /// Read the configuration again, then respond.
     case reload
+    /// Write the `PendingChanges` to their file, then respond.
+    case savePending
     /// Set one of this server's tokens, then respond.
     case setToken(kind: String, secret: ByteString)
     /// Respond with a copy of the state; `isStale`: this node's own.

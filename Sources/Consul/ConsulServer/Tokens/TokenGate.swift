@@ -79,7 +79,7 @@ enum TokenGate {
         }
     }
 
-    private static func permit(
+    static func permit(
         for rights: [WriteRight],
         of authorizer: Authorizer,
         on loop: ConsulLoop

@@ -70,6 +70,13 @@ package final class ConsulLoops: Sendable {
         return try definitions.difference(loop)
     }
 
+    /// Nil until this server is in the catalog. Call it on the event loop of `announce`.
+    package func pendingHandOver(on eventLoop: any EventLoop) throws -> PendingHandOver? {
+        guard let loop = loops.value(on: eventLoop), agent.value(on: eventLoop)?.isComplete == true
+        else { return nil }
+        return try PendingHandOver.make(on: loop)
+    }
+
     /// Registers this node in the catalog, and its settings of protection, from one loop.
     package func announce(on eventLoop: any EventLoop) async throws {
         try await eventLoop.submit {

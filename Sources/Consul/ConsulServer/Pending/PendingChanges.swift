@@ -1,0 +1,119 @@
+package import AdminProtocol
+import AgentAPI
+import Bytes
+import ConsulProtocol
+import HTTP
+import LogCommands
+import Synchronization
+
+/// The changes of its own services and checks that a server has taken without a leader: before its
+/// cluster exists, or while it is cut off. As Consul's agent does, it keeps them in a file, shows
+/// them below /v1/agent/, and brings them to the catalog when it can (`PendingHandOver`).
+///
+/// While there are none, a request pays for one atomic load.
+package final class PendingChanges: Sendable {
+    /// Has `write` called off the event loop, and tells how that went.
+    package typealias Save =
+        @Sendable (PendingChanges, @escaping ServerServices.Reply<AdminResponse>) -> Void
+
+    private struct State {
+        var entries: PendingEntries
+        /// What a restart would find. A change must not overtake these either.
+        var stored: PendingEntries
+        var files = FileDefinitions(services: [], checks: [])
+    }
+
+    private let state: Mutex<State>
+    /// Held while the file is written, so no event loop takes it.
+    private let writing = Mutex(())
+    private let hasAny: Atomic<Bool>
+    private let saver: Save
+
+    /// Nil if the contents are damaged.
+    /// - Parameter contents: of the file; nil: there is none.
+    package convenience init?(contents: [UInt8]?, save: @escaping Save) {
+        guard let contents else { self.init(save: save); return }
+        guard let entries = PendingEntries(decoding: contents) else { return nil }
+        self.init(entries, save: save)
+    }
+
+    package convenience init(save: @escaping Save) { self.init(PendingEntries(), save: save) }
+
+    private init(_ entries: PendingEntries, save: @escaping Save) {
+        state = Mutex(State(entries: entries, stored: entries))
+        hasAny = Atomic(!entries.isEmpty)
+        saver = save
+    }
+
+    /// Whether neither the memory nor the file has any.
+    package var isEmpty: Bool { !hasAny.load(ordering: .acquiring) }
+
+    var entries: PendingEntries { isEmpty ? PendingEntries() : state.withLock { $0.entries } }
+
+    /// What the configuration's files define.
+    var files: FileDefinitions { state.withLock { $0.files } }
+
+    func concern(_ change: AgentChange) -> Bool {
+        !isEmpty && state.withLock { $0.entries.concern(change) || $0.stored.concern(change) }
+    }
+
+    /// The files were read, at the start or at a reload. As in Consul, what they define replaces
+    /// what programs have registered or removed under the same IDs.
+    package func adopt(_ files: FileDefinitions) {
+        let (services, checks) = (files.definedServices.map(\.id), files.definedChecks.map(\.id))
+        update { state in
+            state.files = files
+            for id in services { state.entries.services[id.lowercased] = nil }
+            for id in checks { state.entries.checks[id.lowercased] = nil }
+        }
+    }
+
+    /// Call `save` before the client is told that it is done.
+    /// - Returns: the refusal of a change for which there is no room.
+    func take<Lower: AgentStore>(
+        _ change: AgentChange,
+        by author: PendingEntries.Author,
+        over lower: Lower
+    ) throws(Lower.Failure) -> Response? {
+        while true {
+            let before = state.withLock { $0.entries }
+            var after = before
+            try after.apply(change, by: author, in: PendingStore(lower: lower, entries: before))
+            guard after.encoded.count <= ConsulLimits.pendingChangesBytesMax else {
+                return .text(500, "No cluster leader, and too many changes wait for one")
+            }
+            // It is tried again only if another change has succeeded meanwhile.
+            var isTaken = false
+            update { state in
+                isTaken = state.entries == before
+                if isTaken { state.entries = after }
+            }
+            if isTaken { return nil }
+        }
+    }
+
+    /// The catalog has these, or has refused them for good.
+    package func forget(_ handOver: PendingHandOver) {
+        update { $0.entries.subtract(handOver.entries) }
+    }
+
+    package func save(_ reply: @escaping ServerServices.Reply<AdminResponse>) { saver(self, reply) }
+
+    /// Blocks.
+    /// - Parameter replace: makes these the file's contents, durably; nil: removes the file.
+    package func write(by replace: (_ contents: [UInt8]?) throws -> Void) throws {
+        try writing.withLock { _ in
+            let (entries, stored) = state.withLock { ($0.entries, $0.stored) }
+            guard entries != stored else { return }
+            try replace(entries.isEmpty ? nil : entries.encoded)
+            update { $0.stored = entries }
+        }
+    }
+
+    private func update(_ change: (inout State) -> Void) {
+        state.withLock { state in
+            change(&state)
+            hasAny.store(!state.entries.isEmpty || !state.stored.isEmpty, ordering: .releasing)
+        }
+    }
+}

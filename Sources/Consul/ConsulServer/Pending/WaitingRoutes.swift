@@ -1,0 +1,229 @@
+import AdminProtocol
+import AgentAPI
+import Bytes
+import ClusterOverview
+import ConsulACL
+import ConsulProtocol
+import HTTP
+import JSON
+import LogCommands
+import MetricTypes
+import NIOCore
+import Replica
+
+/// Decides one request at a server without a cluster, which serves what Consul's agent serves by
+/// itself.
+///
+/// The only token that it can know is the configured management token. Any other counts as none,
+/// and is looked up when its changes go to the catalog.
+struct WaitingRoutes {
+    enum Action {
+        case respond(Response, after: TimeAmount = .zero)
+        /// Respond with what one of the `WaitingServices` replies.
+        case call(ResponseHead.Content, (@escaping WaitingServices.Reply) -> Void)
+        case stream(AgentStream)
+        /// Respond, then end the process.
+        case leave
+    }
+
+    let endpoint: Endpoint
+    let suffix: [UInt8]
+    let parameters: QueryParameters
+    private let head: RequestHead
+    private let client: ClientAddress
+    private let settings: ConsulSettings
+    private let services: WaitingServices
+    private let secret: ByteString
+
+    private static let matcher = EndpointMatcher()
+    private static var noLeader: Action { .respond(OutcomeResponse.respond(Refusal.noLeader)) }
+
+    /// Nil if the request's target is no path.
+    init?(
+        _ head: RequestHead,
+        from client: ClientAddress,
+        _ settings: ConsulSettings,
+        _ services: WaitingServices
+    ) {
+        guard case .path(let path, let query) = RequestTarget.parse(head.target.rawSpan) else {
+            return nil
+        }
+        if case .found(let found, let start) = Self.matcher.match(path) {
+            (endpoint, suffix) = (found, Array(path[start...]))
+        } else {
+            (endpoint, suffix) = (.root, [])
+        }
+        parameters = QueryParameters(query.rawSpan)
+        (self.head, self.client, self.settings, self.services) = (head, client, settings, services)
+        let named = parameters.first("token")
+        let sent = named.isEmpty ? head.token : named
+        secret = sent.isEmpty ? services.own.defaultToken() : ByteString(sent)
+    }
+
+    // MARK: Rights
+
+    private var isManagement: Bool {
+        let wanted = Array(settings.tokens.initialManagement.utf8)
+        // In a time that does not tell where they differ.
+        return !wanted.isEmpty && secret.bytes.count == wanted.count
+            && zip(secret.bytes, wanted).reduce(0) { $0 | ($1.0 ^ $1.1) } == 0
+    }
+
+    /// Whether a token decides, and not the default policy.
+    var isDecidedByToken: Bool {
+        settings.tokens.isEnabled && (!settings.tokens.allowsByDefault || isManagement)
+    }
+
+    private var caller: AgentCaller {
+        guard settings.tokens.isEnabled, !isManagement else { return .unrestricted }
+        let allows =
+            settings.tokens.allowsByDefault && !endpoint.flags.contains(.ignoresDefaultPolicy)
+        return AgentCaller(accessor: nil, rights: Rights([], allowsByDefault: allows))
+    }
+
+    private var denial: Response {
+        .text(
+            403,
+            "Permission denied: until its cluster has formed, this server knows no token but "
+                + "acl.tokens.initial_management"
+        )
+    }
+
+    /// Whether the body is needed. That of a client without the right to send one is not.
+    var keepsBody: Bool {
+        AgentRoute(endpoint) != nil && endpoint.bodyKind != .unused && !lacksRightToBody
+    }
+
+    private var lacksRightToBody: Bool {
+        endpoint.row.body.right(lackedBy: caller.rights, suffix: ByteString(suffix)) != nil
+    }
+
+    // MARK: Routes
+
+    func action(body: ByteBuffer) -> Action {
+        if let route = AgentRoute(endpoint) { return action(of: route, body: body) }
+        let name = endpoint.row.name
+        if let kind = HealthQuery.Kind(rawValue: String(name.dropFirst())) { return probe(kind) }
+        switch name {
+        case "/v1/status/leader": return .respond(.json(Array("\"\"".utf8)))
+        case "/v1/status/peers": return .respond(.json(Array("[]".utf8)))
+        case "/v1/catalog/datacenters":
+            var json = JSONWriter()
+            json.texts([ByteString(settings.datacenter)])
+            return .respond(.json(json.bytes))
+        case Overview.path:
+            guard caller.rights.allows(AccessRight(.operator, .read)) else {
+                return .respond(denial)
+            }
+            return .call(.json, services.overview)
+        default: return Self.noLeader
+        }
+    }
+
+    private func probe(_ kind: HealthQuery.Kind) -> Action {
+        do throws(Response) {
+            let given = try OwnParameters.withoutSwitchesThatAreOff(parameters)
+            let query = HealthQuery(kind, check: ByteString(suffix).text, given)
+            return .respond(services.inquire(.health(query)))
+        } catch { return .respond(error) }
+    }
+
+    private func action(of route: AgentRoute, body: ByteBuffer) -> Action {
+        let request = AgentRequest(
+            route: route,
+            suffix: ByteString(suffix),
+            parameters: parameters,
+            accept: head.accept
+        )
+        if let refusal = request.refusal(method: head.method) { return .respond(refusal) }
+        if lacksRightToBody { return .respond(denial) }
+        let files = WaitingStore(settings, services)
+        let store = PendingStore(lower: files, entries: services.own.pending.entries)
+        let call: AgentCall
+        do throws(Response) {
+            call = try request.decode(
+                body: body.readableBytesSpan,
+                at: store.node,
+                limits: store.limits
+            )
+        } catch { return .respond(error) }
+        if let refusal = store.requirement(of: call, for: request).denial(of: caller) {
+            return .respond(refusal.head.status == 403 ? denial : refusal)
+        }
+        switch store.outcome(of: call, for: caller) {
+        case .respond(let response): return .respond(response)
+        case .wait(let service, _, let options):
+            let response = ServiceDescription.response(
+                service.definition,
+                datacenter: store.datacenter
+            )
+            return .respond(response, after: options.pendingWait)
+        case .change(let change):
+            let pending = services.own.pending
+            let refusal = pending.take(change, by: author, over: files)
+            return refusal.map { .respond($0) } ?? .call(.none, pending.save)
+        case .operate(let operation): return action(of: operation)
+        }
+    }
+
+    private var author: PendingEntries.Author {
+        let place = ServerPlace(node: settings.nodeName, host: settings.address)
+        let isLocal = client.isLoopback || services.own.isOnMachine(client)
+        let machine = isLocal ? nil : client.machine.flatMap(place.storedMachine)
+        return PendingEntries.Author(secret: secret, machine: machine)
+    }
+
+    private func action(of operation: AgentOperation) -> Action {
+        switch operation {
+        case .metrics(let asPrometheus): return .respond(metrics(asPrometheus: asPrometheus))
+        // The stream may see the first moments of the cluster.
+        case .stream(.log(let level, let asJSON, _)):
+            return .stream(.log(level, asJSON: asJSON, hiding: [.key, .znode]))
+        case .stream(.metrics): return .stream(.metrics)
+        case .events(let name, let options):
+            let list = EventInbox().list(
+                named: name,
+                rights: caller.rights,
+                reportsFiltering: false
+            )
+            return .respond(
+                list.response,
+                after: options.index == list.index ? options.pendingWait : .zero
+            )
+        case .reload: return .call(.none, services.own.reload)
+        case .leave: return .leave
+        case .join(let host):
+            return .call(.text) { services.invite(AgentMembership.peer(host, settings).text, $0) }
+        case .setToken(let kind, let secret):
+            guard settings.tokens.isEnabled else {
+                return .respond(.text(401, "ACL support disabled"))
+            }
+            return .call(.none) { services.own.setToken(kind, secret, $0) }
+        case .members(let isWAN, let filter):
+            return .respond(
+                AgentMembers.list(
+                    services.servers(),
+                    isWAN: isWAN,
+                    filter: filter,
+                    for: caller,
+                    settings
+                )
+            )
+        case .forceLeave: return Self.noLeader
+        }
+    }
+
+    /// Those of the process.
+    private func metrics(asPrometheus: Bool) -> Response {
+        let process = services.own.process
+        let metrics = process.resources()
+        if asPrometheus {
+            let text = PrometheusText.text(metrics, recent: [:])
+            return Response(head: ResponseHead(content: .prometheus), body: Array(text.utf8))
+        }
+        let (began, now) = (process.startedAt, services.wallTime())
+        return .json(
+            MetricsInterval(began: began, ended: now, metrics: metrics, changes: metrics).json
+        )
+    }
+}

@@ -1,0 +1,75 @@
+package import AdminProtocol
+package import AgentAPI
+package import Audit
+package import Bytes
+package import HTTP
+package import LogCommands
+package import Replica
+
+/// What the HTTP API needs from a node that is not in a cluster yet.
+package struct WaitingServices: Sendable {
+    package typealias Reply = ServerServices.Reply<AdminResponse>
+
+    /// The parts that need no cluster, and go on serving in one. See `ServerServices`.
+    package struct Own: Sendable {
+        let process: ProcessParts
+        let audit: AuditLog?
+        let pending: PendingChanges
+        let defaultToken: @Sendable () -> ByteString
+        let setToken: @Sendable (String, ByteString, @escaping Reply) -> Void
+        let reload: @Sendable (@escaping Reply) -> Void
+        let hasPeerKey: @Sendable () -> Bool
+        let isOnMachine: @Sendable (ClientAddress) -> Bool
+        /// Ends the process.
+        let stop: @Sendable () -> Void
+
+        package init(
+            process: ProcessParts,
+            audit: AuditLog?,
+            pending: PendingChanges,
+            defaultToken: @escaping @Sendable () -> ByteString,
+            setToken: @escaping @Sendable (String, ByteString, @escaping Reply) -> Void,
+            reload: @escaping @Sendable (@escaping Reply) -> Void,
+            hasPeerKey: @escaping @Sendable () -> Bool,
+            isOnMachine: @escaping @Sendable (ClientAddress) -> Bool,
+            stop: @escaping @Sendable () -> Void
+        ) {
+            self.process = process
+            self.audit = audit
+            self.pending = pending
+            self.defaultToken = defaultToken
+            self.setToken = setToken
+            self.reload = reload
+            self.hasPeerKey = hasPeerKey
+            self.isOnMachine = isOnMachine
+            self.stop = stop
+        }
+    }
+
+    let own: Own
+    /// Milliseconds since 1970.
+    let wallTime: @Sendable () -> Int64
+    /// Those that the node has found, with itself.
+    let servers: @Sendable () -> [ReplicaStatus.Server]
+    /// Serves the probes.
+    let inquire: @Sendable (NodeQuery) -> Response
+    let overview: @Sendable (@escaping Reply) -> Void
+    /// Serves a request to join.
+    let invite: @Sendable (_ address: String, @escaping Reply) -> Void
+
+    package init(
+        own: Own,
+        wallTime: @escaping @Sendable () -> Int64,
+        servers: @escaping @Sendable () -> [ReplicaStatus.Server],
+        inquire: @escaping @Sendable (NodeQuery) -> Response,
+        overview: @escaping @Sendable (@escaping Reply) -> Void,
+        invite: @escaping @Sendable (_ address: String, @escaping Reply) -> Void
+    ) {
+        self.own = own
+        self.wallTime = wallTime
+        self.servers = servers
+        self.inquire = inquire
+        self.overview = overview
+        self.invite = invite
+    }
+}

@@ -1,0 +1,218 @@
+import AdminProtocol
+import AgentAPI
+import Bytes
+import ConsulProtocol
+import HTTP
+import LogCommands
+import NIOCore
+import NIOEmbedded
+import Replica
+import Synchronization
+import Testing
+import VirtualReplica
+
+@testable import ConsulServer
+
+/// A server that waited for others answered every route of the agent with "No cluster leader", so
+/// scripts that register or ask for `consul info` before they join never formed the cluster.
+@Suite struct PendingChangeTests {
+    /// Stands for the data directory and the clock.
+    private final class Surroundings: Sendable {
+        let file = Mutex<[UInt8]?>(nil)
+        let now = Atomic<Int64>(0)
+
+        /// As at a start.
+        func open() throws -> PendingChanges {
+            let changes = PendingChanges(contents: file.withLock { $0 }) { changes, reply in
+                do {
+                    try changes.write { contents in self.file.withLock { $0 = contents } }
+                    reply(.done)
+                } catch { reply(.failure(.failed("\(error)"))) }
+            }
+            return try #require(changes)
+        }
+    }
+
+    private let machine = Surroundings()
+    private static let web = #"{"Name": "web", "Check": {"TTL": "10s"}}"#
+
+    private static var denying: TokenSettings {
+        var tokens = TokenSettings()
+        (tokens.mode, tokens.initialManagement) = (.deny, "root")
+        return tokens
+    }
+
+    private func waiting(_ pending: PendingChanges) -> WaitingServices {
+        WaitingServices(
+            own: WaitingServices.Own(
+                process: ServerServices.unavailable.process,
+                audit: nil,
+                pending: pending,
+                defaultToken: { "" },
+                setToken: { $2(.done) },
+                reload: { $0(.done) },
+                hasPeerKey: { false },
+                isOnMachine: { _ in false },
+                stop: {}
+            ),
+            wallTime: { [machine] in machine.now.load(ordering: .relaxed) },
+            servers: { [] },
+            inquire: { _ in .empty(200) },
+            overview: { $0(.done) },
+            invite: { $1(.done) }
+        )
+    }
+
+    /// Asks a server that has just started, and has no cluster.
+    private func ask(
+        _ method: String,
+        _ path: String,
+        _ body: String = "",
+        tokens: TokenSettings = TokenSettings()
+    ) throws -> TestAnswer {
+        var settings = ConsulSettings(
+            nodeName: "n1",
+            nodeID: "",
+            address: "127.0.0.1",
+            peerPort: 8300,
+            httpPort: 8500
+        )
+        settings.tokens = tokens
+        let channel = EmbeddedChannel()
+        let services = waiting(try machine.open())
+        try WaitingConsulConnection.configure(
+            channel,
+            settings,
+            HTTPPortPolicy(),
+            services: services
+        )
+        let address = try SocketAddress(ipAddress: "127.0.0.1", port: 1)
+        channel.remoteAddress = address
+        channel.connect(to: address, promise: nil)
+        let head = "\(method) /v1/\(path) HTTP/1.1\r\nHost: x\r\nContent-Length: \(body.utf8.count)"
+        try channel.writeInbound(ByteBuffer(string: "\(head)\r\n\r\n\(body)"))
+        channel.embeddedEventLoop.run()
+        var text = ""
+        while let piece = try channel.readOutbound(as: ByteBuffer.self) {
+            text += String(buffer: piece)
+        }
+        _ = try channel.finish(acceptAlreadyClosed: true)
+        return TestAnswer(text)
+    }
+
+    /// The same server in its cluster.
+    private func member(tokens: TokenSettings = TokenSettings()) throws -> TestClient {
+        var services = ServerServices.unavailable
+        services.pending = try machine.open()
+        let node = try TestNode(services: services) { $0.tokens = tokens }
+        try node.raiseLevel()
+        return try node.connect()
+    }
+
+    private func handOver(at client: TestClient) throws {
+        let pending = client.node.loop.services.pending
+        let handOver = try #require(try PendingHandOver.make(on: client.node.loop))
+        for command in handOver.commands { try client.node.replica.leaderProposes(command) }
+        pending.forget(handOver)
+        pending.save { _ in }
+    }
+
+    @Test func `it has no peers`() throws {
+        let own = try ask("GET", "agent/self").body
+        #expect(own.contains(#""num_peers":"0""#) && own.contains(#""leader":"false""#))
+        #expect(try ask("GET", "kv/a").body == "No cluster leader")
+    }
+
+    @Test func `what it has taken outlasts a restart, and reaches the catalog`() throws {
+        #expect(try ask("PUT", "agent/service/register", Self.web).status == 200)
+        #expect(try ask("PUT", "agent/service/register", #"{"Name": "gone"}"#).status == 200)
+        #expect(try ask("PUT", "agent/service/maintenance/gone?enable=true").status == 200)
+        #expect(try ask("PUT", "agent/service/deregister/gone").status == 200)
+        #expect(try ask("PUT", "agent/maintenance?enable=true&reason=soon").status == 200)
+        let listed = try ask("GET", "agent/checks").body
+        #expect(listed.contains(#""ServiceName":"web""#) && !listed.contains("gone"))
+        let client = try member()
+        try handOver(at: client)
+        let health = try client.ask("GET", "/v1/health/node/n1").body
+        #expect(
+            health.contains("service:web") && health.contains("soon") && !health.contains("gone")
+        )
+        #expect(machine.file.withLock { $0 } == nil)
+    }
+
+    @Test func `a heartbeat counts until its TTL is over`() throws {
+        #expect(try ask("PUT", "agent/service/register", Self.web).status == 200)
+        #expect(try ask("PUT", "agent/check/pass/service:web").status == 200)
+        #expect(try ask("GET", "agent/health/service/id/web").status == 200)
+        machine.now.store(10_000, ordering: .relaxed)
+        #expect(try ask("GET", "agent/health/service/id/web").status == 503)
+        let client = try member()
+        try handOver(at: client)
+        #expect(try client.ask("GET", "/v1/health/state/critical").body.contains("TTL expired"))
+    }
+
+    @Test func `a later change does not overtake one that waits`() throws {
+        #expect(try ask("PUT", "agent/service/register", Self.web).status == 200)
+        let client = try member()
+        #expect(try client.ask("GET", "/v1/agent/service/web").status == 200)
+        #expect(try client.ask("PUT", "/v1/agent/service/deregister/web").status == 200)
+        try handOver(at: client)
+        #expect(try client.ask("GET", "/v1/catalog/service/web").body == "[]")
+    }
+
+    @Test(arguments: AgentRoute.allCases.filter { ![.version, .forceLeave].contains($0) })
+    func `with ACLs a route is as closed as in the cluster`(route: AgentRoute) throws {
+        let (method, tokens) = (route.endpoint.methods == .get ? "GET" : "PUT", Self.denying)
+        #expect(
+            try ask("PUT", "agent/service/register?token=root", Self.web, tokens: tokens).status
+                == 200
+        )
+        let name = route.path.contains("/check/") ? "service:web" : "web"
+        let path = route.path.dropFirst(4) + (route.path.hasSuffix("/") ? name : "")
+        let body = route == .checkUpdate ? #"{"Status": "passing"}"# : Self.web
+        for token in ["", "other"] {
+            let response = try ask(
+                method,
+                "\(path)?enable=true&token=\(token)",
+                body,
+                tokens: tokens
+            )
+            #expect(response.status == 403 || ["[]", "{}"].contains(response.body))
+        }
+    }
+
+    @Test func `the cluster's rights decide what reaches the catalog`() throws {
+        #expect(try ask("PUT", "agent/service/register", #"{"Name": "nobody"}"#).status == 200)
+        #expect(try ask("PUT", "agent/service/register?token=root", Self.web).status == 200)
+        let client = try member(tokens: Self.denying)
+        try handOver(at: client)
+        let names = try client.ask("GET", "/v1/catalog/services?token=root").body
+        #expect(names.contains("web") && !names.contains("nobody"))
+    }
+
+    @Test(arguments: [Request.LeaderNeed.required, .preferred])
+    func `only a request that can do without a leader goes on`(need: Request.LeaderNeed) {
+        var request = Request(
+            endpoint: .root,
+            method: .put,
+            suffix: [],
+            parameters: QueryParameters()
+        )
+        request.leaderNeed = need
+        var phase = ConnectionPhase()
+        let tag = phase.awaitBarrier(.request(request, .leader), ledTerm: nil, since: 0)
+        _ = phase.completed(tag: tag, .refused(.noLeader), at: 0)
+        guard case .read(.request(let again, _), _) = phase.resume() else {
+            return #expect(need == .required)
+        }
+        #expect(need == .preferred && again.leaderNeed == .missed)
+    }
+
+    @Test func `a file that is cut within a change is refused`() throws {
+        #expect(try ask("PUT", "agent/service/register", #"{"Name": "web"}"#).status == 200)
+        let whole = try #require(machine.file.withLock { $0 })
+        for count in 2..<whole.count {
+            #expect(PendingEntries(decoding: Array(whole.prefix(count))) == nil)
+        }
+    }
+}
