@@ -58,13 +58,16 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "WatchesTests": "",
     ],
     "Network": [
+        "BoringCalls": "CNIOBoringSSL",
         "HTTP": "Bytes GoFormats JSON Zlib",
         "HTTPServing": "Bytes DequeModule HTTP IPAddresses Listeners NIOCore Workers",
         "Listeners": "Bytes Logging NIOCore NIOPosix Platform",
         "Multiplexing": "NIOCore NIOHTTP2",
         "TransportSecurity": """
-        Bytes Crypto Listeners Logging MetricTypes NIOCore NIOSSL NIOTLS Platform SwiftASN1 X509
+        BoringCalls Bytes Crypto GoFormats Listeners Logging MetricTypes NIOCore NIOSSL NIOTLS
+        Platform SwiftASN1 X509
         """,
+        "WebClient": "AsyncHTTPClient NIOCore NIOHTTP1 TransportSecurity",
         "Workers": "DequeModule IPAddresses NIOCore",
         "HTTPServingTests": "NIOEmbedded",
         "HTTPTests": "ConsulProtocol SeededRandom",
@@ -165,11 +168,11 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "Filters": "Bytes GoFormats JSON",
         "HealthChecks": """
         Bytes ConsulProtocol GoFormats HTTP IPAddresses LogCommands Logging NIOCore NIOHPACK
-        NIOHTTP2 NIOPosix NIOSSL NIOTLS Platform Settings TransportSecurity
+        NIOHTTP2 NIOPosix NIOSSL Platform Settings TransportSecurity
         """,
         "LoginProviders": """
         AsyncHTTPClient Bytes GoFormats JWTKit LogCommands LoginRules NIOCore NIOHTTP1 NIOSSL
-        TransportSecurity
+        TransportSecurity WebClient
         """,
         "LoginRules": "Bytes ConsulACL ConsulProtocol Filters GoFormats JSON LogCommands",
         "PolicyLanguage": "Bytes ConsulACL HCL",
@@ -201,7 +204,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         AgentAPI AgentState Audit Bytes ClusterOverview ConfiguredWatches ConsulACL ConsulAudit
         ConsulConfiguration ConsulProtocol DNSServer Daemon Filters GoFormats HTTP HTTPServing
         HealthChecks IPAddresses JSON KeyRotation Listeners LogCommands Logging MetricTypes
-        Multiplexing NIOCore NIOHPACK NIOHTTP2 NIOPosix NIOSSL NIOTLS Platform Retries Settings
+        Multiplexing NIOCore NIOHPACK NIOHTTP2 NIOPosix NIOTLS Platform Retries Settings
         TransportSecurity WebConsole Workers
         """,
         "AgentStateTests": "SeededRandom",
@@ -282,7 +285,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         Crypto GoFormats HCL HTTP IPAddresses Import JSON Listeners LocalAgent LogCommands Logging
         Membership NIOCore NIOHTTP1 NIOPosix NIOSSL NodeRuntime Platform ProcessConfiguration
         ProcessOutputs Raft RaftStore RequestTracing Retries RoostServer ServerMetrics Settings
-        SwiftASN1 TransportSecurity X509 Zlib ZooKeeperFiles ZooKeeperProtocol
+        SwiftASN1 TransportSecurity WebClient X509 Zlib ZooKeeperFiles ZooKeeperProtocol
         """,
         "CatalogChecksTests": "VirtualReplica",
         "ClientFormatsTests": "",
@@ -298,8 +301,8 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         Backup ByteStreams Bytes ChangeRecords ClientFormats ConsulACL ConsulConfiguration
         ConsulProtocol ConsulSnapshot DNSProtocol Filters GoFormats HCL HTTP HealthChecks
         HistoryStore IPAddresses Import JSON LocalAgent LogCommands LoginRules Membership NIOCore
-        PeerProtocol Platform PolicyLanguage RaftStore Settings StateMachine Zlib ZooKeeperAuth
-        ZooKeeperConfiguration ZooKeeperFiles ZooKeeperProtocol
+        PeerProtocol Platform PolicyLanguage RaftStore Settings StateMachine TransportSecurity Zlib
+        ZooKeeperAuth ZooKeeperConfiguration ZooKeeperFiles ZooKeeperProtocol
         """,
         "SeededRandom": "",
         "Simulation": """
@@ -339,9 +342,9 @@ let fixtures = ["RaftTests": ["Transcripts"], "ZooKeeperConfigurationTests": ["R
 
 /// Each lies in `Fuzz`, and calls its function in `FuzzEntry`.
 let fuzzers = """
-    ChangeRecord CheckResponse ClientText ConsulConfigurationText ConsulState DNSMessage HTTPBody
-    HTTPRequest HistoryFile LogRecord LoginText PeerFrame PolicyText QueryText SASLText Snapshot
-    ZooCfgText ZooKeeperFile ZooKeeperFrame
+    CertificateChain ChangeRecord CheckResponse ClientText ConsulConfigurationText ConsulState
+    DNSMessage HTTPBody HTTPRequest HistoryFile LogRecord LoginText PeerFrame PolicyText QueryText
+    SASLText Snapshot ZooCfgText ZooKeeperFile ZooKeeperFrame
     """
 
 let cTargets: [Target] = [
@@ -373,7 +376,7 @@ let libraries: [(repository: String, version: Version, modules: String)] = [
     ("apple/swift-argument-parser", "1.8.2", "ArgumentParser"),
     // Rings of pending requests that reuse their storage, and the simulator's schedule.
     ("apple/swift-collections", "1.6.0", "DequeModule HeapModule"),
-    // Reads certificates, and writes those that `roost tls` makes; ASN.1 is their notation.
+    // Writes the certificates of `roost tls` and of the peer key; ASN.1 is their notation.
     ("apple/swift-certificates", "1.21.1", "X509"),
     ("apple/swift-asn1", "1.7.4", "SwiftASN1"),
     // SHA-256 of snapshots and long keys, SHA-1 of ZooKeeper's digest scheme.
@@ -392,8 +395,8 @@ let libraries: [(repository: String, version: Version, modules: String)] = [
     ),
     // HTTP/2 between agents and servers, and for health checks by PING and gRPC.
     ("apple/swift-nio-http2", "1.46.0", "NIOHPACK NIOHTTP2"),
-    // TLS of every port: BoringSSL as a channel handler.
-    ("apple/swift-nio-ssl", "2.37.6", "NIOSSL"),
+    // TLS of every port: BoringSSL as a channel handler. It also verifies certificates' signatures.
+    ("apple/swift-nio-ssl", "2.37.6", "NIOSSL CNIOBoringSSL"),
     // The HTTP client of `roost`'s own commands, and of logins.
     ("swift-server/async-http-client", "1.37.0", "AsyncHTTPClient"),
     // Public keys and signatures of the JWTs that clients log in with.
@@ -430,15 +433,13 @@ let testIndex: [SwiftSetting] =
 
 let strict = language + lineTables + (isTested ? [.treatAllWarnings(as: .error)] : [])
 
-func words(_ text: String) -> [String] {
-    text.split(whereSeparator: \.isWhitespace).map(String.init)
-}
+func words(_ text: String) -> [String] { text.split { $0.isWhitespace }.map(String.init) }
 
 func dependency(_ module: String) -> Target.Dependency {
-    guard let library = libraries.first(where: { words($0.modules).contains(module) }) else {
-        return .target(name: module)
-    }
-    return .product(name: module, package: URL(filePath: library.repository).lastPathComponent)
+    let library = libraries.first { words($0.modules).contains(module) }
+    guard let library else { return .target(name: module) }
+    let product = module == "CNIOBoringSSL" ? "NIOSSL" : module
+    return .product(name: product, package: URL(filePath: library.repository).lastPathComponent)
 }
 
 func configured(_ target: Target, path: String, imports: [String]) -> Target {
@@ -476,8 +477,7 @@ let swiftTargets = groups.flatMap { group, targets in
     }
 }
 
-/// Tools/develop/fuzz links the fuzz targets with libFuzzer, whose main they have; Tools/test
-/// compiles them.
+/// Tools/develop/fuzz links the fuzz targets with libFuzzer and its main; Tools/test compiles them.
 let isFuzzed = environment["ROOST_FUZZ"] != nil
 let fuzzTargets = words(isFuzzed || isTested ? fuzzers : "").map { name in
     configured(

@@ -274,8 +274,8 @@ def test_the_manual_page_has_each_row_of_the_reference():
     assert page.count(", ROOST_") == reference.count("\n| `--") and " | " not in page
 
 
-def test_a_ca_file_needs_its_root(tmp_path):
-    """With an intermediate CA alone the check passed, and no handshake between nodes did."""
+def test_a_ca_file_needs_the_issuer_but_not_its_root(tmp_path):
+    """The check decides as a handshake between nodes does."""
     def issue(name, issuer, *extensions):
         signer = ["-CA", f"{issuer}.pem", "-CAkey", f"{issuer}.key"] if issuer else []
         subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
@@ -289,7 +289,8 @@ def test_a_ca_file_needs_its_root(tmp_path):
     (tmp_path / "both.pem").write_text((tmp_path / "middle.pem").read_text() + (tmp_path / "root.pem").read_text())
     words = ["config", "check", "--peer-tls=require", f"--tls-cert={tmp_path}/node.pem",
              f"--tls-key={tmp_path}/node.key"]
-    done = run(*words, f"--tls-ca={tmp_path}/middle.pem")
-    assert done.returncode == 4 and "add their root" in done.stderr, done
-    done = run(*words, f"--tls-ca={tmp_path}/both.pem")
-    assert done.returncode == 0, done
+    done = run(*words, f"--tls-ca={tmp_path}/root.pem")
+    assert done.returncode == 4 and "its issuer is CN=middle" in done.stderr, done
+    for name in ("middle", "both"):
+        done = run(*words, f"--tls-ca={tmp_path}/{name}.pem")
+        assert done.returncode == 0, done

@@ -184,6 +184,7 @@ package struct MachineAgent: Sendable {
         do throws(CredentialError) { try keys.load(configured: configured) } catch {
             throw .security(path: error.path, reason: error.reason)
         }
+        for warning in configuration.security?.warnings ?? [] { logger.warning("\(warning)") }
     }
 
     private var runnerSettings: CheckRunnerSettings {

@@ -1,14 +1,16 @@
 import NIOCore
-import NIOSSL
+import Platform
 package import TransportSecurity
 
 /// TLS towards the servers.
 package struct ServerSecurity: Sendable {
-    private let context: NIOSSLContext
+    private let context: ClientContext
     private let identity: ServerIdentity
     private let verifies: Bool
     /// The same for their peer ports.
     package let atPeerPort: PeerPortDialler.TLS
+    /// Flaws of the files that do not prevent use.
+    package let warnings: [String]
 
     /// Reads the files.
     /// - Parameter verifies: false: any certificate is accepted.
@@ -19,6 +21,7 @@ package struct ServerSecurity: Sendable {
         verifies: Bool
     ) throws(AgentError) {
         do throws(CredentialError) {
+            warnings = try credentials.checkFiles(now: wallMilliseconds() / 1_000)
             context = try credentials.context(options: options, verifies: verifies)
         } catch { throw .security(path: error.path, reason: error.reason) }
         self.identity = identity

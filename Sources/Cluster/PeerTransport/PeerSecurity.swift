@@ -3,7 +3,6 @@ import NIOCore
 import NIOSSL
 import NIOTLS
 import PeerProtocol
-import Platform
 package import TransportSecurity
 
 /// TLS between nodes. Both sides present a certificate of the cluster's CA that names them as
@@ -154,12 +153,11 @@ package struct PeerSecurity: Sendable {
         guard let dialler = credentials.dialler else {
             throw DialError.insecure("no CA certificate; set --tls-ca")
         }
-        let handlers = channel.pipeline.syncOperations
-        try handlers.addHandler(NIOSSLClientHandler(context: dialler, serverHostname: nil))
+        try dialler.addHandlers(to: channel, host: nil)
         let handshake = DialledHandshake(role, expecting: node, secured) {
             credentialStore.connections.admit($0, verifiedBy: credentials.authorities)
         }
-        try handlers.addHandler(handshake)
+        try channel.pipeline.syncOperations.addHandler(handshake)
     }
 
     private func dialWithoutCertificate(
@@ -218,7 +216,7 @@ private final class DialledHandshake: ChannelInboundHandler, RemovableChannelHan
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        let failure = DialError.failure(error, .presented(context))
+        let failure = DialError.failure(error)
         secured.fail(failure)
         context.fireErrorCaught(failure)
     }
@@ -231,10 +229,9 @@ private final class DialledHandshake: ChannelInboundHandler, RemovableChannelHan
 
 extension DialError {
     /// Explains an error if TLS caused it.
-    static func failure(_ error: any Error, _ presented: CertificateFacts? = nil) -> any Error {
+    static func failure(_ error: any Error) -> any Error {
         guard TLSErrorText.isOne(error) else { return error }
-        let now = wallMilliseconds() / 1_000
-        let text = TLSErrorText.text(error, of: .server, presented: presented, now: now)
+        let text = TLSErrorText.logText(error)
         return TLSErrorText.concernsTrust(error) ? DialError.untrusted(text) : .insecure(text)
     }
 }

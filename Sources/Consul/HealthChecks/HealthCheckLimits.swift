@@ -34,8 +34,6 @@ package struct HealthCheckLimits: Sendable {
     package var closingMilliseconds: Int64 = 1_000
     /// How long the node's own certificates are used before their files are read again.
     package var credentialsMilliseconds: Int64 = 10_000
-    /// How much is read of a file with the system's CA certificates.
-    package var authorityFileBytesMax = 16 << 20
 
     /// Pause between two looks at what is due, which saves wake-ups while there are many checks.
     package var wakeMilliseconds: Int64 = 10

@@ -5,56 +5,28 @@ import LoginRules
 import NIOCore
 import NIOHTTP1
 import NIOSSL
-import Synchronization
 import TransportSecurity
+import WebClient
 
 /// Requests to one auth method's provider, over a few connections that are kept.
 final class ProviderClient: Sendable {
-    private let http: HTTPClient
+    private let http: VerifyingClient
     private let followsRedirects: Bool
-    private let hosts = RequestedHosts()
-
-    /// Those of the requests in work: the library does not say which one a connection is for.
-    private final class RequestedHosts: Sendable {
-        private let counts = Mutex<[String: Int]>([:])
-
-        var all: [String] { counts.withLock { Array($0.keys) } }
-
-        func count(_ host: String, by change: Int) {
-            counts.withLock {
-                let count = $0[host, default: 0] + change
-                $0[host] = count > 0 ? count : nil
-            }
-        }
-    }
 
     /// - Parameter authorities: PEM; empty: the system's.
     init(authorities: ByteString, followsRedirects: Bool, errorPrefix: String) throws(LoginError) {
-        var tls = TLSConfiguration.makeClientConfiguration()
-        tls.minimumTLSVersion = .tlsv12
-        if !authorities.bytes.isEmpty {
-            guard let roots = try? NIOSSLCertificate.fromPEMBytes(authorities.bytes), !roots.isEmpty
-            else { throw LoginError("\(errorPrefix): could not parse CA PEM value successfully") }
-            tls.trustRoots = .certificates(roots)
+        let named = TrustStore(pem: authorities.bytes)
+        guard named != nil || authorities.bytes.isEmpty else {
+            throw LoginError("\(errorPrefix): could not parse CA PEM value successfully")
         }
-        var configuration = HTTPClient.Configuration()
-        configuration.tlsConfiguration = tls
-        configuration.http1_1ConnectionDebugInitializer = { [hosts] in
-            HostNameCheck.verify($0, isForOneOf: hosts.all)
-        }
-        configuration.httpVersion = .http1Only
-        configuration.connectionPool.retryConnectionEstablishment = false
-        // `response(to:)` follows them, since it must see each URL before it is requested.
-        configuration.redirectConfiguration = .disallow
         self.followsRedirects = followsRedirects
-        http = HTTPClient(
-            eventLoopGroup: HTTPClient.defaultEventLoopGroup,
-            configuration: configuration
-        )
-    }
-
-    deinit {
-        http.shutdown().whenComplete { [http] _ in withExtendedLifetime(http) {} }
+        http = VerifyingClient {
+            var tls = TLSConfiguration.makeClientConfiguration()
+            tls.minimumTLSVersion = .tlsv12
+            tls.verifySignatureAlgorithms = TLSOptions.signatures
+            let system = SystemAuthorities(environment: ProcessInfo.processInfo.environment)
+            return try ClientContext(tls, trusting: named ?? system.read())
+        }
     }
 
     /// A POST of the JSON, or else a GET. Errors reach clients without a token, so they have
@@ -101,37 +73,26 @@ final class ProviderClient: Sendable {
         }
     }
 
-    private func response(to first: HTTPClientRequest) async throws -> HTTPClientResponse {
-        var request = first
-        for _ in 0...LoginLimits.redirectsMax {
-            // The library traps on a port that is out of range.
-            guard let url = URL(string: request.url), (1...65_535).contains(url.port ?? 443) else {
-                throw LoginError("the URL or its port is invalid")
-            }
-            let host = try HTTPClient.Request(url: url).host
-            hosts.count(host, by: 1)
-            defer { hosts.count(host, by: -1) }
-            let limit = TimeAmount.milliseconds(LoginLimits.requestMilliseconds)
-            let response = try await http.execute(request, timeout: limit)
-            guard followsRedirects, [301, 302, 303, 307, 308].contains(response.status.code),
-                let location = response.headers.first(name: "Location"),
-                let next = URL(string: location, relativeTo: url),
-                ["http", "https"].contains(next.scheme?.lowercased())
-            else { return response }
-            guard ProviderURLs.keepHTTPS([request.url, next.absoluteString]) else {
+    private func response(to request: HTTPClientRequest) async throws -> HTTPClientResponse {
+        try await http.execute(
+            request,
+            timeout: .milliseconds(LoginLimits.requestMilliseconds),
+            redirectsMax: followsRedirects ? LoginLimits.redirectsMax : 0
+        ) { from, to in
+            guard ProviderURLs.keepHTTPS([from, to]) else {
                 throw LoginError("the provider redirects from HTTPS to a URL without it")
             }
-            request.url = next.absoluteString
-            request.headers.remove(name: "Authorization")
         }
-        throw LoginError("the provider redirects more than \(LoginLimits.redirectsMax) times")
     }
 
     private static func reason(of error: any Error) -> String {
         switch error {
         case let error as HTTPClientError: error.shortDescription
+        case VerifyingClient.Failure.invalidURL: "the URL or its port is invalid"
+        case VerifyingClient.Failure.tooManyRedirects:
+            "the provider redirects more than \(LoginLimits.redirectsMax) times"
         case is NIOTooManyBytesError: "the response is too long"
-        case is NIOSSLError, is NIOSSLExtraError:
+        case _ where TLSErrorText.isOne(error):
             "TLS failed; check the CA certificate, and the names in the provider's certificate"
         case is HTTPParserError: "the response is not HTTP"
         default: "cannot connect to the provider"

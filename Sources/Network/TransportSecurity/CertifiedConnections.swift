@@ -1,19 +1,14 @@
 package import NIOCore
 import NIOSSL
-import SwiftASN1
 import Synchronization
-import X509
 
 /// The open connections whose other side was admitted by its certificate. When a CA is no longer
 /// trusted, those that may depend on it are closed.
 package final class CertifiedConnections: Sendable {
-    /// The certificates of the trusted CAs, in DER.
-    package typealias Authorities = Set<[UInt8]>
-
     private let state: Mutex<State>
 
     private struct State {
-        var authorities: Authorities
+        var authorities: Set<[UInt8]>
         var connections: [ObjectIdentifier: Connection] = [:]
     }
 
@@ -25,18 +20,19 @@ package final class CertifiedConnections: Sendable {
     /// Why a connection is not admitted.
     package static let refusal = "a CA was removed during the handshake"
 
-    init(trusting authorities: Authorities) { state = Mutex(State(authorities: authorities)) }
+    init(trusting store: TrustStore) { state = Mutex(State(authorities: store.entries)) }
 
     /// Keeps a connection for as long as its certificate is trusted. Call it on the channel's event
     /// loop, after the handshake.
     /// - Parameter used: those by which the handshake has verified the certificate.
     /// - Returns: false if it must be closed.
-    package func admit(_ channel: any Channel, verifiedBy used: Authorities) -> Bool {
+    package func admit(_ channel: any Channel, verifiedBy used: TrustStore) -> Bool {
         let presented = try? channel.pipeline.syncOperations.nioSSL_peerCertificate()?.toDERBytes()
         let connection = Connection(channel: channel, certificate: presented ?? [])
         let identifier = ObjectIdentifier(channel)
         let isAdmitted = state.withLock { state in
-            guard used == state.authorities || used.isSubset(of: state.authorities) else {
+            guard used.entries == state.authorities || used.entries.isSubset(of: state.authorities)
+            else {
                 return false
             }
             state.connections[identifier] = connection
@@ -49,27 +45,19 @@ package final class CertifiedConnections: Sendable {
         return true
     }
 
-    /// If one is missing, only the connections stay whose certificate a remaining root has signed.
-    /// The others prove their chains when they connect again.
+    /// If a CA is missing, only the connections stay whose certificate is trusted without the rest
+    /// of its chain. The others prove their chains when they connect again.
+    /// - Parameter now: seconds since 1970.
     /// - Returns: how many were closed.
-    func trust(only authorities: Authorities) -> Int {
+    func trust(only store: TrustStore, now: Int64) -> Int {
         let doubted = state.withLock { state in
-            let former = exchange(&state.authorities, with: authorities)
-            return former.isSubset(of: authorities) ? [] : Array(state.connections.values)
+            let former = exchange(&state.authorities, with: store.entries)
+            return former.isSubset(of: store.entries) ? [] : Array(state.connections.values)
         }
-        guard !doubted.isEmpty else { return 0 }
-        let roots = authorities.compactMap { try? Certificate(derEncoded: $0) }
-            .filter { $0.subject == $0.issuer }
-        let ended = Dictionary(grouping: doubted, by: \.certificate)
-            .filter { !Self.isSigned($0.key, byOneOf: roots) }.flatMap(\.value)
+        let ended = Dictionary(grouping: doubted, by: \.certificate).filter {
+            store.refusal(of: [$0.key], as: [], now: now) != nil
+        }.flatMap(\.value)
         for connection in ended { connection.channel.close(promise: nil) }
         return ended.count
-    }
-
-    private static func isSigned(_ bytes: [UInt8], byOneOf roots: [Certificate]) -> Bool {
-        guard let leaf = try? Certificate(derEncoded: bytes) else { return false }
-        return roots.contains {
-            $0.subject == leaf.issuer && $0.publicKey.isValidSignature(leaf.signature, for: leaf)
-        }
     }
 }

@@ -1,3 +1,4 @@
+import Foundation
 package import NIOSSL
 
 /// The files of a program that connects to servers: an agent, or a client command.
@@ -15,46 +16,54 @@ package struct ClientCredentials: Sendable {
         self.key = key
     }
 
-    /// Reads the files. The result verifies the server's issuer and host name.
+    /// Reads the CA certificates; nil if none are named.
+    package func authorities(
+        limits: SecurityLimits = SecurityLimits()
+    ) throws(CredentialError) -> TrustStore? {
+        guard let authority else { return nil }
+        let password = passwords.authority
+        let files = try PEMFile.authorities(at: authority, password: password, limits: limits)
+        return try TrustStore(files, limits: limits)
+    }
+
+    /// Reads the client's own certificate and key, for a `ClientContext`.
     package func configuration(
         options: TLSOptions = TLSOptions(),
         limits: SecurityLimits = SecurityLimits()
     ) throws(CredentialError) -> TLSConfiguration {
         var configuration = TLSConfiguration.makeClientConfiguration()
         options.apply(to: &configuration)
-        if let authority {
-            let files = try PEMFile.authorities(
-                at: authority,
-                password: passwords.authority,
-                limits: limits
-            )
-            configuration.trustRoots = .certificates(try PEMFile.certificates(in: files))
-        }
-        if let certificate, let key {
-            let chain = try PEMFile(certificate, password: passwords.key, limits: limits)
-                .certificates()
-            configuration.certificateChain = chain.map { .certificate($0) }
-            configuration.privateKey = .privateKey(
-                try PEMFile(key, password: passwords.key, limits: limits).privateKey(
-                    of: chain[0],
-                    in: certificate
-                )
-            )
-        }
+        guard let certificate, let key else { return configuration }
+        let own = try OwnCertificate(
+            certificate: PEMFile(certificate, password: passwords.key, limits: limits),
+            key: PEMFile(key, password: passwords.key, limits: limits)
+        )
+        configuration.certificateChain = own.chain
+        configuration.privateKey = own.key
         return configuration
     }
 
-    /// Reads the files. The context leaves the server's name to `ServerVerificationHandler`.
-    /// - Parameter verifies: false: any issuer is accepted.
+    /// Reads the files, and returns the warnings.
+    /// - Parameter now: seconds since 1970.
+    package func checkFiles(now: Int64) throws(CredentialError) -> [String] {
+        let warnings = try authorities()?.warnings(at: now)
+        _ = try configuration()
+        return warnings ?? []
+    }
+
+    /// Reads the files.
+    /// - Parameter verifies: false: any certificate is accepted.
     package func context(
-        options: TLSOptions,
+        options: TLSOptions = TLSOptions(),
         verifies: Bool,
         applicationProtocols: [String] = []
-    ) throws(CredentialError) -> NIOSSLContext {
+    ) throws(CredentialError) -> ClientContext {
+        let named = try authorities()
+        let system = SystemAuthorities(environment: ProcessInfo.processInfo.environment)
+        let trust = verifies ? named ?? system.read() : nil
         var configuration = try configuration(options: options)
         configuration.applicationProtocols = applicationProtocols
-        configuration.certificateVerification = verifies ? .noHostnameVerification : .none
-        do { return try NIOSSLContext(configuration: configuration) } catch {
+        do { return try ClientContext(configuration, trusting: trust) } catch {
             throw .unusable(certificate ?? authority ?? "the system's CA certificates")
         }
     }

@@ -8,16 +8,17 @@ import Synchronization
 /// use. The module must never reveal a key, or accept a connection that was not verified.
 ///
 /// Map: `Credentials` is one reading of the files, `PEMFile` reads one or a directory of them, and
-/// `KeyStore` a PKCS12 file or a `JavaKeyStore`. `ClientAnchors` trusts CAs without their root.
-/// `CertificateFacts` is what a certificate says. `ClusterRole` has the names of nodes,
-/// `TLSOptions` versions and ciphers. `TLSPortPolicy` has a port's TLS rules, `TLSDetectionHandler`
-/// applies them to a connection, and `TLSErrorText` explains errors. `ClientCredentials` are the
-/// files of agents and commands, and `ClientTLS` those of health checks. `ServerIdentity` is what
-/// an agent requires of a server, and `ServerVerificationHandler` applies it. `PeerKey` is the
-/// secret that nodes may share instead of certificates, `KeyCredentials` its TLS, `PeerKeyPolicy`
-/// its rules, and `PeerKeyring` has the keys in use. An agent opens the peer port by
-/// `PeerPortDialler` with an `AgentOpening`, and `AgentPortPolicy` admits it. `HostNameCheck` is
-/// for the connections of an HTTP library.
+/// `KeyStore` a PKCS12 file or a `JavaKeyStore`; `OwnCertificate` is what this side presents. In
+/// Certificates, `TrustStore` verifies every chain by a `ChainSearch`, `ParsedCertificate` reads
+/// one certificate, and `CertificateFacts` is what it says. `ChainVerificationHandler` asks the
+/// store for a connection. `ClusterRole` has the names of nodes, `TLSOptions` versions and ciphers.
+/// `TLSPortPolicy` has a port's TLS rules, `TLSDetectionHandler` applies them to a connection, and
+/// `TLSErrorText` explains errors. `ClientContext` secures what this side opens, with the
+/// `ClientCredentials` of agents and commands, or the `ClientTLS` of health checks.
+/// `ServerIdentity` is what an agent requires of a server, and `ServerVerificationHandler` applies
+/// it. `PeerKey` is the secret that nodes may share instead of certificates, `KeyCredentials` its
+/// TLS, `PeerKeyPolicy` its rules, and `PeerKeyring` has the keys in use. An agent opens the peer
+/// port by `PeerPortDialler` with an `AgentOpening`, and `AgentPortPolicy` admits it.
 package final class CredentialStore: Sendable {
     package let connections: CertifiedConnections
     private let source: Source
@@ -32,8 +33,8 @@ package final class CredentialStore: Sendable {
         let options: TLSOptions
         let limits: SecurityLimits
 
-        func read(now: Int64) async throws(CredentialError) -> Credentials {
-            try await Credentials.read(
+        func read(now: Int64) throws(CredentialError) -> Credentials {
+            try Credentials.read(
                 files,
                 role: role,
                 options: options,
@@ -70,7 +71,7 @@ package final class CredentialStore: Sendable {
         let now = wallSeconds()
         let source = Source(files: files, role: role, options: options, limits: limits)
         let credentialStore = CredentialStore(
-            try await source.read(now: now),
+            try source.read(now: now),
             from: source,
             readAt: now,
             wallSeconds: wallSeconds,
@@ -125,7 +126,7 @@ package final class CredentialStore: Sendable {
             if isSame { return recordUnchanged(isAsked: isAsked) }
             guard isSettled || isAsked else { return }
             state.withLock { $0.refused = digest }
-            try replace(await source.read(now: now))
+            try replace(source.read(now: now))
         } catch { logFailure(error, isAsked: isAsked) }
     }
 
@@ -136,7 +137,13 @@ package final class CredentialStore: Sendable {
             return (state.credentials, state.warnedAt)
         }
         if isAsked { logger.notice("TLS files have not changed") }
-        if now - warnedAt >= 86_400 {
+        let isDue = now - warnedAt >= 86_400
+        if isAsked || isDue {
+            for warning in credentials.authorities.warnings(at: now) {
+                logger.warning("\(warning)")
+            }
+        }
+        if isDue {
             state.withLock { $0.warnedAt = now }
             warnOfExpiry(credentials.certificate, now: now)
         }
@@ -157,7 +164,7 @@ package final class CredentialStore: Sendable {
             state.refused = []
             state.warnedAt = now
         }
-        let closed = connections.trust(only: new.authorities)
+        let closed = connections.trust(only: new.authorities, now: now)
         let effect =
             closed == 0
             ? "open connections continue" : "closed \(closed) connections, since a CA was removed"
@@ -187,7 +194,7 @@ package final class CredentialStore: Sendable {
                 "until": "\(CertificateFacts.date(certificate.notAfter))",
             ]
         )
-        for warning in credentials.warnings { logger.warning("\(warning)") }
+        for warning in credentials.warnings(at: now) { logger.warning("\(warning)") }
     }
 
     private func warnOfExpiry(_ certificate: CertificateFacts, now: Int64) {

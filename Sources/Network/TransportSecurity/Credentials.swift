@@ -1,9 +1,7 @@
 import Crypto
 import NIOCore
-package import NIOSSL
+import NIOSSL
 import Platform
-import SwiftASN1
-import X509
 
 /// Paths of PEM files or key stores: the certificate followed by its intermediates, the key, and
 /// the CA certificates.
@@ -77,14 +75,17 @@ package struct Credentials: Sendable {
     let mutualServer: NIOSSLContext?
     /// For connections from other nodes, and to them.
     let peerServer: NIOSSLContext?
-    package let dialler: NIOSSLContext?
-    package let authorities: CertifiedConnections.Authorities
-    /// Verifies the clients of `askingServer` and `mutualServer`; nil: those do.
-    let clientAnchors: ClientAnchors?
+    /// The caller verifies the role instead of the host name: nodes move, and DNS can be forged.
+    package let dialler: ClientContext?
+    /// Verifies the other side of those four; empty without a CA.
+    package let authorities: TrustStore
     /// SHA-256 of all files.
     let digest: [UInt8]
-    /// Flaws that do not prevent use.
-    package let warnings: [String]
+    /// Flaws of the certificate and its key that do not prevent use.
+    let ownWarnings: [String]
+
+    /// Flaws that do not prevent use, at this time in seconds since 1970.
+    package func warnings(at now: Int64) -> [String] { ownWarnings + authorities.warnings(at: now) }
 
     /// The files' bytes. Short-lived, since they include the key.
     private struct Contents {
@@ -131,15 +132,12 @@ package struct Credentials: Sendable {
         options: TLSOptions = TLSOptions(),
         now: Int64,
         limits: SecurityLimits = SecurityLimits()
-    ) async throws(CredentialError) -> Credentials {
+    ) throws(CredentialError) -> Credentials {
         let contents = try Contents(of: files, limits: limits)
-        let chain = try contents.certificate.certificates()
-        guard let facts = try? CertificateFacts(chain[0]) else {
-            let reason = "invalid certificate, or its type of key or signature is not supported"
-            throw CredentialError(files.certificate, reason)
-        }
-        let roots = try PEMFile.certificates(in: contents.authorities)
-        let key = try contents.key.privateKey(of: chain[0], in: files.certificate)
+        let own = try OwnCertificate(certificate: contents.certificate, key: contents.key)
+        let facts = CertificateFacts(own.leaf)
+        let authorities = try TrustStore(contents.authorities, limits: limits)
+        let sides: [TLSSide] = role == nil ? [] : [.client, .server]
         if let reason = role?.rejection(of: facts, as: nil) {
             throw CredentialError(
                 files.certificate,
@@ -151,13 +149,13 @@ package struct Credentials: Sendable {
         if let reason = facts.validityError(at: now) {
             warnings.append("\(files.certificate): the certificate \(reason)")
         } else if let path = files.authority,
-            let reason = await chainError(chain, roots: roots, needsRoot: role != nil)
+            let refusal = authorities.refusal(of: own.encoded, as: sides, now: now)
         {
-            let text = "not issued by a CA in \(path): \(reason)"
+            let text = Self.text(of: refusal.flaw, byAuthoritiesAt: path)
             if role != nil { throw CredentialError(files.certificate, text) }
             warnings.append("\(files.certificate): \(text)")
         }
-        let contexts = ContextSource(chain: chain, key: key, roots: roots, limits: limits)
+        let contexts = ContextSource(own: own, authorities: authorities, limits: limits)
         do {
             return Credentials(
                 certificate: facts,
@@ -166,37 +164,22 @@ package struct Credentials: Sendable {
                 mutualServer: try contexts.mutualServer(options),
                 peerServer: try contexts.mutualServer(.betweenNodes),
                 dialler: try contexts.dialler(),
-                authorities: Set(try roots.map { try $0.toDERBytes() }),
-                clientAnchors: ClientAnchors(roots, limits: limits),
+                authorities: authorities,
                 digest: contents.digest,
-                warnings: warnings
+                ownWarnings: warnings
             )
         } catch { throw .unusable(files.certificate) }
     }
 
-    /// Why the chain leads to none of the roots; nil if it does.
-    /// - Parameter needsRoot: nodes end a chain only at a CA that has signed itself.
-    private static func chainError(
-        _ chain: [NIOSSLCertificate],
-        roots: [NIOSSLCertificate],
-        needsRoot: Bool
-    ) async -> String? {
-        let own = Certificate.parsed(chain)
-        guard let leaf = own.first else { return "invalid certificate" }
-        let authorities = Certificate.parsed(roots)
-        if !needsRoot, authorities.contains(leaf) { return nil }
-        let anchors = authorities.filter { !needsRoot || $0.subject == $0.issuer }
-        guard !anchors.isEmpty else { return "it has only intermediate CAs; add their root" }
-        var verifier = Verifier(rootCertificates: CertificateStore(anchors)) { RFC5280Policy() }
-        let intermediates = CertificateStore(
-            own.dropFirst() + authorities.filter { $0.subject != $0.issuer }
-        )
-        switch await verifier.validate(leaf: leaf, intermediates: intermediates) {
-        case .validCertificate: return nil
-        case .couldNotValidate(let failures):
-            return failures.isEmpty
-                ? "its issuer is \(leaf.issuer)"
-                : "a CA of its chain has expired, or has constraints that exclude it"
+    private static func text(
+        of flaw: CertificateRefusal.Flaw,
+        byAuthoritiesAt path: String
+    ) -> String {
+        switch flaw {
+        case .unknownIssuer(let name): "not issued by a CA in \(path): its issuer is \(name)"
+        case .chain(let reason): "not issued by a CA in \(path): \(reason)"
+        case .own(let text, _): "the certificate \(text)"
+        case .host(let host): "the certificate is not valid for \(host)"
         }
     }
 
@@ -212,49 +195,47 @@ package struct Credentials: Sendable {
 
 /// Makes the contexts of one certificate.
 private struct ContextSource {
-    let chain: [NIOSSLCertificate]
-    let key: NIOSSLPrivateKey
-    let roots: [NIOSSLCertificate]
+    let own: OwnCertificate
+    let authorities: TrustStore
     let limits: SecurityLimits
 
     func server(_ options: TLSOptions) throws -> NIOSSLContext {
-        var configuration = TLSConfiguration.makeServerConfiguration(
-            certificateChain: chain.map { .certificate($0) },
-            privateKey: .privateKey(key)
-        )
-        configuration.applicationProtocols = ["http/1.1"]
-        return try context(configuration, options: options)
+        try NIOSSLContext(configuration: serving(options))
     }
 
+    /// Its handlers come from a `ChainVerificationHandler`.
     func mutualServer(_ options: TLSOptions, isOptional: Bool = false) throws -> NIOSSLContext? {
-        guard !roots.isEmpty else { return nil }
-        var configuration = TLSConfiguration.makeServerConfigurationWithMTLS(
-            certificateChain: chain.map { .certificate($0) },
-            privateKey: .privateKey(key),
-            trustRoots: .certificates(roots)
+        guard !authorities.entries.isEmpty else { return nil }
+        var configuration = serving(options)
+        configuration.certificateVerification =
+            isOptional ? .optionalVerification : .noHostnameVerification
+        // Lets clients with several certificates choose the right one.
+        configuration.trustRoots = .certificates(authorities.representatives)
+        configuration.sendCANameList = true
+        return try NIOSSLContext(configuration: configuration)
+    }
+
+    func dialler() throws -> ClientContext? {
+        guard !authorities.entries.isEmpty else { return nil }
+        let configuration = completed(.makeClientConfiguration(), options: .betweenNodes)
+        return try ClientContext(configuration, trusting: authorities)
+    }
+
+    private func serving(_ options: TLSOptions) -> TLSConfiguration {
+        var configuration = TLSConfiguration.makeServerConfiguration(
+            certificateChain: own.chain,
+            privateKey: own.key
         )
         configuration.applicationProtocols = ["http/1.1"]
-        if isOptional { configuration.certificateVerification = .optionalVerification }
-        // Lets clients with several certificates choose the right one.
-        configuration.sendCANameList = true
-        return try context(configuration, options: options)
+        return completed(configuration, options: options)
     }
 
-    /// The caller verifies the role instead of the host name: nodes move, and DNS can be forged.
-    func dialler() throws -> NIOSSLContext? {
-        guard !roots.isEmpty else { return nil }
-        var configuration = TLSConfiguration.makeClientConfiguration()
-        configuration.certificateChain = chain.map { .certificate($0) }
-        configuration.privateKey = .privateKey(key)
-        configuration.trustRoots = .certificates(roots)
-        configuration.certificateVerification = .noHostnameVerification
-        return try context(configuration, options: .betweenNodes)
-    }
-
-    private func context(_ base: TLSConfiguration, options: TLSOptions) throws -> NIOSSLContext {
+    private func completed(_ base: TLSConfiguration, options: TLSOptions) -> TLSConfiguration {
         var configuration = base
+        configuration.certificateChain = own.chain
+        configuration.privateKey = own.key
         options.apply(to: &configuration)
         configuration.shutdownTimeout = .milliseconds(limits.closingMilliseconds)
-        return try NIOSSLContext(configuration: configuration)
+        return configuration
     }
 }

@@ -15,10 +15,10 @@ import X509
 struct KeyStore {
     /// Nil in a trust store.
     private(set) var key: NIOSSLPrivateKey?
-    /// The key's certificate, then its issuers.
-    private(set) var chain: [NIOSSLCertificate] = []
+    /// The key's certificate, then its issuers; in DER, like the next.
+    private(set) var chain: [[UInt8]] = []
     /// As in Java, the issuers of the key's chain count only if they have an entry of their own.
-    private(set) var trusted: [NIOSSLCertificate] = []
+    private(set) var trusted: [[UInt8]] = []
 
     private static let data: ASN1ObjectIdentifier = [1, 2, 840, 113_549, 1, 7, 1]
     private static let keyBag: ASN1ObjectIdentifier = [1, 2, 840, 113_549, 1, 12, 10, 1, 1]
@@ -50,11 +50,12 @@ struct KeyStore {
 
     private mutating func adopt(_ store: JavaKeyStore, of file: PEMFile) throws {
         try Self.requireOneKeyAtMost(count: store.keys.count, in: file)
-        trusted = try store.trusted.map { try NIOSSLCertificate(bytes: $0, format: .der) }
+        trusted = store.trusted
         guard let entry = store.keys.first else { return }
+        try OwnCertificate.requireUsableKey(of: entry.chain.first ?? [], in: file)
         let text = PEMDocument(type: "PRIVATE KEY", derBytes: entry.key).pemString + "\n"
         key = try NIOSSLPrivateKey(bytes: Array(text.utf8), format: .pem)
-        chain = try entry.chain.map { try NIOSSLCertificate(bytes: $0, format: .der) }
+        chain = entry.chain
         trusted += chain.prefix(1)
     }
 
@@ -85,10 +86,12 @@ struct KeyStore {
         trusted = all
         guard let text = keys.first else { return }
         guard let key = try file.key(in: Array(text.utf8)) else {
+            try OwnCertificate.requireUsableKey(of: all.first ?? [], in: file)
             throw wrongPassword
         }
         self.key = key
         chain = Self.chain(of: key, among: all)
+        if chain.isEmpty { try OwnCertificate.requireUsableKey(of: all.first ?? [], in: file) }
         for issuer in chain.dropFirst() {
             if let place = trusted.firstIndex(of: issuer) { trusted.remove(at: place) }
         }
@@ -124,7 +127,7 @@ struct KeyStore {
     private static func certificates(
         in parts: [UInt8],
         password: String
-    ) throws -> [NIOSSLCertificate] {
+    ) throws -> [[UInt8]] {
         let contents = sequence(try placeholder() + parts)
         let salt = [UInt8](repeating: 0, count: 8)
         let code = code(Insecure.SHA1.self, of: contents, password: password, salt: salt, rounds: 1)
@@ -133,7 +136,7 @@ struct KeyStore {
             try der(3) + encode(data, octets(contents)) + sequence(digest + octets(salt))
         )
         let bundle = try NIOSSLPKCS12Bundle(buffer: file, passphrase: Array(password.utf8))
-        return Array(bundle.certificateChain.dropFirst())
+        return try bundle.certificateChain.dropFirst().map { try $0.toDERBytes() }
     }
 
     /// A part with a new key and its certificate.
@@ -158,25 +161,16 @@ struct KeyStore {
     }
 
     /// Empty if no certificate has that key.
-    private static func chain(
-        of key: NIOSSLPrivateKey,
-        among all: [NIOSSLCertificate]
-    ) -> [NIOSSLCertificate] {
-        let leaf = all.first { certificate in
-            var configuration = TLSConfiguration.makeServerConfiguration(
-                certificateChain: [.certificate(certificate)],
-                privateKey: .privateKey(key)
-            )
-            configuration.trustRoots = .certificates([])
-            return (try? NIOSSLContext(configuration: configuration)) != nil
-        }
-        var chain = leaf.map { [$0] } ?? []
-        let parsed = all.map { try? Certificate(derEncoded: $0.toDERBytes()) }
-        while let last = chain.last.flatMap(all.firstIndex(of:)), let issued = parsed[last],
-            let issuer = parsed.firstIndex(where: { $0?.subject == issued.issuer }),
-            !chain.contains(all[issuer])
-        {
-            chain.append(all[issuer])
+    private static func chain(of key: NIOSSLPrivateKey, among all: [[UInt8]]) -> [[UInt8]] {
+        guard let leaf = all.first(where: { OwnCertificate.isKey(key, of: $0) }) else { return [] }
+        let parsed = all.compactMap { try? ParsedCertificate($0) }
+        var chain = [leaf]
+        var last = parsed.first { $0.bytes == leaf }
+        while let issued = last {
+            last = parsed.first {
+                $0.subject == issued.issuer && !chain.contains($0.bytes) && issued.isSigned(by: $0)
+            }
+            if let last { chain.append(last.bytes) }
         }
         return chain
     }
@@ -256,25 +250,8 @@ struct KeyStore {
 }
 
 extension ASN1Node {
-    fileprivate var children: [ASN1Node] {
-        guard case .constructed(let nodes) = content else { return [] }
-        return Array(nodes)
-    }
-
-    func child(_ index: Int) throws -> ASN1Node {
-        let all = children
-        guard index < all.count else { throw ASN1Error.invalidASN1Object(reason: "too short") }
-        return all[index]
-    }
-
     /// The identifier that a sequence begins with.
     fileprivate var type: ASN1ObjectIdentifier {
         get throws { try ASN1ObjectIdentifier(derEncoded: child(0)) }
-    }
-
-    /// BER may cut a string into pieces.
-    var octets: [UInt8] {
-        if case .primitive(let bytes) = content { return Array(bytes) }
-        return children.flatMap(\.octets)
     }
 }

@@ -1,7 +1,5 @@
 import NIOSSL
 import Platform
-import SwiftASN1
-import X509
 
 /// The bytes of a file with certificates or a key: PEM, or a `KeyStore`.
 struct PEMFile {
@@ -12,7 +10,9 @@ struct PEMFile {
     init(_ path: String, password: String = "", limits: SecurityLimits) throws(CredentialError) {
         self.path = path
         self.password = password
-        bytes = try CredentialFiles.contents(of: path, limits: limits)
+        let byteOrderMark: [UInt8] = [0xef, 0xbb, 0xbf]
+        let contents = try CredentialFiles.contents(of: path, limits: limits)
+        bytes = Array(contents.trimmingPrefix(byteOrderMark))
     }
 
     /// The file at `path`, or the files with certificates in that directory and below it.
@@ -63,31 +63,26 @@ struct PEMFile {
         }
     }
 
-    /// Each once, though a directory may have links to its own files.
-    static func certificates(in files: [PEMFile]) throws(CredentialError) -> [NIOSSLCertificate] {
-        var all: [NIOSSLCertificate] = []
-        for file in files {
-            guard let store = try KeyStore(file) else {
-                all += try file.certificates()
-                continue
-            }
-            if store.trusted.isEmpty { throw CredentialError(file.path, "has no certificate") }
-            all += store.trusted
-        }
-        var seen: Set<NIOSSLCertificate> = []
-        return all.filter { seen.insert($0).inserted }
+    /// The entries of a trust store, in DER; at least one, though it may be invalid.
+    func trusted() throws(CredentialError) -> [[UInt8]] {
+        guard let store = try KeyStore(self) else { return try blocks() }
+        if store.trusted.isEmpty { throw CredentialError(path, "has no certificate") }
+        return store.trusted
     }
 
-    /// At least one.
-    func certificates() throws(CredentialError) -> [NIOSSLCertificate] {
-        if let store = try KeyStore(self) {
-            guard store.chain.isEmpty else { return store.chain }
-            throw CredentialError(path, "has no key with its certificate; is it the trust store?")
-        }
-        guard let found = try? NIOSSLCertificate.fromPEMBytes(bytes), !found.isEmpty else {
+    private func blocks() throws(CredentialError) -> [[UInt8]] {
+        let found = PEMCertificates(bytes)
+        guard !found.entries.isEmpty, !found.isCutShort else {
             throw CredentialError(path, "invalid PEM certificate")
         }
-        return found
+        return found.entries
+    }
+
+    /// In DER: a certificate, then its issuers.
+    func chain() throws(CredentialError) -> [[UInt8]] {
+        guard let store = try KeyStore(self) else { return try blocks() }
+        guard store.chain.isEmpty else { return store.chain }
+        throw CredentialError(path, "has no key with its certificate; is it the trust store?")
     }
 
     /// Nil if the text has none, or the password is wrong.
@@ -100,26 +95,13 @@ struct PEMFile {
         return try? NIOSSLPrivateKey(bytes: text, format: .pem) { $0(secret) }
     }
 
-    /// The key of `certificate`, which was read from `certificatePath`.
-    func privateKey(
-        of certificate: NIOSSLCertificate,
-        in certificatePath: String
-    ) throws(CredentialError) -> NIOSSLPrivateKey {
-        var found = try KeyStore(self)?.key
-        if found == nil { found = try self.key(in: bytes) }
-        guard let key = found else {
-            let reason = "the key is encrypted, and its password is wrong or missing"
-            throw CredentialError(
-                path,
-                bytes.contains("ENCRYPTED".utf8) ? reason : "no valid PEM private key"
-            )
-        }
-        // For a type of key that only BoringSSL reads, creating the context checks the match.
-        let text = String(decoding: bytes, as: UTF8.self)
-        guard let known = try? Certificate.PrivateKey(pemEncoded: text),
-            let parsed = try? Certificate(derEncoded: certificate.toDERBytes()),
-            known.publicKey != parsed.publicKey
-        else { return key }
-        throw CredentialError(path, "does not match the certificate in \(certificatePath)")
+    func privateKey() throws(CredentialError) -> NIOSSLPrivateKey {
+        if let key = try KeyStore(self)?.key { return key }
+        if let key = try key(in: bytes) { return key }
+        let reason = "the key is encrypted, and its password is wrong or missing"
+        throw CredentialError(
+            path,
+            bytes.contains("ENCRYPTED".utf8) ? reason : "no valid PEM private key"
+        )
     }
 }

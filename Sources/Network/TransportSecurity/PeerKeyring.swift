@@ -144,6 +144,6 @@ package final class PeerKeyring: Sendable {
         if TLSErrorText.refusesCertificate(error) {
             return "peer does not accept key \(own.first ?? ""); \(rotation)"
         }
-        return "peer did not prove the key (\(TLSErrorText.text(error, of: .client))); \(advice)"
+        return "peer did not prove the key (\(TLSErrorText.text(error))); \(advice)"
     }
 }

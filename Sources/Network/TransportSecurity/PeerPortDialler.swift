@@ -28,7 +28,7 @@ package struct PeerPortDialler: Sendable {
     private enum Method {
         case plain
         case key(NIOSSLContext, isRequired: Bool)
-        case certificates(NIOSSLContext, TLS, proof: String?)
+        case certificates(ClientContext, TLS, proof: String?)
     }
 
     private var method = Method.plain

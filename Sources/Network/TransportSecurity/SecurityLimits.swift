@@ -11,17 +11,29 @@ package struct SecurityLimits: Sendable {
     package var closingMilliseconds: Int64 = 1_000
     /// Size limit of a certificate or key file.
     package var fileBytesMax = 1 << 20
+    /// How much is read of a file with the system's CA certificates.
+    package var systemFileBytesMax = 16 << 20
     /// Rounds of hashing for the password of a PKCS12 store.
     package var keyStoreRoundsMax = 2_000_000
     /// Entries of a directory of CA certificates, with those of its subdirectories.
     package var authorityFilesMax = 1_000
-    /// Certificates that a client may present to `ClientAnchors`.
-    package var chainCertificatesMax = 10
+    /// The work for one chain: the certificates that are read of it, the signatures that are
+    /// verified, and the comparisons of a name with a constraint. The last two are Go's.
+    package var chainCertificatesMax = 32
+    package var chainSignaturesMax = 100
+    package var nameComparisonsMax = 250_000
+    /// Warnings that each name an entry of a trust store.
+    package var trustWarningsMax = 20
     /// Peer keys that a node has at once.
     package var peerKeysMax = 16
     /// Pause between checks of the files, and the remaining validity that causes warnings.
     package var refreshMilliseconds = 1_000
     package var expiryWarningSeconds: Int64 = 30 * 86_400
+
+    /// The smallest RSA key, as in Java.
+    static let rsaBitsMin = 1_024
+    /// How much a message shows of a name in a certificate.
+    static let shownCharactersMax = 512
 
     package init() {}
 }

@@ -1,7 +1,5 @@
 package import NIOCore
-package import NIOSSL
 import NIOTLS
-import Platform
 
 /// Why TLS with a server failed, in plain words.
 package struct TLSFailure: Error, CustomStringConvertible, Sendable {
@@ -14,16 +12,12 @@ extension ServerIdentity {
     /// - Parameter verifies: false: any certificate is accepted.
     package func addHandlers(
         to channel: any Channel,
-        context: NIOSSLContext,
+        context: ClientContext,
         host: String,
         verifies: Bool = true
     ) throws {
-        let name = serverName ?? host
-        let isAddress = (try? SocketAddress(ipAddress: name, port: 0)) != nil
-        // SNI takes no address, and at most 255 bytes.
-        let indicated = isAddress || name.utf8.count > 255 ? nil : name
-        try channel.pipeline.syncOperations.addHandlers(
-            NIOSSLClientHandler(context: context, serverHostname: indicated),
+        try context.addHandlers(to: channel, host: serverName ?? host, verifiesHost: false)
+        try channel.pipeline.syncOperations.addHandler(
             ServerVerificationHandler(identity: verifies ? self : nil, host: host)
         )
     }
@@ -71,8 +65,6 @@ private final class ServerVerificationHandler: ChannelInboundHandler, RemovableC
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
         guard TLSErrorText.isOne(error) else { return context.fireErrorCaught(error) }
-        let now = wallMilliseconds() / 1_000
-        let text = TLSErrorText.text(error, of: .server, presented: .presented(context), now: now)
-        context.fireErrorCaught(TLSFailure(description: text))
+        context.fireErrorCaught(TLSFailure(description: TLSErrorText.logText(error)))
     }
 }

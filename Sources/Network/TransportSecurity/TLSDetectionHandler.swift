@@ -35,7 +35,7 @@ final class TLSDetectionHandler: ChannelInboundHandler, RemovableChannelHandler 
     /// Not nil if the client asked for the handshake with a key.
     private var keyring: PeerKeyring?
     /// Those by which the handshake verifies the client's certificate.
-    private var authorities = CertifiedConnections.Authorities()
+    private var authorities = TrustStore()
 
     init(
         _ port: TLSPortPolicy,
@@ -108,10 +108,11 @@ final class TLSDetectionHandler: ChannelInboundHandler, RemovableChannelHandler 
     }
 
     private func handleCertified(_ context: ChannelHandlerContext, _ buffer: ByteBuffer) {
-        guard let credentials = port.credentialStore?.credentials else {
+        guard let store = port.credentialStore else {
             let reason = "peer uses TLS with certificates, this node does not; check --peer-tls"
             return refuse(context, .failed, reason)
         }
+        let credentials = store.credentials
         let chosen: NIOSSLContext? =
             switch port.clients {
             case .anybody: credentials.server
@@ -121,11 +122,14 @@ final class TLSDetectionHandler: ChannelInboundHandler, RemovableChannelHandler 
             }
         // The configuration was checked to have a CA where one is required.
         guard let chosen else { return refuse(context, .failed, "no CA certificate") }
+        guard port.clients != .anybody else {
+            return startHandshake(context, buffer, [NIOSSLServerHandler(context: chosen)])
+        }
         authorities = credentials.authorities
-        let verifiesClients = port.clients == .optionallyCertified || port.clients == .certified
-        let anchors = verifiesClients ? credentials.clientAnchors : nil
-        let handler = anchors?.handler(for: chosen) ?? NIOSSLServerHandler(context: chosen)
-        startHandshake(context, buffer, handler)
+        let verification = ChainVerificationHandler {
+            credentials.authorities.refusal(of: $0, as: [.client], now: store.now)
+        }
+        startHandshake(context, buffer, verification.serverHandlers(context: chosen))
     }
 
     private func handleKeyed(
@@ -141,18 +145,18 @@ final class TLSDetectionHandler: ChannelInboundHandler, RemovableChannelHandler 
             return refuse(context, .failed, "peer uses a key, this node has none; set --peer-key")
         }
         self.keyring = keyring
-        startHandshake(context, buffer, NIOSSLServerHandler(context: chosen))
+        startHandshake(context, buffer, [NIOSSLServerHandler(context: chosen)])
     }
 
     private func startHandshake(
         _ context: ChannelHandlerContext,
         _ buffer: ByteBuffer,
-        _ handler: NIOSSLServerHandler
+        _ added: [any ChannelHandler]
     ) {
         phase = .handshaking
         do {
             let handlers = context.pipeline.syncOperations
-            try handlers.addHandler(handler, position: .before(self))
+            try handlers.addHandlers(added, position: .before(self))
             handlers.fireChannelRead(NIOAny(buffer))
         } catch { refuse(context, .failed, "connection closed during the handshake") }
     }
@@ -265,13 +269,7 @@ final class TLSDetectionHandler: ChannelInboundHandler, RemovableChannelHandler 
         if let keyring {
             return refuse(context, .failed, keyring.explain(error, presented: .presented(context)))
         }
-        let text = TLSErrorText.text(
-            error,
-            of: .client,
-            presented: .presented(context),
-            now: port.credentialStore?.now ?? 0
-        )
-        refuse(context, .failed, text)
+        refuse(context, .failed, TLSErrorText.logText(error))
     }
 
     func channelInactive(context: ChannelHandlerContext) {

@@ -22,46 +22,25 @@ package enum TLSErrorText {
             "BAD_PACKET_LENGTH",
             "other side aborted the handshake; it may not trust this certificate"
         ),
+        ("KEY_USAGE_BIT_INCORRECT", "certificate's key usage lacks digitalSignature"),
         ("NO_SHARED_CIPHER", "no common cipher"),
         ("ALERT_HANDSHAKE_FAILURE", "other side aborted the handshake"),
         ("WRONG_VERSION_NUMBER", "other side does not use TLS"),
         ("HTTP_REQUEST", "other side does not use TLS"),
-        ("failedToValidateHostname", "certificate is not valid for the address's host"),
         ("EOF during", "connection closed during the handshake"),
         ("uncleanShutdown", "connection closed without notice"),
     ]
 
-    /// The other side's role, which its certificate must be valid for.
-    package enum OtherSide: Sendable {
-        case client
-        case server
+    /// For whoever knows who the other side is.
+    package static func text(_ error: any Error) -> String {
+        if let refusal = error as? CertificateRefusal { return refusal.summary }
+        let raw = "\(error)"
+        return meanings.first { raw.contains($0.name) }?.text ?? libraryReason(in: raw)
     }
 
-    /// - Parameters:
-    ///   - presented: the other side's certificate, if it was received.
-    ///   - now: seconds since 1970.
-    package static func text(
-        _ error: any Error,
-        of other: OtherSide,
-        presented: CertificateFacts? = nil,
-        now: Int64 = 0
-    ) -> String {
-        let raw = "\(error)"
-        guard let meaning = meanings.first(where: { raw.contains($0.name) }) else {
-            return libraryReason(in: raw)
-        }
-        guard meaning.name == "CERTIFICATE_VERIFY_FAILED", let presented else {
-            return meaning.text
-        }
-        if let reason = presented.validityError(at: now) {
-            return "certificate \(presented.text) \(reason)"
-        }
-        let isForIt = other == .client ? presented.servesClients : presented.servesServers
-        guard isForIt else {
-            return "certificate \(presented.text) is not valid for a \(other)"
-        }
-        return "certificate \(presented.text) is not trusted; issuer: "
-            + presented.issuer
+    /// The same, with the other side's certificate if that was refused.
+    package static func logText(_ error: any Error) -> String {
+        (error as? CertificateRefusal)?.description ?? text(error)
     }
 
     /// BoringSSL's name of the error, as words.
@@ -75,6 +54,7 @@ package enum TLSErrorText {
 
     /// Whether the other side ended the handshake because of this side's certificate.
     package static func refusesCertificate(_ error: any Error) -> Bool {
+        guard !(error is CertificateRefusal) else { return false }
         let raw = "\(error)"
         return ["ALERT_UNKNOWN_CA", "ALERT_BAD_CERTIFICATE", "ALERT_CERTIFICATE"].contains {
             raw.contains($0)
@@ -83,11 +63,13 @@ package enum TLSErrorText {
 
     /// Whether either side has seen the other's certificate, and refused it.
     package static func concernsTrust(_ error: any Error) -> Bool {
-        refusesCertificate(error) || "\(error)".contains("CERTIFICATE_VERIFY_FAILED")
+        error is CertificateRefusal || refusesCertificate(error)
+            || "\(error)".contains("CERTIFICATE_VERIFY_FAILED")
     }
 
     /// Whether the error came from TLS, not from the network.
     package static func isOne(_ error: any Error) -> Bool {
         error is NIOSSLError || error is BoringSSLError || error is NIOSSLExtraError
+            || error is CertificateRefusal
     }
 }

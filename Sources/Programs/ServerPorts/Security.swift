@@ -109,7 +109,7 @@ package struct Security: Sendable {
         let store: CredentialStore?
         do throws(CredentialError) {
             try keys.load(configured: settings.keyPolicy())
-            try settings.ofChecks?.checkFiles()
+            for warning in try settings.checkFilesOfChecks() { logger.warning("\(warning)") }
             store = try await openCredentials(settings, metrics: metrics, logger: logger)
         } catch { throw .tls(error) }
         if store != nil, !settings.encryptsPeers, configuration.isOneOfSeveral {

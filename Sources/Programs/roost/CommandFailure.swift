@@ -37,7 +37,7 @@ enum CommandFailure: Error, CustomStringConvertible {
         case .refused(let status, let text, let what):
             "\(what) failed with HTTP \(status): "
                 + (text.isEmpty ? Self.reason(of: status) : text)
-        case .unreachable(let address, let reason) where reason.hasSuffix("not trusted"):
+        case .unreachable(let address, let reason) where reason.contains("not trusted"):
             "no response from \(address) (\(reason)); name its CA with --ca-file or ROOST_CACERT"
         case .unreachable(let address, let reason):
             "no response from \(address) (\(reason)); is the server running? Set another with "

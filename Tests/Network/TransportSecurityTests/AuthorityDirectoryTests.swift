@@ -31,7 +31,8 @@ import Testing
     }
 
     private func count(limits: SecurityLimits = SecurityLimits()) throws -> Int {
-        try PEMFile.certificates(in: PEMFile.authorities(at: own.path("cas"), limits: limits)).count
+        let files = try PEMFile.authorities(at: own.path("cas"), limits: limits)
+        return try TrustStore(files, limits: limits).entries.count
     }
 
     private func failure(limits: SecurityLimits = SecurityLimits()) -> String? {

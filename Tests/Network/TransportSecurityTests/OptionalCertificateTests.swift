@@ -2,7 +2,6 @@ import Foundation
 import Logging
 import NIOCore
 import NIOEmbedded
-import NIOSSL
 import Synchronization
 import Testing
 
@@ -53,13 +52,12 @@ import Testing
         #expect(admitted.withLock { $0 } == subjects)
     }
 
-    private func shakeHands(with port: TLSPortPolicy, as context: NIOSSLContext) throws {
+    private func shakeHands(with port: TLSPortPolicy, as context: ClientContext) throws {
         let (client, server) = (EmbeddedChannel(), EmbeddedChannel())
         try port.watch(server, rejection: { _ in nil }) { _, certificate in
             self.admitted.withLock { $0.append(certificate?.subject) }
         }
-        let handler = try NIOSSLClientHandler(context: context, serverHostname: nil)
-        try client.pipeline.syncOperations.addHandler(handler)
+        try context.addHandlers(to: client, host: "localhost")
         let address = try SocketAddress(ipAddress: "127.0.0.1", port: 2281)
         for channel in [server, client] { channel.connect(to: address, promise: nil) }
         for _ in 0..<4 {
@@ -68,6 +66,7 @@ import Testing
                     to.pipeline.fireChannelRead(bytes)
                     to.pipeline.fireChannelReadComplete()
                 }
+                to.embeddedEventLoop.run()
             }
         }
     }

@@ -110,9 +110,9 @@ import Testing
         datacenter: String,
         trustsIssuer: Bool = true,
         requiresClientCertificate: Bool = false
-    ) async throws -> [String] {
+    ) throws -> [String] {
         let (own, other) = (try TestCertificates(), try TestCertificates())
-        let node = try await Credentials.read(own.files, role: nil, now: 0)
+        let node = try Credentials.read(own.files, role: nil, now: 0)
         let context = try ClientCredentials(
             authority: (trustsIssuer ? own : other).path("ca.pem"),
             certificate: nil,
@@ -137,22 +137,23 @@ import Testing
                     to.pipeline.fireChannelRead(bytes)
                     to.pipeline.fireChannelReadComplete()
                 }
+                to.embeddedEventLoop.run()
             }
         }
         return observer.events
     }
 
-    @Test func `only a verified server completes the handshake`() async throws {
-        #expect(try await events(datacenter: "dc1") == ["verified"])
-        let misnamed = try await events(datacenter: "dc2")
+    @Test func `only a verified server completes the handshake`() throws {
+        #expect(try events(datacenter: "dc1") == ["verified"])
+        let misnamed = try events(datacenter: "dc2")
         #expect(misnamed.first?.contains("name server.dc2.roost is missing") == true)
         #expect(!misnamed.contains("verified"))
-        let foreign = try await events(datacenter: "dc1", trustsIssuer: false)
+        let foreign = try events(datacenter: "dc1", trustsIssuer: false)
         #expect(foreign.first?.contains("not trusted") == true && !foreign.contains("verified"))
     }
 
-    @Test func `a server that wants a certificate is explained`() async throws {
-        let events = try await events(datacenter: "dc1", requiresClientCertificate: true)
+    @Test func `a server that wants a certificate is explained`() throws {
+        let events = try self.events(datacenter: "dc1", requiresClientCertificate: true)
         #expect(events.contains("other side requires a certificate"), "\(events)")
     }
 }

@@ -41,6 +41,12 @@ import Testing
         for input in inputs { ZooCfgTextEntry.run(input) }
     }
 
+    @Test func `certificates that were saved are survived`() throws {
+        let inputs = try FuzzInputs.load("CertificateChain")
+        #expect(!inputs.isEmpty)
+        for input in inputs { CertificateChainEntry.run(input) }
+    }
+
     @Test func `SASL tokens and JAAS files that were saved are survived`() throws {
         let inputs = try FuzzInputs.load("SASLText")
         #expect(!inputs.isEmpty)

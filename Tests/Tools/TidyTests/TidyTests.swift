@@ -86,7 +86,8 @@ import Testing
     }
 
     @Test func `unsafe code stays in the modules that wrap C`() throws {
-        let wrappers = try tree.files(ofModules: ["Bytes", "LMDB", "Platform", "GSSAPI", "Zlib"])
+        let modules = ["Bytes", "LMDB", "Platform", "GSSAPI", "BoringCalls", "Zlib"]
+        let wrappers = try tree.files(ofModules: modules)
         let allowed = Set(wrappers.map(\.path))
         let others = try tree.files(in: "Sources", "Tools").filter { !allowed.contains($0.path) }
         let found = others.lines { code in

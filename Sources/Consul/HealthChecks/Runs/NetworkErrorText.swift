@@ -19,7 +19,7 @@ package enum NetworkErrorText {
             "lookup \(error.host): \(error.errorDescription.lowercased())"
         case is SocketAddressError: "invalid address"
         case let error as ChannelError: reason(ofChannel: error)
-        case _ where TLSErrorText.isOne(error): "tls: \(TLSErrorText.text(error, of: .server))"
+        case _ where TLSErrorText.isOne(error): "tls: \(TLSErrorText.text(error))"
         default: String("\(error)".prefix(otherErrorCharactersMax))
         }
     }

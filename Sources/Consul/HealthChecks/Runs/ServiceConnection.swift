@@ -1,8 +1,7 @@
 import Bytes
 import NIOCore
 import NIOPosix
-import NIOSSL
-import NIOTLS
+import TransportSecurity
 
 /// Connects to a service: finds its addresses, tries one after the other, passes a proxy, and adds
 /// TLS. Used only on its event loop.
@@ -129,7 +128,7 @@ final class ServiceConnection {
         guard onOpen != nil else { return channel.close(promise: nil) }
         self.channel = channel
         guard let proxy else { return reached(channel) }
-        secure(channel, proxy.tls, host: target.host, isTunnelled: false) { error in
+        secure(channel, proxy.tls, host: target.host) { error in
             if let error { return self.fail(error) }
             if proxy.tunnels { self.tunnel(channel, proxy.url) } else { self.reached(channel) }
         }
@@ -151,7 +150,7 @@ final class ServiceConnection {
 
     /// What is written to the channel now gets to the service.
     private func reached(_ channel: any Channel) {
-        secure(channel, tls, host: service.host, isTunnelled: proxy != nil) { error in
+        secure(channel, tls, host: service.host) { error in
             self.finish(error.map(Opened.failure) ?? .success(channel))
         }
     }
@@ -161,53 +160,20 @@ final class ServiceConnection {
         _ channel: any Channel,
         _ choice: TLSChoice?,
         host: String,
-        isTunnelled: Bool,
         _ onEnd: @escaping (CheckError?) -> Void
     ) {
         guard onOpen != nil else { return }
         guard let choice else { return onEnd(nil) }
         step = .handshake
+        let secured = channel.eventLoop.makePromise(of: Void.self)
+        secured.futureResult.assumeIsolated().whenComplete { result in
+            guard case .failure(let error) = result else { return onEnd(nil) }
+            onEnd(CheckError(NetworkErrorText.text(error, call: "read")))
+        }
+        let name = choice.serverName.isEmpty ? host : choice.serverName
         do {
-            let (handler, mismatch) = try context.tls.handler(
-                choice,
-                host: host,
-                isTunnelled: isTunnelled
-            )
-            let handlers = channel.pipeline.syncOperations
-            try handlers.addHandler(handler)
-            let remote = channel.remoteAddress
-            try handlers.addHandler(HandshakeWaiter { onEnd($0 ?? mismatch(remote)) })
-        } catch {
-            onEnd(CheckError(NetworkErrorText.text(error, call: "connect")))
-        }
-    }
-}
-
-/// Waits for the end of a TLS handshake.
-private final class HandshakeWaiter: ChannelInboundHandler, RemovableChannelHandler {
-    typealias InboundIn = ByteBuffer
-
-    private var onEnd: ((CheckError?) -> Void)?
-
-    /// - Parameter onEnd: receives nil if the connection is secured.
-    init(_ onEnd: @escaping (CheckError?) -> Void) {
-        self.onEnd = onEnd
-    }
-
-    func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
-        guard case .handshakeCompleted = event as? TLSUserEvent else {
-            return context.fireUserInboundEventTriggered(event)
-        }
-        context.pipeline.syncOperations.removeHandler(self, promise: nil)
-        onEnd.take()?(nil)
-    }
-
-    func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        onEnd.take()?(CheckError(NetworkErrorText.text(error, call: "read")))
-    }
-
-    func channelInactive(context: ChannelHandlerContext) {
-        onEnd.take()?(CheckError("EOF"))
-        context.fireChannelInactive()
+            let tls = try context.tls.context(for: choice)
+            tls.secure(channel, host: name, position: .last, secured: secured)
+        } catch { secured.fail(error) }
     }
 }

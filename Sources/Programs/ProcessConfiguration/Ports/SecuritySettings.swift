@@ -85,12 +85,20 @@ package struct SecuritySettings: Sendable {
     package var ownRole: ClusterRole? { peers == .off ? nil : role }
 
     /// Reads the keys and certificates as a server's start does; returns the warnings.
-    package func checkFiles() async throws(CredentialError) -> [String] {
+    package func checkFiles() throws(CredentialError) -> [String] {
         _ = try keyPolicy()
-        try ofChecks?.checkFiles()
-        guard let files else { return [] }
+        let warnings = try checkFilesOfChecks()
+        guard let files else { return warnings }
         let now = wallMilliseconds() / 1_000
-        return try await Credentials.read(files, role: ownRole, options: options, now: now).warnings
+        return try Credentials.read(files, role: ownRole, options: options, now: now).warnings(
+            at: now
+        )
+    }
+
+    /// Reads the files of health checks; returns the warnings, unless they are those of `files`.
+    package func checkFilesOfChecks() throws(CredentialError) -> [String] {
+        let warnings = try ofChecks?.credentials.checkFiles(now: wallMilliseconds() / 1_000)
+        return files == nil ? warnings ?? [] : []
     }
 
     /// A suite that is not served is left out, which only narrows the choice.

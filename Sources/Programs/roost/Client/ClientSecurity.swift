@@ -1,7 +1,5 @@
 import ArgumentParser
 import Bytes
-import Foundation
-import NIOSSL
 import Settings
 import TransportSecurity
 
@@ -67,7 +65,8 @@ struct ClientSecurity: ParsableArguments {
         result.authority = value(caFile, "CACERT")
         result.certificate = value(clientCert, "CLIENT_CERT")
         result.key = value(clientKey, "CLIENT_KEY")
-        result.serverName = value(tlsServerName, "TLS_SERVER_NAME")
+        // Go drops a port.
+        result.serverName = value(tlsServerName, "TLS_SERVER_NAME").map { HostPort($0)?.host ?? $0 }
         result.prefersTLS = try Self.bool(variables.find("HTTP_SSL")) ?? false
         result.verifies = try Self.bool(variables.find("HTTP_SSL_VERIFY")) ?? true
         guard (result.certificate == nil) == (result.key == nil) else {
@@ -89,38 +88,15 @@ struct ClientSecurity: ParsableArguments {
     }
 }
 
-/// The TLS configuration of a client.
-struct ResolvedSecurity {
-    var configuration: TLSConfiguration
-    /// DNS overrides: server name to address.
-    var names: [String: String] = [:]
-    /// The URL with the server name in place of the host; nil if no name was given.
-    var base: String?
-    /// What the server's certificate must have; nil if that is not checked.
-    var verifiedHost: String?
+extension ClientSecurity.Settings {
+    var credentials: ClientCredentials {
+        ClientCredentials(authority: authority, certificate: certificate, key: key)
+    }
 
-    init(_ settings: ClientSecurity.Settings, _ address: URLComponents) throws(CommandFailure) {
-        let credentials = ClientCredentials(
-            authority: settings.authority,
-            certificate: settings.certificate,
-            key: settings.key
-        )
-        do throws(CredentialError) { configuration = try credentials.configuration() } catch {
+    /// Reads the files.
+    func context() throws(CommandFailure) -> ClientContext {
+        do { return try credentials.context(verifies: verifies) } catch {
             throw .file(path: error.path, reason: error.reason)
         }
-        if !settings.verifies { configuration.certificateVerification = .none }
-        guard let host = address.host else { return }
-        // Go drops a port.
-        let serverName = settings.serverName.map { HostPort($0)?.host ?? $0 }
-        let hasZone = host.contains("%")
-        if settings.verifies { verifiedHost = serverName ?? host.replacing(/%[^\]]*/, with: "") }
-        // The library takes a zone only as an override.
-        let alias = (address.scheme == "https" ? serverName : nil) ?? (hasZone ? "localhost" : nil)
-        guard let alias else { return }
-        var renamed = address
-        renamed.host = alias
-        base = renamed.string
-        // Brackets around IPv6 addresses belong to URLs only.
-        names[alias] = host.trimmingCharacters(in: CharacterSet(charactersIn: "[]"))
     }
 }

@@ -7,6 +7,7 @@ import NIOPosix
 import NIOSSL
 import Synchronization
 import TransportSecurity
+import WebClient
 
 /// A client of Consul's HTTP API, for one server.
 struct ConsulClient {
@@ -29,35 +30,30 @@ struct ConsulClient {
     private static let responseBytesMax = 1 << 30
     static let timeoutSeconds: Int64 = 60
     private static let connectSeconds: Int64 = 5
+    static let redirectsMax = 5
 
-    /// Without connection retries, which the shared client has, a missing server is reported at
-    /// once.
-    private static func http(_ security: ResolvedSecurity, silenceSeconds: Int64?) -> HTTPClient {
-        var configuration = HTTPClient.Configuration()
-        configuration.timeout.read = silenceSeconds.map { .seconds($0) }
-        configuration.timeout.connect = .seconds(connectSeconds)
-        configuration.connectionPool.retryConnectionEstablishment = false
-        configuration.tlsConfiguration = security.configuration
-        configuration.dnsOverride = security.names
-        if let host = security.verifiedHost {
-            configuration.http1_1ConnectionDebugInitializer = {
-                HostNameCheck.verify($0, isForOneOf: [host])
-            }
-            configuration.http2ConnectionDebugInitializer =
-                configuration.http1_1ConnectionDebugInitializer
+    /// - Parameter usesTLS: false: only a redirect leads to TLS.
+    private static func http(
+        _ security: ClientSecurity.Settings,
+        usesTLS: Bool,
+        silenceSeconds: Int64?
+    ) throws(CommandFailure) -> VerifyingClient {
+        var timeout = HTTPClient.Configuration.Timeout()
+        timeout.read = silenceSeconds.map { .seconds($0) }
+        timeout.connect = .seconds(connectSeconds)
+        // Files that are named are read in any case, the system's CAs only when they are needed.
+        let hasFiles = security.authority != nil || security.certificate != nil
+        let context = usesTLS || hasFiles ? try security.context() : nil
+        return VerifyingClient(timeout: timeout, serverName: security.serverName) {
+            try context ?? security.context()
         }
-        return HTTPClient(
-            eventLoopGroup: HTTPClient.defaultEventLoopGroup,
-            configuration: configuration
-        )
     }
 
     /// Kept alive until the process ends.
-    private static let clients = Mutex<[HTTPClient]>([])
+    private static let clients = Mutex<[VerifyingClient]>([])
 
-    let http: HTTPClient
-    /// The URL for requests. Its host is the server name of the certificate, or the path of the
-    /// Unix socket.
+    let http: VerifyingClient
+    /// The URL for requests. Its host may be the path of a Unix socket.
     let base: String
     /// The Host header, where the URL has no host that could be one.
     private let host: String?
@@ -73,10 +69,10 @@ struct ConsulClient {
         let full = Self.url(of: address, prefersTLS: security.prefersTLS)
         let trimmed = String(full.reversed().drop { $0 == "/" }.reversed())
         self.address = trimmed
-        let resolved: ResolvedSecurity
+        let http: VerifyingClient
         if let socket = Self.socketURL(full) {
             // A Unix socket has no TLS, whatever the environment says of other servers.
-            resolved = try ResolvedSecurity(ClientSecurity.Settings(), URLComponents())
+            http = try Self.http(.init(), usesTLS: false, silenceSeconds: silenceSeconds)
             base = socket
             host = "localhost"
         } else {
@@ -85,11 +81,11 @@ struct ConsulClient {
                 // The library traps on a port that is out of range.
                 (1...65_535).contains(parts.port ?? 80)
             else { throw .badAddress(address) }
-            resolved = try ResolvedSecurity(security, parts)
-            base = resolved.base ?? trimmed
+            let usesTLS = parts.scheme == "https"
+            http = try Self.http(security, usesTLS: usesTLS, silenceSeconds: silenceSeconds)
+            base = trimmed
             host = nil
         }
-        let http = Self.http(resolved, silenceSeconds: silenceSeconds)
         Self.clients.withLock { $0.append(http) }
         self.http = http
     }
@@ -161,7 +157,8 @@ struct ConsulClient {
         do {
             let reply = try await http.execute(
                 request,
-                timeout: .seconds(timeoutSeconds)
+                timeout: .seconds(timeoutSeconds),
+                redirectsMax: Self.redirectsMax
             )
             inquiry?.record(reply.headers)
             let bytes = try await reply.body.collect(upTo: Self.responseBytesMax)
@@ -277,10 +274,12 @@ struct ConsulClient {
         case ChannelError.connectTimeout: return "timed out while connecting"
         case HTTPParserError.invalidEOFState, NIOSSLError.uncleanShutdown:
             return "connection closed"
+        case VerifyingClient.Failure.invalidURL: return "invalid URL"
+        case VerifyingClient.Failure.tooManyRedirects: return "too many redirects"
         case is HTTPParserError: return "the response is not HTTP"
         case is NIOTooManyBytesError: return "the response is too long"
         case _ where TLSErrorText.isOne(error):
-            return "TLS: \(TLSErrorText.text(error, of: .server))"
+            return "TLS: \(TLSErrorText.text(error))"
         default: return SocketErrorText.text(error)
         }
     }
@@ -288,7 +287,8 @@ struct ConsulClient {
     private static func reason(ofClient error: HTTPClientError) -> String {
         switch error {
         case .deadlineExceeded, .readTimeout, .writeTimeout: return "timed out"
-        case .connectTimeout, .getConnectionFromPoolTimeout: return "timed out while connecting"
+        case .connectTimeout, .tlsHandshakeTimeout, .getConnectionFromPoolTimeout:
+            return "timed out while connecting"
         case .remoteConnectionClosed, .uncleanShutdown: return "connection closed"
         default: return error.shortDescription
         }

@@ -2,6 +2,7 @@ import AsyncHTTPClient
 import Foundation
 import NIOCore
 import NIOHTTP1
+import WebClient
 
 extension ConsulClient {
     /// A response that is read in pieces, without a size limit.
@@ -36,7 +37,12 @@ extension ConsulClient {
         let response: HTTPClientResponse
         var text = ""
         do {
-            response = try await http.execute(request, timeout: .hours(Self.streamHours))
+            response = try await http.execute(
+                request,
+                timeout: .hours(Self.streamHours),
+                // A body that is streamed cannot be sent again.
+                redirectsMax: request.body == nil ? Self.redirectsMax : 0
+            )
             inquiry?.record(response.headers)
             if response.status != .ok {
                 let bytes = try await response.body.collect(upTo: Self.refusalBytesMax)

@@ -105,16 +105,17 @@ struct ConfigCheck: AsyncParsableCommand {
             try settings.checkNamedFiles()
             let warnings = settings.warnings + settings.machineWarnings
             guard settings.role == .agent else {
-                return warnings + (try await settings.security.checkFiles())
+                return warnings + (try settings.security.checkFiles())
             }
             let security = try ClientSecurity.parse([]).resolved(
                 ProcessInfo.processInfo.environment
             )
-            if settings.security.httpsPort != nil { _ = try await settings.security.checkFiles() }
+            if settings.security.httpsPort != nil { _ = try settings.security.checkFiles() }
             // A unit may name the servers by a flag, and a client of Consul may wait for a join.
             let agent = try AgentConfiguration(settings, security: security)
-            guard agent.servers.isEmpty, !settings.replacesConsul else { return warnings }
-            return warnings + [
+            let all = warnings + (agent.security?.warnings ?? [])
+            guard agent.servers.isEmpty, !settings.replacesConsul else { return all }
+            return all + [
                 "these are a client agent's settings, and it cannot start with them alone: "
                     + AgentConfiguration.missingServers
             ]

@@ -4,7 +4,6 @@ import Foundation
 import LogCommands
 import NIOCore
 import NIOPosix
-import NIOSSL
 import TransportSecurity
 import ZooKeeperProtocol
 
@@ -27,7 +26,7 @@ struct ZooKeeperReader {
     ) async throws(CommandFailure) {
         address = addresses
         let usesTLS = addresses.hasPrefix("tls://")
-        let context = usesTLS ? try Self.context(tls) : nil
+        let context = usesTLS ? try tls.context() : nil
         var outcome: Result<any Channel, CommandFailure> = .failure(.badAddress(addresses))
         for text in addresses.trimmingPrefix("tls://").split(separator: ",") {
             guard let place = HostPort(String(text)) ?? HostPort("\(text):2181") else {
@@ -47,33 +46,18 @@ struct ZooKeeperReader {
         }
     }
 
-    private static func context(_ tls: ClientSecurity.Settings) throws(CommandFailure)
-        -> NIOSSLContext
-    {
-        let configuration = try ResolvedSecurity(tls, URLComponents()).configuration
-        do { return try NIOSSLContext(configuration: configuration) } catch {
-            throw .configuration(ConsulClient.reason(of: error))
-        }
-    }
-
     private static func open(
         _ place: HostPort,
-        _ context: NIOSSLContext?,
+        _ context: ClientContext?,
         tls: ClientSecurity.Settings
     ) async throws -> any Channel {
         let name = tls.serverName ?? place.host
-        let serverName = (try? SocketAddress(ipAddress: name, port: 0)) == nil ? name : nil
         let channel = try await ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
             .connectTimeout(.seconds(5))
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
-                    let pipeline = channel.pipeline.syncOperations
-                    if let context {
-                        try pipeline.addHandler(
-                            NIOSSLClientHandler(context: context, serverHostname: serverName)
-                        )
-                    }
-                    try pipeline.addHandler(ReplyCollector())
+                    try context?.addHandlers(to: channel, host: name)
+                    try channel.pipeline.syncOperations.addHandler(ReplyCollector())
                 }
             }
             .connect(host: place.host, port: place.port).get()
@@ -84,10 +68,6 @@ struct ZooKeeperReader {
             readOnly: true
         ).encodeFrame(into: &writer)
         _ = try await exchange(writer.bytes, expecting: [.createSession], on: channel)
-        guard tls.verifies else { return channel }
-        try await channel.eventLoop.flatSubmit {
-            HostNameCheck.verify(channel, isForOneOf: [name])
-        }.get()
         return channel
     }
 

@@ -1,7 +1,5 @@
 package import NIOCore
-package import NIOSSL
-import SwiftASN1
-import X509
+import NIOSSL
 
 /// The parts of a certificate that decide whom it identifies, and until when.
 package struct CertificateFacts: Hashable, Sendable {
@@ -21,29 +19,20 @@ package struct CertificateFacts: Hashable, Sendable {
 }
 
 extension CertificateFacts {
-    package init(_ certificate: NIOSSLCertificate) throws {
-        let parsed = try Certificate(derEncoded: certificate.toDERBytes())
-        subject = "\(parsed.subject)"
-        issuer = "\(parsed.issuer)"
-        subjectID = try SubjectText.text(of: parsed.subject)
-        let alternatives = try parsed.extensions.subjectAlternativeNames.map { Array($0) } ?? []
-        hosts = CertifiedHosts(alternativeNamesOf: certificate)
+    init(_ certificate: ParsedCertificate) {
+        subject = certificate.subject.text
+        issuer = certificate.issuer.text
+        subjectID = certificate.subject.id
+        hosts = CertifiedHosts(certificate.extensions.alternativeNames)
         names = hosts.names + hosts.addresses
-        if alternatives.isEmpty { hosts.names = Self.commonNames(parsed.subject) }
-        notBefore = Int64(certificate.notValidBefore)
-        notAfter = Int64(certificate.notValidAfter)
-        // Without this extension a certificate is valid for any use.
-        let usages = try parsed.extensions.extendedKeyUsage
-        servesServers = usages?.contains { $0 == .serverAuth || $0 == .any } ?? true
-        servesClients = usages?.contains { $0 == .clientAuth || $0 == .any } ?? true
+        hosts.names += certificate.commonHosts
+        notBefore = certificate.notBefore
+        notAfter = certificate.notAfter
+        servesServers = certificate.extensions.serves(.server)
+        servesClients = certificate.extensions.serves(.client)
     }
 
-    private static func commonNames(_ subject: DistinguishedName) -> [String] {
-        subject.flatMap { Array($0) }.filter { $0.type == .RDNAttributeType.commonName }
-            .compactMap { String($0.value)?.lowercased() }
-    }
-
-    package func isValid(forHost host: String) -> Bool { hosts.contains(host) }
+    func isValid(forHost host: String) -> Bool { hosts.contains(host) }
 
     /// The other side's certificate, trusted or not; nil if there is none, or it cannot be parsed.
     package static func presented(_ context: ChannelHandlerContext) -> CertificateFacts? {
@@ -51,16 +40,23 @@ extension CertificateFacts {
         guard
             let certificate = try? context.pipeline.syncOperations.nioSSL_peerCertificate()
         else { return nil }
-        return try? CertificateFacts(certificate)
+        return try? CertificateFacts(ParsedCertificate(certificate.toDERBytes()))
     }
 
     /// For logs.
     package var text: String {
-        names.isEmpty ? subject : "\(subject) (\(names.joined(separator: ", ")))"
+        let shown = names.joined(separator: ", ").prefix(SecurityLimits.shownCharactersMax)
+        return names.isEmpty ? subject : "\(subject) (\(shown))"
     }
 
     /// Why the certificate is not valid at this time; nil if it is.
     func validityError(at seconds: Int64) -> String? {
+        Self.validityError(from: notBefore, to: notAfter, at: seconds)
+    }
+
+    static func validityError(from notBefore: Int64, to notAfter: Int64, at seconds: Int64)
+        -> String?
+    {
         if seconds < notBefore { return "is not valid before \(Self.date(notBefore))" }
         if seconds > notAfter { return "expired at \(Self.date(notAfter))" }
         return nil
@@ -68,9 +64,8 @@ extension CertificateFacts {
 
     /// In ISO 8601.
     static func date(_ seconds: Int64) -> String {
-        let (days, time) = seconds.quotientAndRemainder(dividingBy: 86_400)
-        // Howard Hinnant's civil_from_days, for days after 1970.
-        let shifted = days + 719_468
+        // Howard Hinnant's civil_from_days, which counts from March of the year 0.
+        let (shifted, time) = (seconds + 719_468 * 86_400).quotientAndRemainder(dividingBy: 86_400)
         let era = shifted / 146_097
         let dayOfEra = shifted - era * 146_097
         let yearOfEra =

@@ -1,9 +1,8 @@
-import NIOSSL
 import Platform
 
 /// The CA certificates that Go trusts on Linux (crypto/x509): those of one file, and of all files
 /// in some directories. SSL_CERT_FILE replaces the file, and SSL_CERT_DIR the directories.
-struct SystemAuthorities {
+package struct SystemAuthorities {
     private static let usualFiles = [
         "/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
         "/etc/ssl/ca-bundle.pem", "/etc/pki/tls/cacert.pem",
@@ -15,7 +14,7 @@ struct SystemAuthorities {
     private let files: [String]
     private let directories: [String]
 
-    init(environment: [String: String]) {
+    package init(environment: [String: String]) {
         let file = environment["SSL_CERT_FILE"] ?? ""
         let listed = (environment["SSL_CERT_DIR"] ?? "").split(separator: ":").map(String.init)
         files = file.isEmpty ? Self.usualFiles : [file]
@@ -23,31 +22,22 @@ struct SystemAuthorities {
     }
 
     /// Reads the files. As in Go, what cannot be read is left out.
-    func certificates(bytesMax: Int) -> [NIOSSLCertificate] {
+    package func read(limits: SecurityLimits = SecurityLimits()) -> TrustStore {
         var paths = Array(files.filter(FileSystem.exists).prefix(1))
         for directory in directories {
             paths += ((try? FileSystem.list(directory)) ?? []).map { "\(directory)/\($0)" }
         }
         // Most entries are links to the same files.
         var seen: Set<[UInt64]> = []
-        var found: Set<NIOSSLCertificate> = []
+        var store = TrustStore(limits: limits)
         for path in paths {
             // A pipe has no size, and opening it would block.
             guard let status = try? FileSystem.status(path), !status.isDirectory, status.size > 0,
                 seen.insert([status.device, status.inode]).inserted,
-                let bytes = try? FileSystem.contents(path, bytesMax: bytesMax)
+                let bytes = try? FileSystem.contents(path, bytesMax: limits.systemFileBytesMax)
             else { continue }
-            found.formUnion(Self.certificates(in: bytes))
+            store.add(PEMCertificates(bytes).entries, from: path)
         }
-        return Array(found)
-    }
-
-    private static func certificates(in bytes: [UInt8]) -> [NIOSSLCertificate] {
-        if let all = try? NIOSSLCertificate.fromPEMBytes(bytes) { return all }
-        // One damaged certificate does not hide the others.
-        let mark = Array("-----BEGIN CERTIFICATE-----".utf8)
-        return bytes.split(separator: mark).compactMap {
-            try? NIOSSLCertificate(bytes: mark + $0, format: .pem)
-        }
+        return store
     }
 }

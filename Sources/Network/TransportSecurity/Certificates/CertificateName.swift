@@ -1,0 +1,121 @@
+import Bytes
+import SwiftASN1
+
+/// The subject or the issuer of a certificate. Names are equal whatever their case, their spaces
+/// and their types of string (RFC 5280, 7.1).
+struct CertificateName: Hashable, Sendable {
+    private struct Attribute {
+        let type: String
+        /// Nil for other types and invalid text, so that two subjects never have one ID.
+        let value: String?
+        let encoded: [UInt8]
+    }
+
+    private static let keywords = [
+        commonName: "CN", "2.5.4.6": "C", "2.5.4.7": "L", "2.5.4.8": "ST", "2.5.4.9": "STREET",
+        "2.5.4.10": "O", "2.5.4.11": "OU", "0.9.2342.19200300.100.1.25": "DC",
+        "0.9.2342.19200300.100.1.1": "UID",
+    ]
+    private static let commonName = "2.5.4.3"
+    private static let email = "1.2.840.113549.1.9.1"
+
+    /// The relative names, the most general first.
+    private let parts: [[Attribute]]
+    /// The same, as they are compared.
+    private let folded: [Set<[UInt8]>]
+
+    init(_ node: ASN1Node) throws {
+        parts = try node.elements.map { part in
+            try part.children.map { pair in
+                let value = try pair.child(1)
+                return Attribute(
+                    type: try pair.child(0).dotted,
+                    value: Self.string(value),
+                    encoded: Array(value.encodedBytes)
+                )
+            }
+        }
+        folded = parts.map { Set($0.map(Self.folded)) }
+    }
+
+    static func == (left: Self, right: Self) -> Bool { left.folded == right.folded }
+
+    func hash(into hasher: inout Hasher) { hasher.combine(folded) }
+
+    var isEmpty: Bool { parts.isEmpty }
+    var commonNames: [String] { values(of: Self.commonName) }
+    var emails: [String] { values(of: Self.email) }
+
+    func isWithin(_ tree: CertificateName) -> Bool { folded.starts(with: tree.folded) }
+
+    /// As Java's `X500Principal.getName()` writes it (RFC 2253): the ID of ZooKeeper's `x509`
+    /// scheme.
+    var id: String { text(keywords: Self.keywords) }
+
+    /// For logs and terminals.
+    var text: String {
+        let whole = text(keywords: Self.keywords.merging([Self.email: "E"]) { $1 })
+        return whole.unicodeScalars.prefix(SecurityLimits.shownCharactersMax).map {
+            $0.properties.generalCategory == .control
+                ? "\\" + Self.hex([UInt8(truncatingIfNeeded: $0.value)]) : String($0)
+        }.joined()
+    }
+
+    private func values(of type: String) -> [String] {
+        parts.joined().filter { $0.type == type }.compactMap(\.value)
+    }
+
+    private func text(keywords: [String: String]) -> String {
+        parts.reversed().map { part in
+            part.map { attribute in
+                guard let keyword = keywords[attribute.type], let value = attribute.value else {
+                    let name = keywords[attribute.type] ?? attribute.type
+                    return "\(name)=#\(Self.hex(attribute.encoded))"
+                }
+                return "\(keyword)=\(Self.escaped(value))"
+            }.joined(separator: "+")
+        }.joined(separator: ",")
+    }
+
+    private static func hex(_ bytes: [UInt8]) -> String {
+        bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
+    }
+
+    private static func folded(_ attribute: Attribute) -> [UInt8] {
+        guard let value = attribute.value else {
+            return Array("\(attribute.type)#".utf8) + attribute.encoded
+        }
+        let words = Array(value.lowercased().utf8).split { $0 == 0x20 || (9...13).contains($0) }
+        return Array("\(attribute.type)=".utf8) + words.joined(separator: [0x20])
+    }
+
+    private static func string(_ node: ASN1Node) -> String? {
+        guard case .primitive(let bytes) = node.content else { return nil }
+        var text: String?
+        switch node.identifier {
+        case .utf8String, .printableString, .ia5String, .generalString:
+            text = String(validating: bytes, as: UTF8.self)
+        case .teletexString:
+            text = String(String.UnicodeScalarView(bytes.map { Unicode.Scalar($0) }))
+        case .bmpString where bytes.count.isMultiple(of: 2):
+            let units = stride(from: bytes.startIndex, to: bytes.endIndex, by: 2).map {
+                UInt16(bytes[$0]) << 8 | UInt16(bytes[$0 + 1])
+            }
+            text = String(validating: units, as: UTF16.self)
+        default: break
+        }
+        return text.flatMap { $0.streamSafe.utf8.count == $0.utf8.count ? $0 : nil }
+    }
+
+    private static func escaped(_ value: String) -> String {
+        let characters = Array(value.unicodeScalars)
+        let isInner: (Unicode.Scalar) -> Bool = { $0 != " " && $0 != "\r" }
+        let first = characters.firstIndex(where: isInner) ?? characters.count
+        let last = characters.lastIndex(where: isInner) ?? -1
+        return characters.enumerated().map { index, character in
+            if character == "\0" { return "\\00" }
+            let isSpecial = ",=+<>#;\"\\".unicodeScalars.contains(character)
+            return (isSpecial || index < first || index > last ? "\\" : "") + String(character)
+        }.joined()
+    }
+}

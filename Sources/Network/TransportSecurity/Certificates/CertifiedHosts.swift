@@ -1,0 +1,44 @@
+import NIOCore
+
+/// The hosts that a certificate is valid for.
+struct CertifiedHosts: Hashable, Sendable {
+    /// DNS names, in lower case.
+    var names: [String] = []
+    /// IP addresses, as the system prints them.
+    var addresses: [String] = []
+
+    /// The address that a name resolves to does not count, since DNS may forge it.
+    func contains(_ host: String) -> Bool {
+        if let address = try? SocketAddress(ipAddress: host, port: 0) {
+            return addresses.contains { $0 == address.clientHost }
+        }
+        return names.contains { Self.pattern($0, matches: host.lowercased()) }
+    }
+
+    /// A wildcard stands for one label (RFC 9525).
+    static func pattern(_ name: String, matches host: String) -> Bool {
+        let (pattern, labels) = (labels(of: name), labels(of: host))
+        return pattern == labels
+            || pattern.count > 1 && pattern.first == "*"
+                && pattern.dropFirst() == labels.dropFirst()
+    }
+
+    static func labels(of name: some StringProtocol) -> [Substring] {
+        String(name).split(separator: ".")
+    }
+
+    static func text(ofAddress bytes: [UInt8]) -> String? {
+        (try? SocketAddress(packedIPAddress: ByteBuffer(bytes: bytes), port: 0))?.clientHost
+    }
+}
+
+extension CertifiedHosts {
+    init(_ alternatives: [AlternativeName]) {
+        for alternative in alternatives {
+            if case .dns(let name) = alternative { names.append(name) }
+            if case .address(let bytes) = alternative, let text = Self.text(ofAddress: bytes) {
+                addresses.append(text)
+            }
+        }
+    }
+}

@@ -1,0 +1,153 @@
+import BoringCalls
+import NIOSSL
+
+/// The trusted certificates, by which every certificate of another side is verified.
+///
+/// As in Java and Go, a chain may end at any of them: a root, an intermediate CA, or the other
+/// side's own certificate. BoringSSL's verifier ends only at a root, and tries one of each name.
+package struct TrustStore: Sendable {
+    /// Each certificate in DER.
+    private(set) var entries: Set<[UInt8]> = []
+    private var all: [(certificate: ParsedCertificate, source: String)] = []
+    private var bySubject: [CertificateName: [ParsedCertificate]] = [:]
+    /// The warnings of the entries that were left out.
+    private var unreadable: [String] = []
+    private let limits: SecurityLimits
+
+    package init(limits: SecurityLimits = SecurityLimits()) { self.limits = limits }
+
+    /// Nil if the text has no valid certificate.
+    package init?(pem: [UInt8]) {
+        self.init()
+        add(PEMCertificates(pem).entries, from: "PEM")
+        if entries.isEmpty { return nil }
+    }
+
+    /// An invalid entry is left out, but one must be valid.
+    init(_ files: [PEMFile], limits: SecurityLimits) throws(CredentialError) {
+        self.init(limits: limits)
+        for file in files { add(try file.trusted(), from: file.path) }
+        if entries.isEmpty, let file = files.first {
+            throw CredentialError(file.path, "has no valid certificate")
+        }
+    }
+
+    /// - Parameter source: names the entries in warnings.
+    package mutating func add(_ found: [[UInt8]], from source: String) {
+        for (index, bytes) in found.enumerated() where !entries.contains(bytes) {
+            guard let certificate = try? ParsedCertificate(bytes) else {
+                unreadable.append("\(source): entry \(index + 1) is not a valid certificate")
+                continue
+            }
+            entries.insert(bytes)
+            all.append((certificate, source))
+            bySubject[certificate.subject, default: []].append(certificate)
+        }
+    }
+
+    func contains(_ certificate: ParsedCertificate) -> Bool { entries.contains(certificate.bytes) }
+
+    func certificates(of subject: CertificateName) -> [ParsedCertificate] {
+        bySubject[subject] ?? []
+    }
+
+    /// One of each subject, for the list by which a client chooses among its certificates.
+    var representatives: [NIOSSLCertificate] {
+        var seen: Set<CertificateName> = []
+        return all.filter { seen.insert($0.certificate.subject).inserted }.compactMap {
+            try? NIOSSLCertificate(bytes: $0.certificate.bytes, format: .der)
+        }
+    }
+
+    /// Of the entries that admit nobody at this time, in seconds since 1970.
+    package func warnings(at now: Int64) -> [String] {
+        let flawed = all.compactMap { certificate, source in
+            let flaw =
+                certificate.key.kind == nil
+                ? "has an unsupported kind of key" : certificate.flaw(at: now)
+            return flaw.map { "\(source): trusted certificate \(certificate.subject.text) \($0)" }
+        }
+        let lines = (unreadable + flawed).map { $0 + "; it is ignored" }
+        let further = lines.count - limits.trustWarningsMax
+        return lines.prefix(limits.trustWarningsMax)
+            + (further > 0 ? ["\(further) more trusted certificates are ignored"] : [])
+    }
+
+    /// Why the first certificate is not trusted; nil if it is.
+    /// - Parameters:
+    ///   - chain: in DER. Those after the first may have any order, and need not belong to it.
+    ///   - sides: what it must be valid for.
+    ///   - host: a name or address that it must be valid for.
+    ///   - now: seconds since 1970.
+    package func refusal(
+        of chain: [[UInt8]],
+        as sides: [TLSSide],
+        host: String? = nil,
+        now: Int64
+    ) -> CertificateRefusal? {
+        guard let bytes = chain.first, let leaf = try? ParsedCertificate(bytes) else {
+            let flaw = CertificateRefusal.Flaw.own("is malformed", .badCertificate)
+            return CertificateRefusal(certificate: "of the other side", flaw: flaw)
+        }
+        var seen: Set = [bytes]
+        let intermediates = chain.prefix(limits.chainCertificatesMax)
+            .filter { !entries.contains($0) && seen.insert($0).inserted }
+            .compactMap { try? ParsedCertificate($0) }
+        var search = ChainSearch(
+            for: leaf,
+            through: intermediates,
+            sides: sides,
+            now: now,
+            limits: limits
+        )
+        var flaw = search.flaw(trusting: self)
+        if flaw == nil, let host, !CertificateFacts(leaf).isValid(forHost: host) {
+            flaw = .host(host)
+        }
+        return flaw.map { CertificateRefusal(certificate: CertificateFacts(leaf).text, flaw: $0) }
+    }
+}
+
+/// Why the other side's certificate was refused.
+package struct CertificateRefusal: Error, CustomStringConvertible, Sendable {
+    enum Flaw: Sendable {
+        case unknownIssuer(String)
+        /// What the certificate itself is or has: "expired at ...".
+        case own(String, TLSAlert)
+        /// A sentence about its chain.
+        case chain(String)
+        /// It is trusted, but not for this host.
+        case host(String)
+    }
+
+    let certificate: String
+    let flaw: Flaw
+
+    var alert: TLSAlert {
+        switch flaw {
+        case .unknownIssuer, .chain: .unknownCA
+        case .own(_, let alert): alert
+        case .host: .badCertificate
+        }
+    }
+
+    /// For logs.
+    package var description: String {
+        switch flaw {
+        case .unknownIssuer(let name): "certificate \(certificate) is not trusted; issuer: \(name)"
+        case .own(let text, _): "certificate \(certificate) \(text)"
+        case .chain(let text): "certificate \(certificate) is not trusted: \(text)"
+        case .host(let host): "certificate \(certificate) is not valid for \(host)"
+        }
+    }
+
+    /// For whoever knows which server was asked.
+    var summary: String {
+        switch flaw {
+        case .unknownIssuer(let name): "certificate not trusted; issuer: \(name)"
+        case .own(let text, _): "certificate not trusted: it \(text)"
+        case .chain(let text): "certificate not trusted: \(text)"
+        case .host(let host): "certificate is not valid for the address's host, \(host)"
+        }
+    }
+}

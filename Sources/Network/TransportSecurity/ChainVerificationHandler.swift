@@ -1,0 +1,78 @@
+import BoringCalls
+import NIOCore
+import NIOSSL
+import NIOTLS
+
+/// Verifies the other side's chain for the TLS handler before it. That handler's error does not
+/// say why a chain was refused, so this one replaces it with the `CertificateRefusal`.
+final class ChainVerificationHandler: ChannelInboundHandler, RemovableChannelHandler {
+    typealias InboundIn = ByteBuffer
+
+    private let judge: ([[UInt8]]) -> CertificateRefusal?
+    private var refusal: CertificateRefusal?
+    private weak var tls: NIOSSLHandler?
+    private var delay: InputEndDelay?
+
+    /// - Parameter judge: receives the chain in DER, and returns nil to accept it.
+    init(judge: @escaping ([[UInt8]]) -> CertificateRefusal?) { self.judge = judge }
+
+    /// The handlers of a server that verifies its client, in their order.
+    func serverHandlers(context: NIOSSLContext) -> [any ChannelHandler] {
+        let delay = InputEndDelay()
+        let tls = NIOSSLServerHandler(context: context, customVerificationCallback: verify)
+        (self.delay, self.tls) = (delay, tls)
+        return [delay, tls, self]
+    }
+
+    /// The same for a client that verifies its server.
+    func clientHandlers(context: NIOSSLContext, serverName: String?) throws -> [any ChannelHandler]
+    {
+        let tls = try NIOSSLClientHandler(
+            context: context,
+            serverHostname: serverName,
+            customVerificationCallback: verify
+        )
+        self.tls = tls
+        return [tls, self]
+    }
+
+    private func verify(
+        _ chain: [NIOSSLCertificate],
+        verdict: EventLoopPromise<NIOSSLVerificationResult>
+    ) {
+        refusal = judge(chain.map { (try? $0.toDERBytes()) ?? [] })
+        if let tls { refusal?.alert.send(by: tls) }
+        verdict.succeed(refusal == nil ? .certificateVerified : .failed)
+    }
+
+    func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+        context.fireUserInboundEventTriggered(event)
+        guard case .handshakeCompleted = event as? TLSUserEvent else { return }
+        let handlers = context.pipeline.syncOperations
+        if let delay { handlers.removeHandler(delay, promise: nil) }
+        handlers.removeHandler(self, promise: nil)
+    }
+
+    func errorCaught(context: ChannelHandlerContext, error: any Error) {
+        context.fireErrorCaught(refusal ?? error)
+    }
+}
+
+/// Holds back the end of the input for a turn of the event loop, which NIOSSL takes to learn a
+/// verdict. In TLS 1.3 a client may send certificate and request, and close its half at once.
+private final class InputEndDelay: ChannelInboundHandler, RemovableChannelHandler {
+    typealias InboundIn = ByteBuffer
+
+    private var hasDelayed = false
+
+    func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+        guard case .inputClosed? = event as? ChannelEvent, !hasDelayed else {
+            return context.fireUserInboundEventTriggered(event)
+        }
+        hasDelayed = true
+        let pipeline = context.pipeline
+        context.eventLoop.execute {
+            pipeline.fireUserInboundEventTriggered(ChannelEvent.inputClosed)
+        }
+    }
+}
