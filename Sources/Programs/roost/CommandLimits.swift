@@ -29,9 +29,6 @@ enum CommandLimits {
     static let debugLogBytesMax = 256 << 20
     static let debugNameMax = 70
 
-    /// Linux passes no more to a program.
-    static let argumentBytesMax = 6 << 20
-
     /// Of a file that is read whole: far above any value or configuration that a server takes.
     static let fileBytesMax = 256 << 20
     static let filePieceBytes = 256 << 10

@@ -49,6 +49,13 @@ struct ConsulCommand: Sendable {
 
     var name: String { words.joined(separator: " ") }
 
+    /// The arguments that the usage calls `COMMAND...`.
+    func childWords(among arguments: [String]) -> ArraySlice<String> {
+        let names = usage.split(separator: " ").dropFirst(words.count)
+        guard names.last?.contains("COMMAND...") == true else { return [] }
+        return arguments.dropFirst(names.count - 1)
+    }
+
     var flags: [Flag] { Self.flags(in: ownFlags) + sharedFlags }
 
     private var sharedFlags: [Flag] {

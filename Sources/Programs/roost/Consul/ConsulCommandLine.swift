@@ -26,7 +26,6 @@ enum ConsulCommandLine {
     /// - Returns: the exit code.
     static func run(_ words: [String]) async -> Int32 {
         do {
-            try requireUnicode()
             try await dispatch(words)
             return 0
         } catch {
@@ -37,14 +36,10 @@ enum ConsulCommandLine {
     }
 
     /// Swift has replaced other bytes in the arguments, so a value would be stored changed.
-    private static func requireUnicode() throws(ConsulFailure) {
-        guard
-            let bytes = try? FileSystem.contents(
-                "/proc/self/cmdline",
-                bytesMax: CommandLimits.argumentBytesMax
-            ),
-            String(validating: bytes, as: UTF8.self) == nil
-        else { return }
+    /// - Parameter passedCount: the last arguments, which go to a child as they are.
+    private static func requireUnicode(passedCount: Int) throws(ConsulFailure) {
+        let own = Inheritance.arguments.dropFirst().dropLast(passedCount)
+        guard own.contains(where: { String(validating: $0, as: UTF8.self) == nil }) else { return }
         throw ConsulFailure("Error: an argument is not UTF-8; give such a value as @FILE or by -")
     }
 
@@ -74,6 +69,7 @@ enum ConsulCommandLine {
         let rest = Array(words.dropFirst(command.words.count))
         let flags = try GoFlags(rest, of: command)
         if flags.wantsHelp { return ConsulOutput.line(command.help) }
+        try requireUnicode(passedCount: command.childWords(among: flags.arguments).count)
         try await command.run(ConsulCall(command, flags))
     }
 
