@@ -22,6 +22,8 @@ package struct SecurityLimits: Sendable {
     package var chainCertificatesMax = 32
     package var chainSignaturesMax = 100
     package var nameComparisonsMax = 250_000
+    /// The trusted subjects that a port names to clients. Java takes no message above 32 KiB.
+    package var subjectListBytesMax = 32_000
     /// Warnings that each name an entry of a trust store.
     package var trustWarningsMax = 20
     /// Peer keys that a node has at once.

@@ -95,6 +95,14 @@ import X509
         #expect(refusal(of: [named], by: store, host: "in")?.hasSuffix("valid for in") == true)
     }
 
+    @Test func `clients are told each subject once, unless those are too many`() throws {
+        var limits = SecurityLimits()
+        limits.subjectListBytesMax = 20
+        let (first, second, other) = (try Made("a"), try Made("A"), try Made("b"))
+        #expect(store([first, second], limits: limits).representatives.count == 1)
+        #expect(store([first, other], limits: limits).representatives.isEmpty)
+    }
+
     @Test func `a stranger's name stays text`() throws {
         let text = refusal(of: [try Made("a\u{1b}[2J\n")], by: TrustStore())
         #expect(text == #"certificate CN=a\1b[2J\0a is not trusted; issuer: CN=a\1b[2J\0a"#)

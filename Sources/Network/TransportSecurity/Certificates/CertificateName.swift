@@ -19,12 +19,15 @@ struct CertificateName: Hashable, Sendable {
     private static let commonName = "2.5.4.3"
     private static let email = "1.2.840.113549.1.9.1"
 
+    /// Of its DER.
+    let byteCount: Int
     /// The relative names, the most general first.
     private let parts: [[Attribute]]
     /// The same, as they are compared.
     private let folded: [Set<[UInt8]>]
 
     init(_ node: ASN1Node) throws {
+        byteCount = node.encodedBytes.count
         parts = try node.elements.map { part in
             try part.children.map { pair in
                 let value = try pair.child(1)

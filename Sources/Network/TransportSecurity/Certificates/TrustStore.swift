@@ -51,8 +51,11 @@ package struct TrustStore: Sendable {
         bySubject[subject] ?? []
     }
 
-    /// One of each subject, for the list by which a client chooses among its certificates.
+    /// One of each subject, for the list by which a client chooses among its certificates. None if
+    /// the list would be too long; clients then present any.
     var representatives: [NIOSSLCertificate] {
+        let listBytes = bySubject.keys.reduce(0) { $0 + 2 + $1.byteCount }
+        guard listBytes <= limits.subjectListBytesMax else { return [] }
         var seen: Set<CertificateName> = []
         return all.filter { seen.insert($0.certificate.subject).inserted }.compactMap {
             try? NIOSSLCertificate(bytes: $0.certificate.bytes, format: .der)
