@@ -148,6 +148,7 @@ def test_what_a_waiting_server_has_taken_reaches_the_catalog(plan):
         assert requests.put(f"{first.http}/v1/agent/{path}", json=body, timeout=10).status_code == 200
     first.kill()
     start_alone()
+    eventually(lambda: b'"passing"' in http_get(f"{first.http}/v1/agent/checks")[1], 20, "its check is run")
     three.start(others)
 
     def checks():

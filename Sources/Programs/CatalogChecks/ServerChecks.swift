@@ -20,7 +20,8 @@ import Synchronization
 ///
 /// Map: `CheckFollower` finds the checks and writes their results, with `AliasHealth`.
 /// `ConfiguredServices` and `ConfiguredEntries` register what Consul's files define, and
-/// `PendingDelivery` what programs have changed without a leader.
+/// `PendingDelivery` what programs have changed without a leader. `WaitingChecks` runs checks
+/// before there is a cluster.
 /// `ServiceRescue` moves a dead server's services. `ContainerNetworks` tells which clients are on
 /// this machine.
 package final class ServerChecks: Sendable {
@@ -38,12 +39,9 @@ package final class ServerChecks: Sendable {
     package init(_ engine: Engine, configuration: ServerConfiguration, logger: Logger) {
         loops = engine.loops
         node = ByteString(engine.nodeName)
-        var settings = CheckRunnerSettings(configuration.settings)
-        settings.nodeTLS = configuration.security.ofChecks
-        settings.environment = ProcessInfo.processInfo.environment
         let files = FileDefinitions(configuration.consul?.definitions ?? ConsulDefinitions())
         fileCommands = Mutex(files.commands)
-        self.settings = settings
+        settings = CheckRunnerSettings(of: configuration)
         acls = configuration.protection.configured.acls
         datacenter = ByteString(configuration.datacenter)
         self.logger = logger
@@ -93,5 +91,13 @@ package final class ServerChecks: Sendable {
             follower.value = nil
         }.get()
         try await runner.withLock { $0 }?.stop()
+    }
+}
+
+extension CheckRunnerSettings {
+    init(of configuration: ServerConfiguration) {
+        self.init(configuration.settings)
+        nodeTLS = configuration.security.ofChecks
+        environment = ProcessInfo.processInfo.environment
     }
 }

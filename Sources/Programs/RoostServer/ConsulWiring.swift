@@ -80,9 +80,9 @@ extension ServerServices {
 }
 
 extension WaitingServices.Own {
-    /// - Parameter advertised: where other nodes reach this one.
-    init(_ reload: Reload, advertised: String) {
-        let networks = ContainerNetworks.current(advertised: advertised)
+    init(_ reload: Reload, _ configuration: ServerConfiguration) {
+        let networks = ContainerNetworks.current(advertised: configuration.advertise)
+        let checks = WaitingChecks(reload.pending, configuration, logger: reload.logger)
         self.init(
             process: HostProcess.parts,
             audit: reload.controls.audit,
@@ -101,6 +101,7 @@ extension WaitingServices.Own {
             },
             hasPeerKey: { reload.hasKeys },
             isOnMachine: { networks.contains($0) },
+            runChecks: { await checks.run() },
             stop: {
                 reload.logger.notice("stopping as asked, without a cluster to leave")
                 kill(getpid(), SIGTERM)

@@ -67,8 +67,6 @@ package struct Server: Sendable {
         let settings = configuration.settings
         let controls = try RequestControls(settings, registry: registry, logger: logger)
         let tokens = try ServerTokens(settings, directory: configuration.dataDirectory)
-        let pending = try PendingFile.open(in: configuration.dataDirectory)
-        pending.adopt(FileDefinitions(configuration.consul?.definitions ?? ConsulDefinitions()))
         let reload = Reload(
             credentialStore: security.credentialStore,
             source: configuration.consul,
@@ -80,7 +78,7 @@ package struct Server: Sendable {
             dataDirectory: configuration.dataDirectory,
             controls: controls,
             tokens: tokens,
-            pending: pending
+            pending: try openPendingChanges()
         )
         // Starts before the engine: peers may refuse this node until its certificate is renewed.
         async let _: Void = reload.watch(signals.hangups)
@@ -88,7 +86,7 @@ package struct Server: Sendable {
         let engine = try await Engine.open(
             configuration,
             security,
-            WaitingServices.Own(reload, advertised: configuration.advertise),
+            WaitingServices.Own(reload, configuration),
             registry: registry,
             logger: logger
         )
@@ -123,6 +121,12 @@ package struct Server: Sendable {
         // Connections have unowned references to their loops.
         withExtendedLifetime(frontEnds) {}
         logger.notice("stopped")
+    }
+
+    private func openPendingChanges() throws -> PendingChanges {
+        let pending = try PendingFile.open(in: configuration.dataDirectory)
+        pending.adopt(FileDefinitions(configuration.consul?.definitions ?? ConsulDefinitions()))
+        return pending
     }
 
     private var changesSinceStart: SettingChanges {

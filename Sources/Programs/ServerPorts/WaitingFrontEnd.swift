@@ -27,6 +27,7 @@ package struct WaitingFrontEnd {
     private let listeners: [Listener]
     private let invitations: PendingCount
     private let readiness: Task<Void, Never>
+    private let checks: Task<Void, Never>
 
     private final class PendingCount: Sendable {
         let count = Atomic<Int>(0)
@@ -69,7 +70,8 @@ package struct WaitingFrontEnd {
             loops: loops,
             listeners: [zooKeeper, consul],
             invitations: invitations,
-            readiness: Task { await reportStart(of: bootstrap) }
+            readiness: Task { await reportStart(of: bootstrap) },
+            checks: Task { await own.runChecks() }
         )
     }
 
@@ -165,6 +167,8 @@ package struct WaitingFrontEnd {
     /// `consul join` may wait for the timeouts of its own.
     package func close() async throws {
         readiness.cancel()
+        checks.cancel()
+        await checks.value
         for listener in listeners { try await listener.close() }
         let (loops, invitations) = (self.loops, self.invitations)
         Task {

@@ -53,6 +53,7 @@ import VirtualReplica
                 reload: { $0(.done) },
                 hasPeerKey: { false },
                 isOnMachine: { _ in false },
+                runChecks: {},
                 stop: {}
             ),
             wallTime: { [machine] in machine.now.load(ordering: .relaxed) },

@@ -1,9 +1,9 @@
 package import AdminProtocol
 import AgentAPI
-import Bytes
-import ConsulProtocol
+package import Bytes
+package import ConsulProtocol
 import HTTP
-import LogCommands
+package import LogCommands
 import Synchronization
 
 /// The changes of its own services and checks that a server has taken without a leader: before its
@@ -21,6 +21,9 @@ package final class PendingChanges: Sendable {
         /// What a restart would find. A change must not overtake these either.
         var stored: PendingEntries
         var files = FileDefinitions(services: [], checks: [])
+        /// What the `runnableChecks` have found. They never go to the catalog, whose checks are run
+        /// anew.
+        var results: [ByteString: PendingEntries.Entry<PendingEntries.Heartbeat>] = [:]
     }
 
     private let state: Mutex<State>
@@ -91,6 +94,38 @@ package final class PendingChanges: Sendable {
             if isTaken { return nil }
         }
     }
+
+    // MARK: Checks before there is a cluster
+
+    /// The checks that a server has to run while it has no catalog, with their last results.
+    package func runnableChecks() -> [(check: CheckDefinition, probe: CheckProbe, isOfFile: Bool)] {
+        let (entries, files) = (entriesWithResults, files)
+        let ofFiles = files.definedChecks.filter { entries.checks[$0.id.lowercased] == nil }.map {
+            (AgentCheckDefinition.make($0, on: "", old: nil, limits: ConsulLimits()), true)
+        }
+        let registered = entries.checks.inOrder.compactMap(\.value).map { ($0, false) }
+        let all = (ofFiles + registered).compactMap { check, isOfFile in
+            check.decodedProbe.map { (entries.current(check, at: 0), $0, isOfFile) }
+        }.filter { $0.1.type != "alias" }
+        let ids = Set(all.map(\.0.id.lowercased))
+        state.withLock { $0.results = $0.results.filter { ids.contains($0.key) } }
+        return all
+    }
+
+    package func note(_ status: CheckStatus, output: ByteString, ofCheck id: ByteString) {
+        let result = PendingEntries.Heartbeat(status: status, output: output, expiresAt: .max)
+        state.withLock { $0.results[id.lowercased] = .init(id: id, value: result, secret: "") }
+    }
+
+    var entriesWithResults: PendingEntries {
+        state.withLock { state in
+            var entries = state.entries
+            entries.heartbeats.merge(state.results) { heartbeat, _ in heartbeat }
+            return entries
+        }
+    }
+
+    // MARK: The catalog and the file
 
     /// The catalog has these, or has refused them for good.
     package func forget(_ handOver: PendingHandOver) {

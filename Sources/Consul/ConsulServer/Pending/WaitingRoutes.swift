@@ -138,7 +138,7 @@ struct WaitingRoutes {
         if let refusal = request.refusal(method: head.method) { return .respond(refusal) }
         if lacksRightToBody { return .respond(denial) }
         let files = WaitingStore(settings, services)
-        let store = PendingStore(lower: files, entries: services.own.pending.entries)
+        let store = PendingStore(lower: files, entries: services.own.pending.entriesWithResults)
         let call: AgentCall
         do throws(Response) {
             call = try request.decode(

@@ -20,6 +20,8 @@ package struct WaitingServices: Sendable {
         let reload: @Sendable (@escaping Reply) -> Void
         let hasPeerKey: @Sendable () -> Bool
         let isOnMachine: @Sendable (ClientAddress) -> Bool
+        /// Runs the checks of the pending changes and of the files, until it is cancelled.
+        package let runChecks: @Sendable () async -> Void
         /// Ends the process.
         let stop: @Sendable () -> Void
 
@@ -32,6 +34,7 @@ package struct WaitingServices: Sendable {
             reload: @escaping @Sendable (@escaping Reply) -> Void,
             hasPeerKey: @escaping @Sendable () -> Bool,
             isOnMachine: @escaping @Sendable (ClientAddress) -> Bool,
+            runChecks: @escaping @Sendable () async -> Void,
             stop: @escaping @Sendable () -> Void
         ) {
             self.process = process
@@ -42,6 +45,7 @@ package struct WaitingServices: Sendable {
             self.reload = reload
             self.hasPeerKey = hasPeerKey
             self.isOnMachine = isOnMachine
+            self.runChecks = runChecks
             self.stop = stop
         }
     }
