@@ -131,7 +131,7 @@ def planted(authority, ports, *starts):
             f"dataDir={directory}/zk\nclientPort=2181\nclientPortAddress={HOST}\nadmin.serverAddress={HOST}\n"
             "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider\n"
             "sessionRequireClientSASLAuth=true\n")
-        server.environment["JVMFLAGS"] = f"-Djava.security.auth.login.config={directory}/jaas.conf"
+        (server.directory / "java.env").write_text(f"JVMFLAGS=-Djava.security.auth.login.config={directory}/jaas.conf")
         with server.configure("zookeeper", "").start().connect("zookeeper") as connection:
             plant_znodes(jute.Session(connection, timeout=600_000))
         for number, flags in enumerate(starts):
