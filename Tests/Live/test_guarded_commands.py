@@ -128,6 +128,12 @@ def test_a_signal_for_the_group_reaches_the_command_once(hold, tmp_path):
     assert seen.read_text().split()[1:] == ["SIGUSR1", "SIGUSR2"]
 
 
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_command_ends_its_holder_by_signalling_its_parent(hold, kind):
+    holder = hold(kind, "sh", "-c", "kill $PPID; exec sleep 300")
+    assert holder.wait(30) == (128 + signal.SIGTERM if kind == "roost lock" else 0)
+
+
 SHOW = r"""printf '%s|%s\n' "$ODD" "$1"; grep -E 'SigIgn|SigBlk' /proc/self/status; umask; ulimit -n
 for n in $(seq 0 40); do [ ! -e /proc/$$/fd/$n ] || echo open $n; done"""
 

@@ -57,9 +57,9 @@ package struct CommandGuard {
 
     private static func run(_ launch: Launch, socket: Int32, state: GuardState) throws(SystemError)
     {
-        var wanted = SignalSet.of([SIGCHLD])
-        let childEvents = unsafe signalfd(-1, &wanted, O_NONBLOCK)
-        guard childEvents >= 0 else { throw SystemError(code: errno) }
+        var wanted = SignalSet.of([SIGCHLD] + GuardedCommand.signals)
+        let signals = unsafe signalfd(-1, &wanted, O_NONBLOCK)
+        guard signals >= 0 else { throw SystemError(code: errno) }
         let (holder, group) = (getppid(), getpgrp())
         let command = try launch.start()
         // After the command, so that the witness sees no signal that the command has missed.
@@ -79,13 +79,13 @@ package struct CommandGuard {
             witness: witness,
             state: state
         )
-        while !own.isOver { own.step(childEvents: childEvents) }
+        while !own.isOver { own.step(signals: signals) }
         own.reapWitness()
         extendLifetime(deadMansSwitch)
     }
 
-    private mutating func step(childEvents: Int32) {
-        var sources = [socket, childEvents].map {
+    private mutating func step(signals: Int32) {
+        var sources = [socket, signals].map {
             pollfd(fd: $0, events: Int16(POLLIN), revents: 0)
         }
         _ = unsafe poll(&sources, nfds_t(sources.count), Self.pollMilliseconds)
@@ -95,15 +95,28 @@ package struct CommandGuard {
             // Every message comes before the next tick, since a later one may move the deadline.
             return perform(state.received(message, now: BootClock.milliseconds))
         }
-        var event = [UInt8](repeating: 0, count: 128)
-        _ = unsafe read(childEvents, &event, event.count)
         let hasProcesses = reapChildren()
+        // After the reaping, so that the holder has a command's last signal before its outcome.
+        relay(signals)
         let actions = state.tick(
             now: BootClock.milliseconds,
             isHolderStopped: ProcessTable.entry(of: holder)?.isStopped ?? false,
             hasProcesses: hasProcesses
         )
         perform(actions)
+    }
+
+    /// The command's `$PPID` is the guard, and scripts end their holder by `kill $PPID`. Signals of
+    /// others, such as a service manager, are dropped, since those signal the holder too.
+    private func relay(_ signals: Int32) {
+        // A `signalfd_siginfo`, which begins with the signal, two codes and the sender.
+        var fields = [Int32](repeating: 0, count: 32)
+        while unsafe read(signals, &fields, fields.count * MemoryLayout<Int32>.size) > 0 {
+            let (signal, sender) = (fields[0], fields[3])
+            guard signal != SIGCHLD, sender > 0, getppid() == holder else { continue }
+            let hasEnded = ProcessTable.entry(of: sender) == nil
+            if hasEnded || processes(outside: nil).contains(sender) { kill(holder, signal) }
+        }
     }
 
     /// - Returns: whether children are left.
