@@ -126,9 +126,9 @@ def paths(shop):
     crossed, stale = (shop.ca(root, subject=new.subject, key=new.key, validity=dates) for dates in (None, EXPIRED))
     yield Row("cross-signed", [shop.make(new), crossed], [root])
     yield Row("cross-signed among others of its name", [shop.make(new), new, stale, crossed], [root])
-    short = shop.ca(length=0)
+    short = shop.ca(root, length=0, key="p256 b")
     turned = shop.ca(short, subject=short.subject, key="p256 a")
-    yield Row("a CA's new key, signed by its old one", [shop.make(turned), turned], [short], unlike="go")
+    yield Row("a CA's new key, signed by its old one", [shop.make(turned), turned, short], [root], unlike="go")
     old = shop.make(None, version=1, key="p256 a")
     yield Row("a root of version 1", [shop.make(old)], [old])
 
@@ -163,6 +163,23 @@ def issuers(shop):
     yield Row("another policy", [shop.make(strict, policies("1.2.3")), strict], [root], "requires a certificate policy")
 
 
+def trusted_extensions(shop):
+    """They bind a trusted intermediate, but not a trusted certificate that has signed itself."""
+    root = shop.ca()
+    for title, limit, refusal in [("only serverAuth", usages(SERVER_AUTH), "is not valid for a client"),
+                                  ("an unknown critical extension", UNKNOWN, "unknown critical extension")]:
+        ca, own, middle = shop.ca(None, limit), shop.make(None, limit), shop.ca(root, limit, key="p256 a")
+        yield Row(f"a root with {title}", [shop.make(ca)], [ca], unlike="go")
+        yield Row(f"self-signed and trusted, with {title}", [own], [own], unlike="go")
+        yield Row(f"a trusted intermediate with {title}", [shop.make(middle)], [middle], refusal, "java")
+        turned = shop.ca(root, limit, subject=root.subject, key="p256 a")
+        yield Row(f"a root's new key with {title}", [shop.make(turned), turned], [root], refusal,
+                  "java" * (limit != UNKNOWN))
+    short = shop.ca(length=0)
+    middle = shop.ca(short, key="p256 a")
+    yield Row("beyond a root's path length", [shop.make(middle), middle], [short], unlike="go")
+
+
 def names(shop):
     root = shop.ca()
     corp = attribute("O", "corp")
@@ -195,4 +212,5 @@ def names(shop):
 
 
 def rows(shop):
-    return [row for group in (signatures, encodings, same_names, paths, issuers, names) for row in group(shop)]
+    groups = (signatures, encodings, same_names, paths, issuers, trusted_extensions, names)
+    return [row for group in groups for row in group(shop)]

@@ -37,7 +37,8 @@ struct ChainSearch {
 
     /// Nil if there is a valid path.
     mutating func flaw(trusting store: TrustStore) -> CertificateRefusal.Flaw? {
-        if let flaw = flaw(of: leaf) {
+        let isTrusted = store.contains(leaf)
+        if let flaw = leaf.flaw(at: now, as: sides, isTrusted: isTrusted) {
             let isInTime = leaf.notBefore <= now && now <= leaf.notAfter
             return .own(flaw, isInTime ? .unsupportedCertificate : .certificateExpired)
         }
@@ -45,7 +46,7 @@ struct ChainSearch {
             let flaw = "is not valid for a \(side): its key usage lacks digitalSignature"
             return .own(flaw, .unsupportedCertificate)
         }
-        if store.contains(leaf) { return nil }
+        if isTrusted { return nil }
         let presented = [leaf] + intermediates
         var names: Set<CertificateName> = []
         let anchors = presented.filter { names.insert($0.issuer).inserted }
@@ -117,20 +118,14 @@ struct ChainSearch {
         return issuer.extensions.keyMaySignCertificates ? nil : "lacks the key usage keyCertSign"
     }
 
-    /// What holds for each certificate of a path, and as in Go for the trusted one too.
-    private func flaw(of certificate: ParsedCertificate) -> String? {
-        if let flaw = certificate.flaw(at: now) { return flaw }
-        let side = sides.first { !certificate.extensions.serves($0) }
-        return side.map { "is not valid for a \($0)" }
-    }
-
     /// - Parameter authorities: the leaf's, the trusted one first.
     private mutating func flaw(ofPath authorities: [ParsedCertificate]) -> String? {
         for (index, authority) in authorities.enumerated() {
             // A CA's certificate for its own new key does not count.
             let below = authorities.dropFirst(index + 1).filter { !$0.isSelfIssued }
-            var flaw = flaw(of: authority)
-            if let length = authority.extensions.pathLength, below.count > length {
+            var flaw = authority.flaw(at: now, as: sides, isTrusted: index == 0)
+            let isRoot = index == 0 && authority.isSelfIssued
+            if !isRoot, let length = authority.extensions.pathLength, below.count > length {
                 flaw = "allows only \(length) CAs below it"
             }
             if flaw == nil, let constraints = authority.extensions.nameConstraints {
@@ -167,16 +162,23 @@ struct ChainSearch {
 }
 
 extension ParsedCertificate {
-    /// Why it counts for nothing at this time, trusted or not; nil if it counts.
-    func flaw(at now: Int64) -> String? {
+    /// Why it counts for nothing at this time; nil if it counts.
+    ///
+    /// As in Java and BoringSSL, a trusted certificate that has signed itself serves either side,
+    /// whatever extensions it has. A trusted intermediate stays within what its issuer allowed.
+    func flaw(at now: Int64, as sides: [TLSSide], isTrusted: Bool) -> String? {
         if let flaw = CertificateFacts.validityError(from: notBefore, to: notAfter, at: now) {
             return flaw
         }
+        let bitsMin = SecurityLimits.rsaBitsMin
+        if case .rsa(let bits) = key.kind, bits < bitsMin {
+            return "has an RSA key of \(bits) bits; at least \(bitsMin) are required"
+        }
+        if isTrusted, isSelfIssued { return nil }
         if let identifier = extensions.unknownCritical {
             return "has the unknown critical extension \(identifier)"
         }
-        guard case .rsa(let bits) = key.kind, bits < SecurityLimits.rsaBitsMin else { return nil }
-        return "has an RSA key of \(bits) bits; at least \(SecurityLimits.rsaBitsMin) are required"
+        return sides.first { !extensions.serves($0) }.map { "is not valid for a \($0)" }
     }
 
     /// Without any alternative name, the common names stand for hosts.

@@ -67,7 +67,8 @@ package struct TrustStore: Sendable {
         let flawed = all.compactMap { certificate, source in
             let flaw =
                 certificate.key.kind == nil
-                ? "has an unsupported kind of key" : certificate.flaw(at: now)
+                ? "has an unsupported kind of key"
+                : certificate.flaw(at: now, as: [], isTrusted: true)
             return flaw.map { "\(source): trusted certificate \(certificate.subject.text) \($0)" }
         }
         let lines = (unreadable + flawed).map { $0 + "; it is ignored" }
