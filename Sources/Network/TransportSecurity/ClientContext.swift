@@ -57,6 +57,8 @@ package struct ClientContext: Sendable {
         position: ChannelPipeline.SynchronousOperations.Position,
         secured: EventLoopPromise<Void>
     ) {
+        // A connection that has closed already would tell the handlers nothing.
+        guard channel.isActive else { return secured.fail(ChannelError.eof) }
         do {
             let waiter = HandshakeWaiter(secured)
             try channel.pipeline.syncOperations.addHandler(waiter, position: position)

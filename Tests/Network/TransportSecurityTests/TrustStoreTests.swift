@@ -131,6 +131,18 @@ import X509
         #expect(entries("TRUSTED CERTIFICATE", [0x30, 5, 0xa0, 3, 6, 1, 42]) == [[]])
     }
 
+    /// A command waited for its timeout if the server had closed at once.
+    @Test func `securing a connection that is not open fails at once`() throws {
+        let channel = EmbeddedChannel()
+        let secured = channel.eventLoop.makePromise(of: Void.self)
+        var failure: (any Error)?
+        secured.futureResult.assumeIsolated().whenFailure { failure = $0 }
+        let context = try ClientContext(.makeClientConfiguration(), trusting: TrustStore())
+        context.secure(channel, host: "a", position: .first, secured: secured)
+        #expect(failure as? ChannelError == .eof)
+        secured.succeed()
+    }
+
     /// NIOSSL learns a verdict a turn later, and took the end of the input for a broken handshake.
     @Test func `a client may close its half right after its request`() throws {
         let own = try TestCertificates()
