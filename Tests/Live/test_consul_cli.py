@@ -214,7 +214,9 @@ def test_odd_names_are_imported_exported_and_deleted_by_one_rule(shell):
     assert shell("consul kv get p//q/odd") == "1\n"
     assert [key["key"] for key in json.loads(shell("consul kv export p//q/c"))] == ["p//q/c", "p/q/c"]
     shell("consul kv delete p//q/c; roost kv delete --recursive p//")
-    shell("roost kv delete p//q/c", code=64)
+    shell("roost kv delete --recursive p//q/c", code=64)
+    shell("roost kv put p//r 1; roost kv delete p//r")
+    shell("roost kv get p/r", code=1)
     assert shell("consul kv get -keys -recurse").split() == ["p/q/a/b", "p/q/c", "p/q/d/", "p/q/f"]
     rules = 'key_prefix "" { policy = "list" } key "p/q/c" { policy = "deny" }'
     shell(f"consul acl policy create -name=a -rules='{rules}'; consul acl token update -id=anonymous -policy-name=a")

@@ -242,7 +242,7 @@ struct KeyDelete: AsyncParsableCommand {
         commandName: "delete",
         abstract: "Delete a key, or all keys under a prefix.",
         discussion: """
-            Succeeds if the key does not exist. A name with //, . or .. between slashes is \
+            Succeeds if the key does not exist. A prefix with //, . or .. between slashes is \
             refused, unless keys are stored under exactly that name.
 
             EXAMPLES
@@ -272,7 +272,12 @@ struct KeyDelete: AsyncParsableCommand {
 
     func run() async throws {
         try await options.perform { client in
-            let isDone = try await client.delete(KeyName(key), isPrefix: recursive, index: cas)
+            var name = KeyName(key)
+            // One key is the one that `put` has written under this name, and that `get` reads.
+            if !recursive, let clean = try? name.clean, clean != name.written {
+                name = KeyName("/" + (try await client.record(of: key)?.key ?? clean))
+            }
+            let isDone = try await client.delete(name, isPrefix: recursive, index: cas)
             if options.json { try Terminal.json(["Key": key, "Result": "\(isDone)"]) }
             guard isDone else {
                 throw CommandFailure.conditionNotMet(

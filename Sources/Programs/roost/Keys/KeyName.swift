@@ -5,8 +5,8 @@ import HTTP
 ///
 /// A leading slash is dropped. Servers redirect a path with `//`, `.` or `..` to its clean form, so
 /// that is what such a name reads, watches and locks. But a transaction can store a key under any
-/// name: an export and a read of one key find those too, and a deletion takes only those, since
-/// `app/$UNSET/` must not delete `app/`. All other characters are the name's own.
+/// name: an export and a read of one key find those too, and the deletion of a prefix takes only
+/// those, since `app/$UNSET/` must not delete `app/`. All other characters are the name's own.
 struct KeyName {
     let written: String
     /// Nil if `..` leads out of the keys, to another route.
