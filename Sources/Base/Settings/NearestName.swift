@@ -10,10 +10,9 @@ package enum NearestName {
         return nearest.name
     }
 
-    /// Whether at most two letters differ; in a short name, one.
+    /// Whether at most one letter differs. Two make another word: PORT of CERT, PATH of AUTH.
     static func isSlip(_ name: String, of meant: String) -> Bool {
-        let wanted = letters(meant)
-        return distance(letters(name), wanted) <= (wanted.count < 8 ? 1 : 2)
+        distance(letters(name), letters(meant)) <= 1
     }
 
     /// Makes `--http-port`, `http_port` and `HTTPPort` equal.
