@@ -41,7 +41,7 @@ package struct SettingSources: Sendable {
     ) {
         if let refusal = variables.refusal { throw refusal }
         // The entry script of Consul's image writes it into a directory that it then names.
-        if consul.isEmpty, environment["CONSUL_LOCAL_CONFIG"]?.isEmpty == false {
+        if !consul.hasFiles, environment["CONSUL_LOCAL_CONFIG"]?.isEmpty == false {
             let reason = "is not read; put it in a file for -config-file, or unset it"
             throw .file(path: "CONSUL_LOCAL_CONFIG", reason: reason)
         }
