@@ -42,6 +42,21 @@ import Testing
         #expect(try refusal(Self.demand, flags: own) == "")
     }
 
+    @Test func `a flag of Java that guards a port counts only if that is open`() throws {
+        let admin = ["JAVA_TOOL_OPTIONS": "-Dzookeeper.admin.snapshot.enabled=false"]
+        #expect(try refusal(admin) == "")
+        #expect(try refusal(admin, flags: [.zookeeperAdminPort: "8080"]).contains("not in effect"))
+        let broker = ["KAFKA_OPTS": "-Dzookeeper.ssl.enabledProtocols=TLSv1.3"]
+        #expect(try refusal(broker) == "")
+        #expect(try refusal(broker, flags: [.zookeeperSecurePort: "1"]).contains("not in effect"))
+    }
+
+    @Test func `the configuration in a variable of Consul's image needs a file`() throws {
+        let variables = ["CONSUL_LOCAL_CONFIG": "{}"]
+        #expect(try refusal(variables, consul: ["-dev"]).hasPrefix("CONSUL_LOCAL_CONFIG: "))
+        #expect(try refusal(variables, consul: ["-dev", "-hcl", "ui = true"]) == "")
+    }
+
     @Test func `a path that is named must exist`() throws {
         #expect(try refusal(flags: [.zooCfg: ""]).hasPrefix("--zoo-cfg is"))
         var flags: [Setting: String] = [.zookeeperDataDir: "/missing", .dataDir: "/missing-too"]
@@ -62,6 +77,11 @@ import Testing
         #expect(ClientVariables(environment).token == .file("/f"))
         environment["ROOST_HTTP_TOKEN"] = "b"
         #expect(ClientVariables(environment).token == .secret("b"))
+    }
+
+    @Test(arguments: ["ROOST_CLIENT_PORT", "ROOST_ZNODE_PATH"])
+    func `a script's own variable does not stop a client`(_ name: String) {
+        #expect(SettingVariables([name: "1"], for: .client).refusal == nil)
     }
 
     @Test func `a client names the variables that nothing reads`() {

@@ -128,6 +128,33 @@ import Testing
         )
     }
 
+    @Test func `a login script that cannot be followed stops the start only if it protects`() throws
+    {
+        var machine = machine(". /etc/profile")
+        machine.files["/p/a.sh"] = Array("[ -r /big ] && . /big; . /completion".utf8)
+        machine.files["/big"] = Array(repeating: 0x20, count: ZooCfgLimits.fileBytesMax + 1)
+        machine.files["/completion"] = Array("case $1 in @(a|b)) ;; esac".utf8)
+        #expect(try machine.texts(.zookeeperRequireAuth) == ["sasl"])
+        #expect(try machine.read().warnings.contains("ignored /completion:1: "))
+        machine.files["/completion"]? += "\nA=-Dzookeeper.admin.enableServer=false".utf8
+        #expect(machine.refusal.hasPrefix("/completion: "))
+    }
+
+    @Test(arguments: [
+        #"JVMFLAGS="-Dzookeeper.log.dir=$ZOOBINDIR/.. -Dzookeeper.log.file=$(hostname) FLAGS""#,
+        #"JVMFLAGS="FLAGS"; case $- in *i*) ;; *) return;; esac; eval "$(dircolors)""#,
+    ])
+    func `what cannot be told is no obstacle where it has no effect`(_ script: String) throws {
+        #expect(try machine(script).texts(.zookeeperRequireAuth) == ["sasl"])
+    }
+
+    @Test func `a stray flag that narrows TLS counts only with a port for that`() {
+        var machine = machine("", ["KAFKA_OPTS": "-Dzookeeper.ssl.crl=true"])
+        #expect(machine.refusal == "")
+        machine.files["/c/zoo.cfg"]? += "secureClientPort=2281".utf8
+        #expect(machine.refusal.contains("not in effect"))
+    }
+
     @Test func `a protection that a script overwrites is refused`() {
         #expect(
             machine("JVMFLAGS=-Xmx1g", ["JVMFLAGS": Self.flags]).refusal.hasPrefix("JVMFLAGS: ")

@@ -101,7 +101,7 @@ struct JavaFlags {
         }
     }
 
-    /// Refuses a word that may be a property of ZooKeeper, unless all of it is known.
+    /// Refuses a word that may be a property that counts, unless all of it is known.
     private static func requireCertain(
         _ word: String,
         of variable: String,
@@ -110,7 +110,12 @@ struct JavaFlags {
         guard !ShellText.isCertain(word) else { return }
         let known = ShellText.knownStart(of: word)
         let advice = "depends on a program, a missing file or an unknown condition; write it out"
-        if let property = property(known, at: place) { throw property.invalid(advice) }
+        if let property = property(known, at: place) {
+            let use = KnownProperties.use(of: String(property.key.trimmingPrefix("zookeeper.")))
+            // No value of it would count, as with -Dzookeeper.log.dir=$ZOOBINDIR/../logs.
+            if case .absent = use, known.contains("=") { return }
+            throw property.invalid(advice)
+        }
         let isCut = known != ShellText.assumed(word)
         let mayBeProperty = isCut && prefixes.contains { ("-D" + $0).hasPrefix(known) }
         guard mayBeProperty || namesFile(known) else { return }

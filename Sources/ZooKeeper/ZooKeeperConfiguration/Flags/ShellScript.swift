@@ -53,7 +53,12 @@ struct ShellScript {
         let text = String(decoding: PropertiesFile.withoutEncodingMark(bytes), as: UTF8.self)
         try spend(bytes.count)
         let isOfLogin = frame.isOfLogin || ["profile", "bashrc"].contains(where: path.hasSuffix)
-        let script = try ShellParser.parse(text, path: path, depth: depth)
+        let script: ShellCommand
+        do { script = try ShellParser.parse(text, path: path, depth: depth) } catch {
+            // `StrayFlags` still finds a protection in it.
+            otherCommands.append(Property(key: "this script", value: text, place: path))
+            return try refuse(error, unless: isOfLogin)
+        }
         try call(script, in: Frame(path: path, isOfLogin: isOfLogin))
     }
 
@@ -265,17 +270,30 @@ struct ShellScript {
     }
 
     /// Refuses what could set any flag. Scripts for logins are full of that, for other purposes.
+    private mutating func refuse(
+        _ error: ConfigurationError,
+        unless isExcused: Bool
+    ) throws(ConfigurationError) {
+        guard isExcused else { throw error }
+        warnings.insert("ignored \(error)")
+    }
+
     private mutating func cannotTell(_ what: String) throws(ConfigurationError) {
         let reason = "Roost runs no program, and cannot tell \(what)"
-        guard frame.isOfLogin else { throw .file(path: place, reason: "\(reason); write it out") }
-        warnings.insert("\(place): ignored: \(reason)")
+        let advice = frame.isOfLogin ? "" : "; write it out"
+        try refuse(.file(path: place, reason: reason + advice), unless: frame.isOfLogin)
     }
 
     private mutating func include(_ name: String) throws(ConfigurationError) {
         let home = variables["HOME"]?.value ?? unknown()
         let path = name.hasPrefix("~/") ? home + name.dropFirst() : name
         guard ShellText.isCertain(path) else { return try cannotTell("the script that it reads") }
-        if let bytes = try host.file(path) { return try read(bytes, path: path) }
+        let bytes: [UInt8]?
+        do { bytes = try host.file(path) } catch {
+            // /etc/profile asks whether each file is readable.
+            return try refuse(error, unless: frame.isOfLogin && isDoubtful)
+        }
+        if let bytes { return try read(bytes, path: path) }
         guard isDoubtful else {
             throw .file(path: place, reason: "there is no file \(path.shown); fix or remove this")
         }
@@ -329,6 +347,9 @@ struct ShellScript {
         var found = variables[name]?.value
         if name == "BASH_SOURCE" {
             found = frame.path
+        } else if name == "-" {
+            // The options of a bash that is not interactive, at which ~/.bashrc returns.
+            found = "hB"
         } else if let arguments = frame.arguments, let number = Int(name), number > 0 {
             found = arguments.dropFirst(number - 1).first
         } else if let arguments = frame.arguments, name == "@" || name == "*" {

@@ -90,6 +90,20 @@ package struct StrayFlags {
         key == jaas || key.hasPrefix("zookeeper.ssl.")
     }
 
+    /// Whether the flag only narrows a port that is closed. Kafka's brokers have those for TLS as
+    /// clients, and the tests of Java programs those for the AdminServer.
+    private func isOfClosedPort(_ key: String) -> Bool {
+        if key.hasPrefix("zookeeper.admin.") {
+            // A zoo.cfg opens the port by default.
+            return own.port(.zookeeperAdminPort) == nil && read.isEmpty
+        }
+        let narrowing = ["crl", "ocsp", "enabledProtocols", "ciphersuites"]
+        let opening = ["zookeeper.secureClientPort", "zookeeper.client.portUnification"]
+        return narrowing.contains { key == "zookeeper.ssl." + $0 }
+            && own.port(.zookeeperSecurePort) == nil && !own.bool(.zookeeperPortUnification)
+            && !read.contains { opening.contains($0.key) }
+    }
+
     /// However they are quoted or joined, since it is not known who would read the variable.
     private func flags(in holder: Property) -> [Property] {
         let text = ShellText.assumed(holder.value).filter { !"\"'\\".contains($0) }
@@ -106,7 +120,7 @@ package struct StrayFlags {
 
     /// - Parameter inEffect: the values that the server has read for the flag's key.
     private func isUnmetProtection(_ flag: Property, inEffect: Set<String>?) -> Bool {
-        guard let protection = Self.protections[flag.key],
+        guard let protection = Self.protections[flag.key], !isOfClosedPort(flag.key),
             !protection.settings.contains(where: { own.isGiven($0) && !own.text($0).isEmpty })
         else { return false }
         if let value = protection.value {
