@@ -27,7 +27,9 @@ final class ImportDirectory {
     private let wasThere: Bool
 
     /// What a server leaves that only waited for a cluster.
-    private static let idleNames = ["LOCK", "members", "http.sock", "kerberos-replays"]
+    private static let idleNames = [
+        "LOCK", "members", "http.sock", "kerberos-replays", "pending-changes", "acl-tokens.json",
+    ]
 
     var path: String { directory.path }
     var scratchPath: String { "\(path)/\(SnapshotRestore.scratchName)" }
