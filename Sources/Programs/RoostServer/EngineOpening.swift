@@ -42,6 +42,8 @@ extension Engine {
                 throw StartupError.storage(error)
             }
         }
+        var waiting = waiting
+        waiting.storedProtection = storage?.protection
         try await OwnAddressWait.run(configuration, security, waiting, logger: logger)
         if let storage, try storage.asksOthersFirst(configuration) {
             try await ClusterEntry.awaitVoters(

@@ -19,6 +19,7 @@ import VirtualReplica
     /// Stands for the data directory and the clock.
     private final class Surroundings: Sendable {
         let file = Mutex<[UInt8]?>(nil)
+        let storedProtection = Mutex<Protection?>(nil)
         let now = Atomic<Int64>(0)
 
         /// As at a start.
@@ -43,19 +44,21 @@ import VirtualReplica
     }
 
     private func waiting(_ pending: PendingChanges) -> WaitingServices {
-        WaitingServices(
-            own: WaitingServices.Own(
-                process: ServerServices.unavailable.process,
-                audit: nil,
-                pending: pending,
-                defaultToken: { "" },
-                setToken: { $2(.done) },
-                reload: { $0(.done) },
-                hasPeerKey: { false },
-                isOnMachine: { _ in false },
-                runChecks: {},
-                stop: {}
-            ),
+        var own = WaitingServices.Own(
+            process: ServerServices.unavailable.process,
+            audit: nil,
+            pending: pending,
+            defaultToken: { "" },
+            setToken: { $2(.done) },
+            reload: { $0(.done) },
+            hasPeerKey: { false },
+            isOnMachine: { _ in false },
+            runChecks: {},
+            stop: {}
+        )
+        own.storedProtection = machine.storedProtection.withLock { $0 }
+        return WaitingServices(
+            own: own,
             wallTime: { [machine] in machine.now.load(ordering: .relaxed) },
             servers: { [] },
             inquire: { _ in .empty(200) },
@@ -180,6 +183,23 @@ import VirtualReplica
             )
             #expect(response.status == 403 || ["[]", "{}"].contains(response.body))
         }
+    }
+
+    @Test func `the ACLs of stored data hold, whatever the settings say`() throws {
+        machine.storedProtection.withLock { $0 = Protection(acls: .deny) }
+        #expect(try ask("PUT", "agent/leave").status == 403)
+        #expect(try ask("PUT", "agent/service/register", Self.web).status == 403)
+    }
+
+    @Test func `with stored data nothing is said to be absent`() throws {
+        machine.storedProtection.withLock { $0 = .open }
+        for path in ["service/deregister/web", "check/pass/a", "maintenance?enable=false"] {
+            #expect(try ask("PUT", "agent/\(path)").body == "No cluster leader")
+        }
+        #expect(try ask("GET", "agent/services").body == "No cluster leader")
+        #expect(try ask("PUT", "agent/service/register", Self.web).status == 200)
+        #expect(try ask("PUT", "agent/check/pass/service:web").status == 200)
+        #expect(try ask("PUT", "agent/service/deregister/web").status == 200)
     }
 
     @Test func `the cluster's rights decide what reaches the catalog`() throws {

@@ -4,6 +4,7 @@ import ConsulAudit
 import ConsulProtocol
 import HTTP
 import HTTPServing
+import LogCommands
 package import NIOCore
 
 /// A connection to a node that is not in a cluster yet, and so has no state. It gets one response,
@@ -16,6 +17,11 @@ package enum WaitingConsulConnection {
         _ policy: HTTPPortPolicy,
         services: WaitingServices
     ) throws {
+        var settings = settings
+        settings.tokens.mode = max(
+            settings.tokens.mode,
+            services.own.storedProtection?.acls ?? .off
+        )
         let handler = WaitingHandler(settings, policy.ofPort(of: channel, settings), services)
         try channel.pipeline.syncOperations.addHandler(
             HTTP1Connection(for: handler, on: ServingLoop())

@@ -16,6 +16,9 @@ import Replica
 ///
 /// The only token that it can know is the configured management token. Any other counts as none,
 /// and is looked up when its changes go to the catalog.
+///
+/// A server that waits with stored data does not read its catalog, so it never says that a service
+/// or check is not there: a client would take its removal for done.
 struct WaitingRoutes {
     enum Action {
         case respond(Response, after: TimeAmount = .zero)
@@ -147,7 +150,11 @@ struct WaitingRoutes {
                 limits: store.limits
             )
         } catch { return .respond(error) }
-        if let refusal = store.requirement(of: call, for: request).denial(of: caller) {
+        let requirement = store.requirement(of: call, for: request)
+        let hasCatalog = services.own.storedProtection != nil
+        if hasCatalog, case .missing = requirement { return Self.noLeader }
+        if hasCatalog, [.services, .checks, .healthByName].contains(route) { return Self.noLeader }
+        if let refusal = requirement.denial(of: caller) {
             return .respond(refusal.head.status == 403 ? denial : refusal)
         }
         switch store.outcome(of: call, for: caller) {
@@ -158,6 +165,9 @@ struct WaitingRoutes {
                 datacenter: store.datacenter
             )
             return .respond(response, after: options.pendingWait)
+        case .change(.maintenance(let check, isEnabled: false))
+        where hasCatalog && store.check(check.id) == nil:
+            return Self.noLeader
         case .change(let change):
             let pending = services.own.pending
             let refusal = pending.take(change, by: author, over: files)

@@ -24,6 +24,8 @@ package struct WaitingServices: Sendable {
         package let runChecks: @Sendable () async -> Void
         /// Ends the process.
         let stop: @Sendable () -> Void
+        /// That of the state which the node has stored, and cannot serve yet; nil: it has no state.
+        package var storedProtection: Protection?
 
         package init(
             process: ProcessParts,

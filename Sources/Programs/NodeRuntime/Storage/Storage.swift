@@ -3,7 +3,7 @@ import Bytes
 import Foundation
 import HistoryStore
 import LMDB
-import LogCommands
+package import LogCommands
 package import Logging
 import MembershipDriver
 import Platform
@@ -321,6 +321,9 @@ package struct Storage {
 
     /// Of the state, as clients see it.
     package var lastIndex: UInt64 { machine.summary.clientIndex }
+
+    /// The cluster's, as far as the state has applied the log.
+    package var protection: Protection { machine.summary.protection }
 
     /// Whether the cluster is at a level at which a member can change its name. The state may
     /// learn its level only from the log.
