@@ -167,6 +167,12 @@ def test_a_key_counts_whatever_its_version(start, folder, request):
              f'keyTab="{folder}/kafka.keytab" principal="kafka/broker1@ROOST.TEST"')
     assert "sasl: kafka" in cli(server, "whoami", login=kafka, server_principal=own)
     assert "state:AuthFailed" in cli(server, "whoami", login=kafka, server_principal="kafka/broker1@ROOST.TEST")
+    # As where only Java's own krb5.conf names the realm.
+    check = [server.binary, "config", "check", f"--kerberos-keytab={keytab}",
+             "--kerberos-principal=zookeeper/127.0.0.1"]
+    for flags, code in ([], 4), (["--kerberos-realm=ROOST.TEST"], 0):
+        done = subprocess.run(check + flags, env={"KRB5_CONFIG": "/dev/null"}, cwd=folder, capture_output=True)
+        assert done.returncode == code, done.stderr
 
 
 @pytest.mark.parametrize(("settings", "name"), [

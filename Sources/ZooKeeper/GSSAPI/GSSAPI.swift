@@ -22,10 +22,12 @@ package struct KerberosAcceptor: Sendable {
     ///   - keytab: "": the system's.
     ///   - principal: "*": any of the keytab; `service/_HOST`: that service on any host; "": the
     ///     service `zookeeper` if the keytab has it, else any.
+    ///   - realm: tried for a principal without one, if the keytab lacks it in the system's realm.
     ///   - replayCache: the file in which the library remembers recent tickets.
     package init(
         keytab: String,
         principal: String,
+        realm: String = "",
         replayCache: String,
         libraryName: String = "libgssapi_krb5.so.2"
     ) throws(AuthenticationError) {
@@ -39,6 +41,8 @@ package struct KerberosAcceptor: Sendable {
             // this one. Java's unbound server refuses its ticket too (GssKrb5Server).
             self.principal = "zookeeper/_HOST"
             if (try? AcceptingContext(self).acquireCredentials()) == nil { self.principal = "*" }
+        } else if !realm.isEmpty, !principal.contains("@") {
+            do { _ = try keysOfPrincipal() } catch { self.principal += "@\(realm)" }
         }
         try AcceptingContext(self).acquireCredentials()
     }

@@ -74,14 +74,15 @@ extension AuthenticationRules {
                 wanted: "\(Setting.kerberosKeytab.flag) with it"
             )
         }
+        let realm = settings.text(.kerberosRealm)
         do {
             let acceptor = try KerberosAcceptor(
                 keytab: keytab,
                 principal: principal.isEmpty ? file?.principal ?? "" : principal,
+                realm: realm,
                 replayCache: dataDirectory + "/kerberos-replays"
             )
             policy.kerberos = { acceptor.makeContext() }
-            let realm = settings.text(.kerberosRealm)
             policy.names.defaultRealm = realm.isEmpty ? acceptor.defaultRealm : realm
         } catch {
             let source =
