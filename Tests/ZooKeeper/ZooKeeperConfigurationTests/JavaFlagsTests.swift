@@ -10,9 +10,9 @@ import Testing
     private static let flags = "-Djava.security.auth.login.config=/j \(demand)"
     /// From the weakest to the strongest.
     private static let variables = """
-        JAVA_TOOL_OPTIONS JDK_JAVA_OPTIONS JAVA_OPTS KAFKA_HEAP_OPTS KAFKA_JVM_PERFORMANCE_OPTS
-        KAFKA_GC_LOG_OPTS KAFKA_JMX_OPTS KAFKA_LOG4J_OPTS KAFKA_OPTS EXTRA_ARGS SERVER_JVMFLAGS
-        JVMFLAGS _JAVA_OPTIONS
+        JAVA_TOOL_OPTIONS JDK_JAVA_OPTIONS JAVA_OPTS SERVER_JVMFLAGS JVMFLAGS KAFKA_HEAP_OPTS
+        KAFKA_JVM_PERFORMANCE_OPTS KAFKA_GC_LOG_OPTS KAFKA_JMX_OPTS KAFKA_LOG4J_OPTS KAFKA_OPTS
+        EXTRA_ARGS _JAVA_OPTIONS
         """.words
 
     /// In the script, FLAGS stands for the flags that require SASL.
@@ -82,7 +82,11 @@ import Testing
         #"[ -n "$JVMFLAGS" ] || JVMFLAGS="FLAGS""#, #"[ -f /j ] && JVMFLAGS="FLAGS""#,
         #"A=prod1; case $A in dev|test) ;; prod*) JVMFLAGS="FLAGS";; *) JVMFLAGS=;; esac"#,
         #"add() { JVMFLAGS="$JVMFLAGS $*"; }; JVMFLAGS=-Xmx1g; add FLAGS"#,
-        #". "$ZOOCFGDIR/more.sh""#,
+        #"A="FLAGS"; f() { local A=-Xss1m; declare JVMFLAGS=; }; f; JVMFLAGS=$A"#,
+        #"f() { declare -g A="FLAGS"; }; f; JVMFLAGS=$A"#,
+        #"JVMFLAGS="FLAGS"; _JAVA_OPTIONS=-Dzookeeper.sessionRequireClientSASLAuth=false"#,
+        #"_JAVA_OPTIONS="FLAGS"; export _JAVA_OPTIONS"#, #"export "JDK_JAVA_OPTIONS=FLAGS""#,
+        #"set -ea; JAVA_TOOL_OPTIONS="FLAGS""#, #". "$ZOOCFGDIR/more.sh""#,
         #"source "$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)/more.sh""#,
         #"JVMFLAGS=$(cat /c/flags)"#, #"JVMFLAGS="$(< /c/flags)""#, "JVMFLAGS=`echo FLAGS`",
         #"eval 'JVMFLAGS="FLAGS"'"#, "JVMFLAGS='FLAGS'\nreturn\nJVMFLAGS=",
@@ -108,6 +112,7 @@ import Testing
         #"a && V=true; JVMFLAGS=-Dzookeeper.enforce.auth.enabled=$V"#,
         #"JVMFLAGS=-Dzookeeper.ssl.keyStore.password=hush$(a)"#, #"ZK_OPTS="FLAGS""#,
         #"export JVMFLAGS=-Xmx1g FLAGS"#, #"f() { f; }; f"#, #"A=hush; fi"#,
+        #"_JAVA_OPTIONS="FLAGS""#,
     ])
     func `what cannot be told is refused with its line`(_ line: String) {
         let refusal = machine("\n\(line)\nJVMFLAGS=\"$JVMFLAGS -Xloggc:$(date)\"").refusal

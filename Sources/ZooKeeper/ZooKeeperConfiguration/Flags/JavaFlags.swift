@@ -27,9 +27,11 @@ struct JavaFlags {
     {
         self.host = host
         let commandLine =
-            ["JAVA_OPTS"] + (isKafkas ? Self.ofKafka : []) + ["SERVER_JVMFLAGS", "JVMFLAGS"]
+            ["JAVA_OPTS", "SERVER_JVMFLAGS", "JVMFLAGS"] + (isKafkas ? Self.ofKafka : [])
         for name in Self.early + commandLine + Self.late {
-            guard let variable = script.variables[name] else { continue }
+            guard let variable = script.variables[name],
+                commandLine.contains(name) || script.exported.contains(name)
+            else { continue }
             // A shell takes no quotes out of a variable's value.
             let words =
                 commandLine.contains(name)
@@ -56,7 +58,11 @@ struct JavaFlags {
         for directory in directories {
             for name in ["environment", "zookeeper-env.sh", "java.env"] {
                 let file = "\(directory)/\(name)"
-                if let bytes = try host.file(file) { try script.read(bytes, path: file) }
+                if let bytes = try host.file(file) {
+                    try script.read(bytes, path: file)
+                } else if (try? host.fileNames(directory))?.contains(name) == true {
+                    throw .file(path: file, reason: "the link leads nowhere; fix or remove it")
+                }
             }
         }
         return script

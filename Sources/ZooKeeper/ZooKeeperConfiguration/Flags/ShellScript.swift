@@ -10,7 +10,14 @@ struct ShellScript {
     private(set) var origins: [String: String] = [:]
     private(set) var warnings: Set<String> = []
 
+    /// The names of the variables that a program would get.
+    private(set) var exported: Set<String>
+
     private let host: ZooKeeperHost
+    /// After `set -a`.
+    private var exportsAll = false
+    /// For each function that is being run, what its local variables hide.
+    private var hidden: [[String: Property?]] = []
     private var functions: [String: (body: ShellCommand, definition: Frame)] = [:]
     private var frame = Frame(path: "")
     /// Whether the current command runs only under a condition that cannot be told.
@@ -44,6 +51,7 @@ struct ShellScript {
 
     init(environment: [String: String], on host: ZooKeeperHost) {
         self.host = host
+        exported = Set(environment.keys)
         for (name, value) in environment {
             variables[name] = Property(key: name, value: value, place: name)
         }
@@ -188,7 +196,7 @@ struct ShellScript {
         guard let first = rest.first else { return try declare(all) }
         let name = try expand(first)
         if ["export", "declare", "typeset", "readonly", "local"].contains(name) {
-            return try declare(Array(all.dropLast(rest.count) + rest.dropFirst()))
+            return try declare(Array(all.dropLast(rest.count) + rest.dropFirst()), by: name)
         }
         if name == "[[" { return try test(expand(Array(rest.dropFirst())), hasPatterns: true) }
         let arguments = try fields(of: rest.dropFirst())
@@ -216,6 +224,8 @@ struct ShellScript {
         case "return": frame.hasReturned = isDoubtful ? nil : true
         case "break", "continue": frame.mayHaveJumped = true
         case "shift": frame.arguments = nil
+        case "set" where arguments.contains(where: { $0 == "allexport" || $0.isOption("a") }):
+            exportsAll = true
         case "unset": for name in arguments { try assign(nil, to: name) }
         case "read", "mapfile", "readarray":
             for name in arguments { try assign(unknown(), to: name) }
@@ -229,7 +239,9 @@ struct ShellScript {
                     arguments: arguments,
                     isOfLogin: start.isOfLogin
                 )
+                hidden.append([:])
                 try call(body, in: inner)
+                for (name, outer) in hidden.removeLast() { variables[name] = outer }
             } else {
                 note(arguments)
             }
@@ -242,11 +254,28 @@ struct ShellScript {
         otherCommands.append(Property(key: "this command", value: text, place: place))
     }
 
-    private mutating func declare(_ words: [ShellWord]) throws(ConfigurationError) -> Bool? {
+    /// Notes that a declaration exports the variable, or makes it local.
+    private mutating func setScope(of name: String, by command: String, options: [String]) {
+        if command == "export" || options.contains(where: { $0.isOption("x") }) {
+            exported.insert(name)
+        }
+        guard ["declare", "typeset", "local"].contains(command), let last = hidden.indices.last,
+            !options.contains(where: { $0.isOption("g") }), hidden[last][name] == nil
+        else { return }
+        hidden[last][name] = .some(variables[name])
+    }
+
+    /// - Parameter command: "" for plain assignments.
+    private mutating func declare(
+        _ words: [ShellWord],
+        by command: String = ""
+    ) throws(ConfigurationError) -> Bool? {
+        let options = words.prefix { $0.plain?.hasPrefix("-") == true }.compactMap(\.plain)
         var status: Bool? = true
         for word in words {
             // `export "NAME=VALUE"` assigns too.
             let whole = word.assignment == nil ? ShellWord(parts: [.text(try expand(word))]) : word
+            setScope(of: whole.assignment?.name ?? whole.plain ?? "", by: command, options: options)
             guard let (name, appends, value) = whole.assignment else {
                 let text = whole.plain ?? ""
                 if !ShellText.isCertain(text) { try cannotTell("the variable that it sets") }
@@ -263,6 +292,7 @@ struct ShellScript {
 
     private mutating func assign(_ given: String?, to name: String) throws(ConfigurationError) {
         let text = isDoubtful ? ShellText.either(try value(of: name) ?? "", given ?? "") : given
+        if exportsAll { exported.insert(name) }
         variables[name] = text.map { Property(key: name, value: $0, place: place) }
         for word in text?.words ?? [] where !ShellText.isCertain(word) && origins[word] == nil {
             origins[word] = place
@@ -443,4 +473,9 @@ struct ShellScript {
         try spend(bytes.count)
         return String(decoding: PropertiesFile.withoutEncodingMark(bytes), as: UTF8.self).trimmed
     }
+}
+
+extension String {
+    /// Whether the word is a group of options such as `-ea` with this letter.
+    fileprivate func isOption(_ letter: Character) -> Bool { hasPrefix("-") && contains(letter) }
 }
