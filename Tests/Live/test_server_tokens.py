@@ -89,3 +89,15 @@ def test_a_stored_token_outlasts_a_kill_and_wins_over_the_configuration(server, 
     file.with_suffix(".json.tmp").mkdir()
     assert set_token(server, "default", "") == 500
     assert served(server) == (True, True)
+
+
+def test_the_recovery_token_opens_only_the_servers_own_routes(server):
+    def statuses():
+        return [ask(server, method, f"/v1/{path}?token=rescue")[0] for method, path in (
+            ("GET", "agent/self"), ("PUT", "agent/reload"), ("PUT", "agent/force-leave/n2"), ("GET", "kv/key"),
+            ("GET", "catalog/nodes"))]
+
+    assert statuses() == [403] * 5
+    reload(server, acl('agent_recovery = "rescue"'))
+    assert statuses() == [200, 200, 403, 403, 403]
+    assert ask(server, "PUT", "/v1/agent/service/register?token=rescue", {"Name": "web"})[0] == 403

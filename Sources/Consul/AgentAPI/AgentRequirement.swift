@@ -40,8 +40,29 @@ package struct AgentCaller: Equatable, Sendable {
     /// Any client while ACLs are disabled.
     package static let unrestricted = AgentCaller(accessor: nil, rights: .all)
 
+    /// The holder of `acl.tokens.agent_recovery`. As in Consul, it may change this server or agent
+    /// and read nodes.
+    package static func recovery(at node: ByteString) -> AgentCaller {
+        let rules = [
+            AccessRule(.agent, name: node, isPrefix: false, level: .write),
+            AccessRule(.node, name: "", isPrefix: true, level: .read),
+        ]
+        return AgentCaller(
+            accessor: ByteString("agent-recovery:\(node)"),
+            rights: Rights(rules, allowsByDefault: false)
+        )
+    }
+
     /// Whether it is told that rows were hidden. An anonymous one would learn that there are any.
     package var reportsFiltering: Bool { accessor != nil && accessor != TokenDefinition.anonymous }
+}
+
+extension ByteString {
+    /// Whether it equals a secret that is set, in a time that does not tell where they differ.
+    package func matches(secret: ByteString) -> Bool {
+        !secret.bytes.isEmpty && bytes.count == secret.bytes.count
+            && zip(bytes, secret.bytes).reduce(UInt8(0)) { $0 | ($1.0 ^ $1.1) } == 0
+    }
 }
 
 extension AgentStore {

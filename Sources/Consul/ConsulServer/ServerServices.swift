@@ -26,6 +26,7 @@ package struct ServerServices: Sendable {
     /// `acl.tokens.default`: the secret used for clients that send none; "": they are anonymous.
     /// It can change at any time.
     package var defaultToken: @Sendable () -> ByteString
+    package var recoveryToken: @Sendable () -> ByteString
     /// Sets the token of a kind, named as in /v1/agent/token/.
     package var setToken: @Sendable (String, ByteString, @escaping Reply<AdminResponse>) -> Void
     /// The reset index from this node's data directory, which allows one more bootstrap; 0: none.
@@ -66,6 +67,7 @@ package struct ServerServices: Sendable {
         workers: WorkerPool,
         pending: PendingChanges,
         defaultToken: @escaping @Sendable () -> ByteString,
+        recoveryToken: @escaping @Sendable () -> ByteString = { "" },
         setToken: @escaping @Sendable (String, ByteString, @escaping Reply<AdminResponse>) -> Void,
         bootstrapReset: @escaping @Sendable () -> UInt64,
         verify:
@@ -90,6 +92,7 @@ package struct ServerServices: Sendable {
         self.workers = workers
         self.pending = pending
         self.defaultToken = defaultToken
+        self.recoveryToken = recoveryToken
         self.setToken = setToken
         self.bootstrapReset = bootstrapReset
         self.verify = verify

@@ -35,7 +35,7 @@ package struct SettingChanges: Sendable {
                 + Setting.authenticationRows.filter { $0 != .zookeeperPortUnification }
         case .agent:
             // An agent takes other files unless it serves them, and does not turn TLS on or off.
-            [.logLevel, .nodeMeta, .aclAgentToken, .aclAgentRecoveryToken, .aclRegistrationToken]
+            [.logLevel, .nodeMeta, .aclAgentToken, .aclRegistrationToken]
                 + Self.keys + Self.tokens + Setting.reloadedDNSRows
                 + (Self.usesTLS(started) == Self.usesTLS(new) && started.port(.httpsPort) == nil
                     ? Self.tlsFiles : [])
@@ -44,7 +44,7 @@ package struct SettingChanges: Sendable {
 
     private static let keys: [Setting] = [.peerKey, .peerKeyFile, .peerKeyVerifyOutgoing]
     private static let tokens: [Setting] = [
-        .aclDefaultToken, .aclDnsToken, .aclEnableTokenPersistence,
+        .aclDefaultToken, .aclDnsToken, .aclAgentRecoveryToken, .aclEnableTokenPersistence,
     ]
     private static let tlsFiles: [Setting] = [.tlsCa, .tlsCert, .tlsKey]
 

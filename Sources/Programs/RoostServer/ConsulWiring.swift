@@ -39,6 +39,7 @@ extension ServerServices {
             workers: .shared,
             pending: shared.reload.pending,
             defaultToken: tokens.fallback,
+            recoveryToken: tokens.recovery,
             setToken: { kind, secret, respond in
                 Task { respond(await tokens.set(kind, to: secret)) }
             },
@@ -88,6 +89,7 @@ extension WaitingServices.Own {
             audit: reload.controls.audit,
             pending: reload.pending,
             defaultToken: reload.tokens.fallback,
+            recoveryToken: reload.tokens.recovery,
             setToken: { kind, secret, respond in
                 Task { respond(await reload.tokens.set(kind, to: secret)) }
             },

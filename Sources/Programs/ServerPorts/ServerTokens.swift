@@ -6,7 +6,7 @@ import Platform
 package import Settings
 import Synchronization
 
-/// The tokens of a server's clients that send none, from its configuration and /v1/agent/token/.
+/// A server's default, DNS and recovery tokens, from its configuration and /v1/agent/token/.
 package final class ServerTokens: Sendable {
     private let directory: String
     /// Held while the file is read or written, so no event loop takes it.
@@ -18,14 +18,16 @@ package final class ServerTokens: Sendable {
         try load(settings)
     }
 
-    /// These two return the secret that holds at the time of the call.
+    /// These return the secret that holds at the time of the call.
     package var fallback: @Sendable () -> ByteString { { self.published.withLock { $0.fallback } } }
     package var dns: @Sendable () -> ByteString { { self.published.withLock { $0.dns } } }
+    package var recovery: @Sendable () -> ByteString { { self.published.withLock { $0.recovery } } }
 
     /// For the start and each reload.
     package func load(_ settings: ResolvedSettings) throws(ConfigurationError) {
         var configured = AgentTokens(fallback: ByteString(settings.text(.aclDefaultToken)))
         configured.dns = ByteString(settings.text(.aclDnsToken))
+        configured.recovery = ByteString(settings.text(.aclAgentRecoveryToken))
         let persists = settings.bool(.aclEnableTokenPersistence)
         try store.withLock { store throws(ConfigurationError) in
             store = TokenStore(stored: persists ? try readFile() : AgentTokens())

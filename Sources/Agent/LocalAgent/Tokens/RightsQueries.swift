@@ -37,8 +37,8 @@ final class RightsQueries {
         _ secret: ByteString,
         done: @escaping (TokenCache.Decision) -> Void
     ) -> (() -> Void)? {
-        if isRecoveryToken(secret) {
-            done(.granted(recovery))
+        if secret.matches(secret: agent.tokens.recovery) {
+            done(.granted(.recovery(at: agent.state.node)))
             return nil
         }
         let lookup = cache.lookUp(secret, isReachable: agent.pool.isReachable, now: agent.now())
@@ -71,27 +71,6 @@ final class RightsQueries {
         }
         queries[secret] = nil
         query.exchange.take()?.cancel()
-    }
-
-    // MARK: acl.tokens.agent_recovery
-
-    /// As in Consul, it may change this agent and read nodes.
-    private lazy var recovery = AgentCaller(
-        accessor: ByteString("agent-recovery:\(agent.state.node)"),
-        rights: Rights(
-            [
-                AccessRule(.agent, name: agent.state.node, isPrefix: false, level: .write),
-                AccessRule(.node, name: "", isPrefix: true, level: .read),
-            ],
-            allowsByDefault: false
-        )
-    )
-
-    /// The time that it takes does not tell how much of a secret is right.
-    private func isRecoveryToken(_ secret: ByteString) -> Bool {
-        let own = agent.tokens.recovery.bytes
-        guard !own.isEmpty, own.count == secret.bytes.count else { return false }
-        return zip(own, secret.bytes).reduce(UInt8(0)) { $0 | ($1.0 ^ $1.1) } == 0
     }
 
     // MARK: Queries

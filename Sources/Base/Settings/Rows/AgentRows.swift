@@ -62,10 +62,10 @@ extension Setting {
         "aclAgentRecoveryToken",
         topic: .agent,
         kind: .text(""),
-        for: .agents,
+        for: .both,
         trait: .secret,
         consul: .key("acl.tokens.agent_recovery"),
-        help: "Secret that may read and change this agent, also while no server answers."
+        help: "Secret that may read and change this agent or server, also without a cluster."
     )
 
     package static let aclDownPolicy = Setting(

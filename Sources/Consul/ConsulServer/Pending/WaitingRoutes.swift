@@ -14,8 +14,8 @@ import Replica
 /// Decides one request at a server without a cluster, which serves what Consul's agent serves by
 /// itself.
 ///
-/// The only token that it can know is the configured management token. Any other counts as none,
-/// and is looked up when its changes go to the catalog.
+/// It knows only the configured management and recovery tokens. Any other counts as none, and is
+/// looked up when its changes go to the catalog.
 ///
 /// A server that waits with stored data does not read its catalog, so it never says that a service
 /// or check is not there: a client would take its removal for done.
@@ -66,10 +66,7 @@ struct WaitingRoutes {
     // MARK: Rights
 
     private var isManagement: Bool {
-        let wanted = Array(settings.tokens.initialManagement.utf8)
-        // In a time that does not tell where they differ.
-        return !wanted.isEmpty && secret.bytes.count == wanted.count
-            && zip(secret.bytes, wanted).reduce(0) { $0 | ($1.0 ^ $1.1) } == 0
+        secret.matches(secret: ByteString(settings.tokens.initialManagement))
     }
 
     /// Whether a token decides, and not the default policy.
@@ -81,6 +78,9 @@ struct WaitingRoutes {
         guard settings.tokens.isEnabled, !isManagement else { return .unrestricted }
         let allows =
             settings.tokens.allowsByDefault && !endpoint.flags.contains(.ignoresDefaultPolicy)
+        if !allows, secret.matches(secret: services.own.recoveryToken()) {
+            return .recovery(at: SelfRegistration.node(settings).name)
+        }
         return AgentCaller(accessor: nil, rights: Rights([], allowsByDefault: allows))
     }
 
@@ -88,7 +88,7 @@ struct WaitingRoutes {
         .text(
             403,
             "Permission denied: until its cluster has formed, this server knows no token but "
-                + "acl.tokens.initial_management"
+                + "acl.tokens.initial_management and agent_recovery"
         )
     }
 

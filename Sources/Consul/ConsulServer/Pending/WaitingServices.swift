@@ -16,6 +16,7 @@ package struct WaitingServices: Sendable {
         let audit: AuditLog?
         let pending: PendingChanges
         let defaultToken: @Sendable () -> ByteString
+        let recoveryToken: @Sendable () -> ByteString
         let setToken: @Sendable (String, ByteString, @escaping Reply) -> Void
         let reload: @Sendable (@escaping Reply) -> Void
         let hasPeerKey: @Sendable () -> Bool
@@ -32,6 +33,7 @@ package struct WaitingServices: Sendable {
             audit: AuditLog?,
             pending: PendingChanges,
             defaultToken: @escaping @Sendable () -> ByteString,
+            recoveryToken: @escaping @Sendable () -> ByteString = { "" },
             setToken: @escaping @Sendable (String, ByteString, @escaping Reply) -> Void,
             reload: @escaping @Sendable (@escaping Reply) -> Void,
             hasPeerKey: @escaping @Sendable () -> Bool,
@@ -43,6 +45,7 @@ package struct WaitingServices: Sendable {
             self.audit = audit
             self.pending = pending
             self.defaultToken = defaultToken
+            self.recoveryToken = recoveryToken
             self.setToken = setToken
             self.reload = reload
             self.hasPeerKey = hasPeerKey

@@ -1,3 +1,4 @@
+import AgentAPI
 package import Bytes
 package import ConsulACL
 import ConsulProtocol
@@ -40,12 +41,24 @@ package struct Authorizer: Equatable {
         }
         let sent = request.sentSecret
         let secret = loop.secret(sent: sent)
-        guard var found = try resolve(secret: secret, on: loop) else { return nil }
+        guard var found = try resolve(secret: secret, on: loop) else {
+            return recovery(request, on: loop)
+        }
         found.isDefault = sent.bytes.isEmpty
         if found.rights.allowsByDefault, request.ignoresDefaultPolicy {
             found.rights = Rights(found.rights.rules, allowsByDefault: false)
         }
         return found
+    }
+
+    /// `acl.tokens.agent_recovery` is in no state, and counts only below /v1/agent/.
+    private static func recovery(_ request: Request, on loop: ConsulLoop) -> Authorizer? {
+        let secret = request.sentSecret
+        guard AgentRoute(request.endpoint) != nil,
+            secret.matches(secret: loop.services.recoveryToken())
+        else { return nil }
+        let caller = AgentCaller.recovery(at: loop.place.node)
+        return Authorizer(accessor: caller.accessor, secret: secret, rights: caller.rights)
     }
 
     package static func resolve(secret: ByteString, on loop: ConsulLoop) throws(StateError)
