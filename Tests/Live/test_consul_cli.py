@@ -210,6 +210,7 @@ def test_odd_names_are_imported_exported_and_deleted_by_one_rule(shell):
                  "consul kv get -keys ../agent/self", "consul watch -type=key -key=../agent/self"):
         assert "leads out of the keys" in shell(line, code=1)
     assert "leads out of the keys" in shell("roost kv put ../agent/reload", code=64)
+    assert "Nothing was imported" in shell(f"consul kv import {entries('x/db', 'x/db/.')}", code=1)
     shell(f"roost kv import {entries('p//q/c', 'p//q/odd')}")
     assert shell("consul kv get p//q/odd") == "1\n"
     assert [key["key"] for key in json.loads(shell("consul kv export p//q/c"))] == ["p//q/c", "p/q/c"]

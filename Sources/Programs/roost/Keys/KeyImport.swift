@@ -63,8 +63,12 @@ struct ImportJob {
         return moved
     }
 
+    private func isRenamed(_ given: ExportedKey, as entry: ExportedKey) -> Bool {
+        cleansNames && entry.key.bytes.count != folder.utf8.count + given.key.bytes.count
+    }
+
     private func warnIfOdd(_ given: ExportedKey, storedAs entry: ExportedKey) {
-        if cleansNames, !entry.key.bytes.reversed().starts(with: given.key.bytes.reversed()) {
+        if isRenamed(given, as: entry) {
             Terminal.printError("warning: '\(given.key)' is imported as '\(entry.key)'")
         } else if ConsulClient.exactPath(ofKey: entry.key.text) == nil {
             Terminal.printError("warning: clients cannot read '\(entry.key)' by this name")
@@ -77,6 +81,8 @@ struct ImportJob {
         var longest = (key: "", bytes: 0)
         // Among the keys that no path leads to.
         var longestTransaction = (key: "", bytes: 0)
+        // The given name of each clean one that differs from it.
+        var renamed: [ByteString: ByteString] = [:]
         let keyBytesMax = ConsulLimits().keyBytesMax
         try await source.forEachEntry(as: "checked") { given in
             let entry = try placed(given)
@@ -86,12 +92,14 @@ struct ImportJob {
                 throw CommandFailure.damaged(path: source.name, reason: reason)
             }
             warnIfOdd(given, storedAs: entry)
+            if isRenamed(given, as: entry) { renamed[entry.key] = given.key }
             if entry.value.count > longest.bytes { longest = (entry.key.text, entry.value.count) }
             if ConsulClient.exactPath(ofKey: entry.key.text) == nil {
                 let bytes = ImportBatches.transaction([entry]).count
                 if bytes > longestTransaction.bytes { longestTransaction = (entry.key.text, bytes) }
             }
         }
+        try await refuseCollisions(with: renamed)
         let limits = try await client.limits()
         if let limit = limits?.valueBytesMax, longest.bytes > limit {
             throw CommandFailure.refused(
@@ -107,6 +115,19 @@ struct ImportJob {
             throw CommandFailure.exceedsTransaction(what: "checking '\(longestTransaction.key)'")
         }
         return count
+    }
+
+    /// Of two entries that get one name, the later would replace the earlier without a word.
+    private func refuseCollisions(with renamed: [ByteString: ByteString]) async throws {
+        guard !renamed.isEmpty else { return }
+        try await source.forEachEntry(as: "compared") { given in
+            let name = try placed(given).key
+            guard let other = renamed[name], other != given.key else { return }
+            throw CommandFailure.usage(
+                "'\(other)' and '\(given.key)' would both be imported as '\(name)'; remove one, or "
+                    + "keep both names with roost kv import. Nothing was imported"
+            )
+        }
     }
 
     func write(count: Int, to client: ConsulClient) async throws {
