@@ -1,3 +1,5 @@
+internal import Glibc
+
 /// How a process has ended.
 package enum ProcessEnd: Equatable, Sendable {
     case exited(Int32)
@@ -6,6 +8,15 @@ package enum ProcessEnd: Equatable, Sendable {
     /// - Parameter status: as `waitpid` gives it.
     init(status: Int32) {
         self = status & 0x7f == 0 ? .exited(status >> 8 & 0xff) : .killed(status & 0x7f)
+    }
+
+    /// As Go's os/exec reports it.
+    package var text: String {
+        switch self {
+        case .exited(let code): "exit status \(code)"
+        case .killed(let signal):
+            "signal: " + (unsafe String(cString: strsignal(signal))).lowercased()
+        }
     }
 
     /// As shells report it.

@@ -14,12 +14,7 @@ enum ChildCommand {
 
     /// In Go's words; nil for success.
     static func failure(of end: ProcessEnd) -> String? {
-        switch end {
-        case .exited(let code): code == 0 ? nil : "exit status \(code)"
-        case .killed(SIGTERM): "signal: terminated"
-        case .killed(SIGKILL): "signal: killed"
-        case .killed(let number): "signal: \(number)"
-        }
+        end == .exited(0) ? nil : end.text
     }
 
     static func failure(starting words: [[UInt8]], _ error: SystemError) -> String {
