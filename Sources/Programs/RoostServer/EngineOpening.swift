@@ -44,6 +44,7 @@ extension Engine {
         }
         var waiting = waiting
         waiting.storedProtection = storage?.protection
+        waiting.isJoining = storage == nil && !configuration.settings.text(.join).isEmpty
         try await OwnAddressWait.run(configuration, security, waiting, logger: logger)
         if let storage, try storage.asksOthersFirst(configuration) {
             try await ClusterEntry.awaitVoters(

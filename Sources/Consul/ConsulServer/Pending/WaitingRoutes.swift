@@ -139,6 +139,10 @@ struct WaitingRoutes {
             accept: head.accept
         )
         if let refusal = request.refusal(method: head.method) { return .respond(refusal) }
+        if services.own.isJoining, settings.tokens.mode != .deny, route != .members, route != .join
+        {
+            return Self.noLeader
+        }
         if lacksRightToBody { return .respond(denial) }
         let files = WaitingStore(settings, services)
         let store = PendingStore(lower: files, entries: services.own.pending.entriesWithResults)
@@ -168,6 +172,8 @@ struct WaitingRoutes {
         case .change(.maintenance(let check, isEnabled: false))
         where hasCatalog && store.check(check.id) == nil:
             return Self.noLeader
+        // A program elsewhere may use another server next, which would not know of the change.
+        case .change where author.machine != nil: return Self.noLeader
         case .change(let change):
             let pending = services.own.pending
             let refusal = pending.take(change, by: author, over: files)

@@ -27,6 +27,8 @@ package struct WaitingServices: Sendable {
         let stop: @Sendable () -> Void
         /// That of the state which the node has stored, and cannot serve yet; nil: it has no state.
         package var storedProtection: Protection?
+        /// It is told that its cluster exists, which may be stricter than its own settings.
+        package var isJoining = false
 
         package init(
             process: ProcessParts,
