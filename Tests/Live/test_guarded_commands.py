@@ -134,6 +134,17 @@ def test_a_command_ends_its_holder_by_signalling_its_parent(hold, kind):
     assert holder.wait(30) == (128 + signal.SIGTERM if kind == "roost lock" else 0)
 
 
+def test_a_signal_for_each_of_roosts_processes_reaches_the_command(hold, tmp_path):
+    """As by `kill $(pidof roost)`."""
+    holder = hold("roost lock", "sh", "-c", "echo $$ >command; exec sleep 300")
+    command = int(text_of(tmp_path / "command"))
+    guard = guard_of(command)
+    children = {int(word) for word in Path(f"/proc/{guard}/task/{guard}/children").read_text().split()}
+    for process in (*children - {command}, guard, holder.pid):
+        os.kill(process, signal.SIGTERM)
+    assert holder.wait(30) == 128 + signal.SIGTERM
+
+
 SHOW = r"""printf '%s|%s\n' "$ODD" "$1"; grep -E 'SigIgn|SigBlk' /proc/self/status; umask; ulimit -n
 for n in $(seq 0 40); do [ ! -e /proc/$$/fd/$n ] || echo open $n; done"""
 

@@ -22,7 +22,12 @@ package struct CommandGuard {
     private var command: pid_t?
     private var witness: GroupWitness
     private var state: GuardState
-    private var isOver = false
+    /// Delivers the guard's own signals.
+    private let signals: Int32
+    /// Those that others have sent to the guard. They signal single processes, as `killall` does,
+    /// so the witness may have a signal that the command has not.
+    private var sentByOthers: Set<Int32>
+    private var isOver: Bool
 
     /// The guard's first arguments; those of the command follow.
     static func words(socket: Int32, killMilliseconds: Int64) -> [[UInt8]] {
@@ -77,14 +82,17 @@ package struct CommandGuard {
             socket: socket,
             command: command,
             witness: witness,
-            state: state
+            state: state,
+            signals: signals,
+            sentByOthers: [],
+            isOver: false
         )
-        while !own.isOver { own.step(signals: signals) }
+        while !own.isOver { own.step() }
         own.reapWitness()
         extendLifetime(deadMansSwitch)
     }
 
-    private mutating func step(signals: Int32) {
+    private mutating func step() {
         var sources = [socket, signals].map {
             pollfd(fd: $0, events: Int16(POLLIN), revents: 0)
         }
@@ -97,7 +105,7 @@ package struct CommandGuard {
         }
         let hasProcesses = reapChildren()
         // After the reaping, so that the holder has a command's last signal before its outcome.
-        relay(signals)
+        relaySignals()
         let actions = state.tick(
             now: BootClock.milliseconds,
             isHolderStopped: ProcessTable.entry(of: holder)?.isStopped ?? false,
@@ -107,15 +115,19 @@ package struct CommandGuard {
     }
 
     /// The command's `$PPID` is the guard, and scripts end their holder by `kill $PPID`. Signals of
-    /// others, such as a service manager, are dropped, since those signal the holder too.
-    private func relay(_ signals: Int32) {
+    /// others, such as a service manager, are not relayed, since those signal the holder too.
+    private mutating func relaySignals() {
         // A `signalfd_siginfo`, which begins with the signal, two codes and the sender.
         var fields = [Int32](repeating: 0, count: 32)
         while unsafe read(signals, &fields, fields.count * MemoryLayout<Int32>.size) > 0 {
             let (signal, sender) = (fields[0], fields[3])
-            guard signal != SIGCHLD, sender > 0, getppid() == holder else { continue }
-            let hasEnded = ProcessTable.entry(of: sender) == nil
-            if hasEnded || processes(outside: nil).contains(sender) { kill(holder, signal) }
+            guard signal != SIGCHLD, getppid() == holder else { continue }
+            let hasEnded = sender > 0 && ProcessTable.entry(of: sender) == nil
+            if hasEnded || processes(outside: nil).contains(sender) {
+                kill(holder, signal)
+            } else {
+                sentByOthers.insert(signal)
+            }
         }
     }
 
@@ -142,7 +154,9 @@ package struct CommandGuard {
         for action in actions {
             switch action {
             case .forward(let signal):
-                let reached = witness.take(signal) ? holdersGroup : nil
+                let isSeen = witness.take(signal)
+                relaySignals()
+                let reached = sentByOthers.remove(signal) == nil && isSeen ? holdersGroup : nil
                 for process in processes(outside: reached) { kill(process, signal) }
             case .stop: halt(by: SIGSTOP)
             // Children first, or a shell among the parents would see that its job has stopped.
