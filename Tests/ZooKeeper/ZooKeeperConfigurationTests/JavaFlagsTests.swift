@@ -112,7 +112,8 @@ import Testing
         #"a && V=true; JVMFLAGS=-Dzookeeper.enforce.auth.enabled=$V"#,
         #"JVMFLAGS=-Dzookeeper.ssl.keyStore.password=hush$(a)"#, #"ZK_OPTS="FLAGS""#,
         #"export JVMFLAGS=-Xmx1g FLAGS"#, #"f() { f; }; f"#, #"A=hush; fi"#,
-        #"_JAVA_OPTIONS="FLAGS""#,
+        #"_JAVA_OPTIONS="FLAGS""#, #"export _JAVA_OPTIONS="FLAGS"; export -n _JAVA_OPTIONS"#,
+        #"declare -x _JAVA_OPTIONS="FLAGS"; declare +x _JAVA_OPTIONS"#,
     ])
     func `what cannot be told is refused with its line`(_ line: String) {
         let refusal = machine("\n\(line)\nJVMFLAGS=\"$JVMFLAGS -Xloggc:$(date)\"").refusal

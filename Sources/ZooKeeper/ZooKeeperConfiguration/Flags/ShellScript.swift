@@ -256,7 +256,9 @@ struct ShellScript {
 
     /// Notes that a declaration exports the variable, or makes it local.
     private mutating func setScope(of name: String, by command: String, options: [String]) {
-        if command == "export" || options.contains(where: { $0.isOption("x") }) {
+        if options.contains(command == "export" ? "-n" : "+x") {
+            exported.remove(name)
+        } else if command == "export" || options.contains(where: { $0.isOption("x") }) {
             exported.insert(name)
         }
         guard ["declare", "typeset", "local"].contains(command), let last = hidden.indices.last,
@@ -270,7 +272,7 @@ struct ShellScript {
         _ words: [ShellWord],
         by command: String = ""
     ) throws(ConfigurationError) -> Bool? {
-        let options = words.prefix { $0.plain?.hasPrefix("-") == true }.compactMap(\.plain)
+        let options = words.compactMap(\.plain).filter { $0.hasPrefix("-") || $0.hasPrefix("+") }
         var status: Bool? = true
         for word in words {
             // `export "NAME=VALUE"` assigns too.
