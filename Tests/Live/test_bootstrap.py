@@ -161,6 +161,15 @@ def test_what_a_waiting_server_has_taken_reaches_the_catalog(plan):
 
 # MARK: Afterwards
 
+def test_a_member_without_a_quorum_takes_no_registration(cluster):
+    """It acknowledged one, which later replaced another machine's service of that ID."""
+    first, *others = cluster().nodes
+    for node in others:
+        node.kill()
+    eventually(lambda: not first.is_ready(), 20, "it misses its quorum")
+    assert requests.put(f"{first.http}/v1/agent/service/register", json={"Name": "web"}, timeout=60).status_code == 500
+
+
 def test_settings_that_a_member_ignores_are_named(cluster):
     one = cluster(1, flags=joining)
     node, other = one.nodes[0], free_address()

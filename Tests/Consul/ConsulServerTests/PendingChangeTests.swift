@@ -191,15 +191,15 @@ import VirtualReplica
         #expect(try ask("PUT", "agent/service/register", Self.web).status == 403)
     }
 
-    @Test func `with stored data nothing is said to be absent`() throws {
+    @Test func `with stored data nothing is changed, or said to be absent`() throws {
         machine.storedProtection.withLock { $0 = .open }
         for path in ["service/deregister/web", "check/pass/a", "maintenance?enable=false"] {
             #expect(try ask("PUT", "agent/\(path)").body == "No cluster leader")
         }
         #expect(try ask("GET", "agent/services").body == "No cluster leader")
-        #expect(try ask("PUT", "agent/service/register", Self.web).status == 200)
-        #expect(try ask("PUT", "agent/check/pass/service:web").status == 200)
-        #expect(try ask("PUT", "agent/service/deregister/web").status == 200)
+        #expect(try ask("PUT", "agent/service/register", Self.web).body == "No cluster leader")
+        #expect(try ask("PUT", "agent/maintenance?enable=true").body == "No cluster leader")
+        #expect(machine.file.withLock { $0 } == nil)
     }
 
     @Test func `the cluster's rights decide what reaches the catalog`() throws {
@@ -209,24 +209,6 @@ import VirtualReplica
         try handOver(at: client)
         let names = try client.ask("GET", "/v1/catalog/services?token=root").body
         #expect(names.contains("web") && !names.contains("nobody"))
-    }
-
-    @Test(arguments: [Request.LeaderNeed.required, .preferred])
-    func `only a request that can do without a leader goes on`(need: Request.LeaderNeed) {
-        var request = Request(
-            endpoint: .root,
-            method: .put,
-            suffix: [],
-            parameters: QueryParameters()
-        )
-        request.leaderNeed = need
-        var phase = ConnectionPhase()
-        let tag = phase.awaitBarrier(.request(request, .leader), ledTerm: nil, since: 0)
-        _ = phase.completed(tag: tag, .refused(.noLeader), at: 0)
-        guard case .read(.request(let again, _), _) = phase.resume() else {
-            return #expect(need == .required)
-        }
-        #expect(need == .preferred && again.leaderNeed == .missed)
     }
 
     @Test func `a file that is cut within a change is refused`() throws {

@@ -59,7 +59,7 @@ enum AgentHandler {
             return .rights(rights.map(WriteRight.fixed))
         case .missing(let right, let response):
             // A follower may not have yet what another server has just registered.
-            let wait = input.call.isChange ? waitForLeader(request, on: loop) : nil
+            let wait = input.call.isChange ? request.wait(for: .leader, on: loop) : nil
             return .missing(right, otherwise: wait ?? .respond(response))
         }
     }
@@ -71,7 +71,7 @@ enum AgentHandler {
     ) throws(StateError) -> HandlerAction {
         // Changes compare with the newest state, not a follower's: a check that the leader has just
         // made critical must become passing again by an entry.
-        if input.call.isChange, let wait = waitForLeader(request, on: loop) { return wait }
+        if input.call.isChange, let wait = request.wait(for: .leader, on: loop) { return wait }
         let catalog = store(for: request, on: loop)
         switch try catalog.outcome(of: input.call, for: request.caller) {
         case .respond(let response): return .respond(response)
@@ -104,19 +104,6 @@ enum AgentHandler {
         return PendingStore(lower: catalog, entries: loop.services.pending.entries)
     }
 
-    /// This server is the agent of its own machine's programs, and serves them also without a
-    /// leader. Others are refused, so that they try a server that has one.
-    private static func waitForLeader(_ request: Request, on loop: ConsulLoop) -> HandlerAction? {
-        guard case .wait(var request, let consistency)? = request.wait(for: .leader, on: loop)
-        else {
-            return nil
-        }
-        if loop.level >= .two, loop.machine(of: request.client) == loop.place.machine {
-            request.leaderNeed = .preferred
-        }
-        return .wait(request, consistency)
-    }
-
     private static func respond(_ response: Response, after pause: TimeAmount, on loop: ConsulLoop)
         -> HandlerAction
     {
@@ -132,15 +119,18 @@ enum AgentHandler {
         for request: Request,
         on loop: ConsulLoop
     ) throws(StateError) -> HandlerAction {
-        let (pending, isCutOff) = (loop.services.pending, request.leaderNeed == .missed)
-        guard isCutOff || pending.concern(change), change.isOf(node: loop.place.node) else {
-            if isCutOff { return .respond(OutcomeResponse.respond(Refusal.noLeader)) }
+        let pending = loop.services.pending
+        guard pending.concern(change), change.isOf(node: loop.place.node) else {
             return try AgentChanges.action(change, for: request, on: loop)
         }
         let author = PendingEntries.Author(
             secret: loop.secret(sent: request.sentSecret),
             machine: loop.place.storedMachine(loop.machine(of: request.client))
         )
+        // `AgentPlacement` keeps two machines' services of one ID apart, but only in the catalog.
+        if case .registerService = change, author.machine != nil {
+            return .respond(OutcomeResponse.respond(Refusal.noLeader))
+        }
         let catalog = AgentCatalog(client: request.client, loop: loop)
         return try pending.take(change, by: author, over: catalog).map(HandlerAction.respond)
             ?? .savePending

@@ -6,9 +6,9 @@ import HTTP
 package import LogCommands
 import Synchronization
 
-/// The changes of its own services and checks that a server has taken without a leader: before its
-/// cluster exists, or while it is cut off. As Consul's agent does, it keeps them in a file, shows
-/// them below /v1/agent/, and brings them to the catalog when it can (`PendingHandOver`).
+/// The changes of its own services and checks that a server has taken before it was in a cluster.
+/// As Consul's agent does, it keeps them in a file, shows them below /v1/agent/, and brings them to
+/// the catalog when it can (`PendingHandOver`).
 ///
 /// While there are none, a request pays for one atomic load.
 package final class PendingChanges: Sendable {

@@ -17,8 +17,8 @@ import Replica
 /// It knows only the configured management and recovery tokens. Any other counts as none, and is
 /// looked up when its changes go to the catalog.
 ///
-/// A server that waits with stored data does not read its catalog, so it never says that a service
-/// or check is not there: a client would take its removal for done.
+/// A server that waits with stored data does not read its catalog, so it takes no change, and never
+/// says that a service or check is not there: a client would take its removal for done.
 struct WaitingRoutes {
     enum Action {
         case respond(Response, after: TimeAmount = .zero)
@@ -62,6 +62,8 @@ struct WaitingRoutes {
         let sent = named.isEmpty ? head.token : named
         secret = sent.isEmpty ? services.own.defaultToken() : ByteString(sent)
     }
+
+    private var hasCatalog: Bool { services.own.storedProtection != nil }
 
     // MARK: Rights
 
@@ -155,7 +157,6 @@ struct WaitingRoutes {
             )
         } catch { return .respond(error) }
         let requirement = store.requirement(of: call, for: request)
-        let hasCatalog = services.own.storedProtection != nil
         if hasCatalog, case .missing = requirement { return Self.noLeader }
         if hasCatalog, [.services, .checks, .healthByName].contains(route) { return Self.noLeader }
         if let refusal = requirement.denial(of: caller) {
@@ -169,9 +170,7 @@ struct WaitingRoutes {
                 datacenter: store.datacenter
             )
             return .respond(response, after: options.pendingWait)
-        case .change(.maintenance(let check, isEnabled: false))
-        where hasCatalog && store.check(check.id) == nil:
-            return Self.noLeader
+        case .change where hasCatalog: return Self.noLeader
         // A program elsewhere may use another server next, which would not know of the change.
         case .change where author.machine != nil: return Self.noLeader
         case .change(let change):
