@@ -191,6 +191,15 @@ import VirtualReplica
         #expect(try ask("PUT", "agent/service/register", Self.web).status == 403)
     }
 
+    @Test func `with stored data the policy allow grants nothing`() throws {
+        machine.storedProtection.withLock { $0 = Protection(acls: .allow) }
+        var tokens = Self.denying
+        tokens.mode = .allow
+        #expect(try ask("PUT", "agent/leave").body == "No cluster leader")
+        #expect(try ask("GET", "agent/self?token=a", tokens: tokens).body == "No cluster leader")
+        #expect(try ask("GET", "agent/self?token=root", tokens: tokens).status == 200)
+    }
+
     @Test func `with stored data nothing is changed, or said to be absent`() throws {
         machine.storedProtection.withLock { $0 = .open }
         for path in ["service/deregister/web", "check/pass/a", "maintenance?enable=false"] {

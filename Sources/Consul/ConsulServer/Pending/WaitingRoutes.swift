@@ -71,6 +71,13 @@ struct WaitingRoutes {
         secret.matches(secret: ByteString(settings.tokens.initialManagement))
     }
 
+    private var isRecovery: Bool { secret.matches(secret: services.own.recoveryToken()) }
+
+    /// Stored rules, also the anonymous token's, may deny what the default policy allows.
+    private var hasUnknownRights: Bool {
+        hasCatalog && settings.tokens.mode == .allow && !isManagement && !isRecovery
+    }
+
     /// Whether a token decides, and not the default policy.
     var isDecidedByToken: Bool {
         settings.tokens.isEnabled && (!settings.tokens.allowsByDefault || isManagement)
@@ -79,8 +86,9 @@ struct WaitingRoutes {
     private var caller: AgentCaller {
         guard settings.tokens.isEnabled, !isManagement else { return .unrestricted }
         let allows =
-            settings.tokens.allowsByDefault && !endpoint.flags.contains(.ignoresDefaultPolicy)
-        if !allows, secret.matches(secret: services.own.recoveryToken()) {
+            settings.tokens.allowsByDefault && !hasCatalog
+            && !endpoint.flags.contains(.ignoresDefaultPolicy)
+        if !allows, isRecovery {
             return .recovery(at: SelfRegistration.node(settings).name)
         }
         return AgentCaller(accessor: nil, rights: Rights([], allowsByDefault: allows))
@@ -116,7 +124,7 @@ struct WaitingRoutes {
             var json = JSONWriter()
             json.texts([ByteString(settings.datacenter)])
             return .respond(.json(json.bytes))
-        case Overview.path:
+        case Overview.path where !hasUnknownRights:
             guard caller.rights.allows(AccessRight(.operator, .read)) else {
                 return .respond(denial)
             }
@@ -145,6 +153,7 @@ struct WaitingRoutes {
         {
             return Self.noLeader
         }
+        if hasUnknownRights { return Self.noLeader }
         if lacksRightToBody { return .respond(denial) }
         let files = WaitingStore(settings, services)
         let store = PendingStore(lower: files, entries: services.own.pending.entriesWithResults)
