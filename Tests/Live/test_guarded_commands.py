@@ -107,6 +107,7 @@ def test_a_command_stops_and_goes_on_with_its_holder(hold, tmp_path, kind):
 def test_a_command_that_was_stopped_beyond_the_ttl_never_goes_on(hold, tmp_path):
     holder = hold("roost lock", "sh", "-c", f"trap '' TERM; {WORK}")
     eventually(lambda: states(tmp_path) == {"S"})
+    guard_of(int(text_of(tmp_path / "command")))
     os.killpg(holder.pid, signal.SIGSTOP)
     eventually(lambda: states(tmp_path) == {"Z"}, 40)
     os.killpg(holder.pid, signal.SIGCONT)

@@ -5,7 +5,8 @@ import os
 import shutil
 import signal
 import subprocess
-from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from http.client import HTTPConnection
 
 import pytest
 import requests
@@ -154,16 +155,19 @@ def test_the_holder_of_a_lock_learns_of_its_loss_from_a_server_that_departs(clus
     created = eventually(lambda: requests.put(f"{third.http}/v1/session/create", timeout=30))
     key = f"{third.http}/v1/kv/held"
     assert requests.put(key, params={"acquire": created.json()["ID"]}, timeout=30).json()
-    index = requests.get(key, timeout=30).headers["X-Consul-Index"]
-    with ThreadPoolExecutor() as pool:
-        watch = pool.submit(requests.get, f"{key}?consistent&index={index}&wait=30s", timeout=60)
+    with closing(HTTPConnection(third.http.removeprefix("http://"), timeout=60)) as watch:
+        # The first request shows that the server has accepted the connection.
+        watch.request("GET", "/v1/kv/held")
+        before = watch.getresponse()
+        assert "Session" in json.load(before)[0]
+        watch.request("GET", f"/v1/kv/held?consistent&index={before.headers['X-Consul-Index']}&wait=30s")
         if how == "terminate":
             third.process.terminate()
         elif how == "remove":
             remove("n3", at=first)
         else:
             leave(third)
-        assert "Session" not in watch.result().json()[0]
+        assert "Session" not in json.load(watch.getresponse())[0]
 
 
 def test_a_server_returns_after_force_leave(cluster):
