@@ -135,6 +135,15 @@ def test_a_command_ends_its_holder_by_signalling_its_parent(hold, kind):
     assert holder.wait(30) == (128 + signal.SIGTERM if kind == "roost lock" else 0)
 
 
+@pytest.mark.parametrize("number", [signal.SIGHUP, signal.SIGUSR1, signal.SIGUSR2])
+def test_a_signal_to_reload_spares_workers_in_other_groups(hold, tmp_path, number):
+    holder = hold("roost lock", "sh", "-c", f"trap 'echo >seen' {number.value}; {WORK}; wait")
+    eventually(lambda: states(tmp_path) == {"S"})
+    holder.send_signal(number)
+    text_of(tmp_path / "seen")
+    throughout(lambda: "Z" not in states(tmp_path), 0.2, "the worker runs on")
+
+
 def test_a_signal_for_each_of_roosts_processes_reaches_the_command(hold, tmp_path):
     """As by `kill $(pidof roost)`."""
     holder = hold("roost lock", "sh", "-c", "echo $$ >command; exec sleep 300")

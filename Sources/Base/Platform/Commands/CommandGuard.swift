@@ -157,7 +157,7 @@ package struct CommandGuard {
                 let isSeen = witness.take(signal)
                 relaySignals()
                 let reached = sentByOthers.remove(signal) == nil && isSeen ? holdersGroup : nil
-                for process in processes(outside: reached) { kill(process, signal) }
+                send(signal, outside: reached)
             case .stop: halt(by: SIGSTOP)
             // Children first, or a shell among the parents would see that its job has stopped.
             case .resume:
@@ -167,6 +167,16 @@ package struct CommandGuard {
                 GuardMessage.ended(status: status, isLate: isLate).send(to: socket)
             case .exit: isOver = true
             }
+        }
+    }
+
+    private func send(_ signal: Int32, outside reached: pid_t?) {
+        // These ask for a reload or the like, and would kill workers that were set apart.
+        let staysInGroup = [SIGHUP, SIGUSR1, SIGUSR2].contains(signal)
+        let group = command.map(getpgid) ?? holdersGroup
+        for process in processes(outside: reached) where !staysInGroup || getpgid(process) == group
+        {
+            kill(process, signal)
         }
     }
 

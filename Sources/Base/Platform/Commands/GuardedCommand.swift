@@ -69,7 +69,8 @@ package final class GuardedCommand: Sendable {
     deinit { closeSocket() }
 
     /// Sends a signal that this process has received to all of the command's processes, except
-    /// those that received it too, as members of the same process group.
+    /// those that received it too, as members of the same process group. SIGHUP, SIGUSR1 and
+    /// SIGUSR2 stay within the command's group.
     package func forward(_ signal: Int32) { tell(.signal(signal)) }
 
     /// Sends SIGTERM to all of the command's processes, and later SIGKILL.
