@@ -144,6 +144,13 @@ def test_a_signal_to_reload_spares_workers_in_other_groups(hold, tmp_path, numbe
     throughout(lambda: "Z" not in states(tmp_path), 0.2, "the worker runs on")
 
 
+@pytest.mark.parametrize("kind", KINDS)
+def test_another_process_ends_a_holder_by_signalling_the_commands_parent(hold, tmp_path, kind):
+    holder = hold(kind, "sh", "-c", "echo $$ >command; exec sleep 300")
+    os.kill(guard_of(int(text_of(tmp_path / "command"))), signal.SIGTERM)
+    assert holder.wait(30) == (128 + signal.SIGTERM if kind == "roost lock" else 0)
+
+
 def test_a_signal_for_each_of_roosts_processes_reaches_the_command(hold, tmp_path):
     """As by `kill $(pidof roost)`."""
     holder = hold("roost lock", "sh", "-c", "echo $$ >command; exec sleep 300")

@@ -13,6 +13,8 @@ package struct CommandGuard {
     private static let flag = "--as-guard"
     /// Linux tells only a parent that a process has stopped, so the holder is polled.
     private static let pollMilliseconds: Int32 = 50
+    /// A signal that reaches both the guard and the holder within this time counts once.
+    private static let echoMilliseconds: Int64 = 250
 
     private let holder: pid_t
     private let holdersGroup: pid_t
@@ -24,9 +26,11 @@ package struct CommandGuard {
     private var state: GuardState
     /// Delivers the guard's own signals.
     private let signals: Int32
-    /// Those that others have sent to the guard. They signal single processes, as `killall` does,
-    /// so the witness may have a signal that the command has not.
-    private var sentByOthers: Set<Int32>
+    /// When the guard last got each signal. Its sender may signal all of Roost's processes, as
+    /// `killall` does, so the witness may have a signal that the command has not.
+    private var relayedAt: [Int32: Int64]
+    /// When the guard last sent each signal to the command.
+    private var sentAt: [Int32: Int64]
     private var isOver: Bool
 
     /// The guard's first arguments; those of the command follow.
@@ -84,7 +88,8 @@ package struct CommandGuard {
             witness: witness,
             state: state,
             signals: signals,
-            sentByOthers: [],
+            relayedAt: [:],
+            sentAt: [:],
             isOver: false
         )
         while !own.isOver { own.step() }
@@ -114,20 +119,17 @@ package struct CommandGuard {
         perform(actions)
     }
 
-    /// The command's `$PPID` is the guard, and scripts end their holder by `kill $PPID`. Signals of
-    /// others, such as a service manager, are not relayed, since those signal the holder too.
+    /// The command's `$PPID` is the guard, and scripts end their holder by `kill $PPID`.
     private mutating func relaySignals() {
-        // A `signalfd_siginfo`, which begins with the signal, two codes and the sender.
+        // A `signalfd_siginfo`, which begins with the signal.
         var fields = [Int32](repeating: 0, count: 32)
         while unsafe read(signals, &fields, fields.count * MemoryLayout<Int32>.size) > 0 {
-            let (signal, sender) = (fields[0], fields[3])
+            let signal = fields[0]
             guard signal != SIGCHLD, getppid() == holder else { continue }
-            let hasEnded = sender > 0 && ProcessTable.entry(of: sender) == nil
-            if hasEnded || processes(outside: nil).contains(sender) {
-                kill(holder, signal)
-            } else {
-                sentByOthers.insert(signal)
-            }
+            // What the witness has seen so far says nothing about the command.
+            _ = witness.take(signal)
+            relayedAt[signal] = BootClock.milliseconds
+            kill(holder, signal)
         }
     }
 
@@ -153,11 +155,7 @@ package struct CommandGuard {
     private mutating func perform(_ actions: [GuardState.Action]) {
         for action in actions {
             switch action {
-            case .forward(let signal):
-                let isSeen = witness.take(signal)
-                relaySignals()
-                let reached = sentByOthers.remove(signal) == nil && isSeen ? holdersGroup : nil
-                send(signal, outside: reached)
+            case .forward(let signal): forward(signal)
             case .stop: halt(by: SIGSTOP)
             // Children first, or a shell among the parents would see that its job has stopped.
             case .resume:
@@ -168,6 +166,18 @@ package struct CommandGuard {
             case .exit: isOver = true
             }
         }
+    }
+
+    private mutating func forward(_ signal: Int32) {
+        let isSeen = witness.take(signal)
+        relaySignals()
+        let now = BootClock.milliseconds
+        let recently = now - Self.echoMilliseconds
+        let isRelayed = relayedAt[signal, default: .min] > recently
+        if isRelayed, sentAt[signal, default: .min] > recently { return }
+        if isSeen, !isRelayed { return send(signal, outside: holdersGroup) }
+        sentAt[signal] = now
+        send(signal, outside: nil)
     }
 
     private func send(_ signal: Int32, outside reached: pid_t?) {
