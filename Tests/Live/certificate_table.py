@@ -175,6 +175,8 @@ def trusted_extensions(shop):
         turned = shop.ca(root, limit, subject=root.subject, key="p256 a")
         yield Row(f"a root's new key with {title}", [shop.make(turned), turned], [root], refusal,
                   "java" * (limit != UNKNOWN))
+    pinned = shop.make(shop.ca(), usages(SERVER_AUTH))
+    yield Row("issued by a CA and itself trusted, with only serverAuth", [pinned], [pinned], unlike="go")
     short = shop.ca(length=0)
     middle = shop.ca(short, key="p256 a")
     yield Row("beyond a root's path length", [shop.make(middle), middle], [short], unlike="go")

@@ -38,7 +38,9 @@ struct ChainSearch {
     /// Nil if there is a valid path.
     mutating func flaw(trusting store: TrustStore) -> CertificateRefusal.Flaw? {
         let isTrusted = store.contains(leaf)
-        if let flaw = leaf.flaw(at: now, as: sides, isTrusted: isTrusted) {
+        // As in Java, a client whose own certificate is trusted needs no usage for that.
+        let usages = sides.filter { !isTrusted || $0 != .client }
+        if let flaw = leaf.flaw(at: now, as: usages, isTrusted: isTrusted) {
             let isInTime = leaf.notBefore <= now && now <= leaf.notAfter
             return .own(flaw, isInTime ? .unsupportedCertificate : .certificateExpired)
         }
