@@ -1,5 +1,7 @@
 """TLS between the nodes: who is taken for one, and clusters that change over while they serve."""
 
+import contextlib
+import copy
 import http.client
 import shutil
 import socket
@@ -176,6 +178,16 @@ def dialled(port: int, authority: Authority, paper: Paper | None) -> bytes:
         with how.wrap_socket(raw) as stream:
             stream.settimeout(5)
             return stream.recv(1)
+
+
+def test_a_ca_for_clients_cannot_issue_a_nodes_certificate(serving, authority):
+    middle = copy.copy(authority)
+    middle.root = authority.openssl("middle", 1, "basicConstraints=critical,CA:TRUE\nextendedKeyUsage=clientAuth\n")
+    paper = middle.openssl("below", 1, "subjectAltName=DNS:server.dc1.roost\n")
+    paper.certificate.write_text(paper.certificate.read_text() + middle.certificate.read_text())
+    with contextlib.suppress(ssl.SSLError, ConnectionError):
+        assert dialled(serving.nodes[1].ports["peer"], authority, paper) == b""
+    eventually(lambda: "is not valid for a server" in serving.nodes[1].log())
 
 
 @pytest.mark.parametrize("kind", list(CASES))

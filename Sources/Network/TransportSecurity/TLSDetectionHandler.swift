@@ -126,8 +126,12 @@ final class TLSDetectionHandler: ChannelInboundHandler, RemovableChannelHandler 
             return startHandshake(context, buffer, [NIOSSLServerHandler(context: chosen)])
         }
         authorities = credentials.authorities
-        let verification = ChainVerificationHandler {
-            credentials.authorities.refusal(of: $0, as: [.client], now: store.now)
+        let sides: [TLSSide] = port.clients == .nodes ? [.client, .server] : [.client]
+        let verification = ChainVerificationHandler { chain in
+            let refusal = credentials.authorities.refusal(of: chain, as: sides, now: store.now)
+            guard sides.contains(.server), case .own = refusal?.flaw else { return refusal }
+            // `ClusterRole` refuses a client's certificate with a better reason.
+            return credentials.authorities.refusal(of: chain, as: [.client], now: store.now)
         }
         startHandshake(context, buffer, verification.serverHandlers(context: chosen))
     }
