@@ -8,6 +8,7 @@ package struct ConsulFiles {
     private var keys = MergedKeys()
     package private(set) var definitions = ConsulDefinitions()
     private var skipped: [String] = []
+    private var texts: [String] = []
 
     /// By the key `server`, or `-dev`; nil if neither is given.
     package var statedRole: Role? {
@@ -28,6 +29,12 @@ package struct ConsulFiles {
                 return (path, "\(keys.place(key)): \(key)")
             }
         }
+    }
+
+    /// Whether a file or `-hcl` has this text, apart from white space.
+    package func hasRead(_ text: String) -> Bool {
+        let wanted = text.filter { !$0.isWhitespace }
+        return wanted.isEmpty || texts.contains { $0.filter { !$0.isWhitespace } == wanted }
     }
 
     /// Only a server can.
@@ -146,6 +153,7 @@ package struct ConsulFiles {
             let place = "\(file):\(error.position.line):\(error.position.column)"
             throw .invalid(place: place, reason: error.reason)
         }
+        texts.append(text)
         let reader = try KeyReader(value, file: file)
         for assignment in reader.assignments { keys.add(assignment) }
         for definition in reader.definitions { try definition.add(to: &definitions) }

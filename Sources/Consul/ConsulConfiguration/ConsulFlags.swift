@@ -19,11 +19,8 @@ package struct ConsulFlags: Equatable, Sendable {
 
     /// Whether none was given: then nothing here comes from Consul.
     package var isEmpty: Bool {
-        !hasFiles && assignments.isEmpty && format == nil && !isDevelopment
+        paths.isEmpty && pieces.isEmpty && assignments.isEmpty && format == nil && !isDevelopment
     }
-
-    /// Whether a file or directory is named, or `-hcl` gives the text of a file.
-    package var hasFiles: Bool { !paths.isEmpty || !pieces.isEmpty }
 
     /// - Parameter others: flags with their dashes that are not Consul's, to suggest them.
     package init(_ words: [String], others: [String] = []) throws(SourceError) {

@@ -52,8 +52,11 @@ import Testing
     }
 
     @Test func `the configuration in a variable of Consul's image needs a file`() throws {
-        let variables = ["CONSUL_LOCAL_CONFIG": "{}"]
+        let variables = ["CONSUL_LOCAL_CONFIG": "ui = true\n"]
         #expect(try refusal(variables, consul: ["-dev"]).hasPrefix("CONSUL_LOCAL_CONFIG: "))
+        #expect(
+            try refusal(variables, consul: ["-dev", "-hcl", "ui = false"]).contains("not read")
+        )
         #expect(try refusal(variables, consul: ["-dev", "-hcl", "ui = true"]) == "")
     }
 

@@ -40,11 +40,6 @@ package struct SettingSources: Sendable {
         settings: ResolvedSettings, source: ConsulSource?, zooCfg: ZooCfgSettings?
     ) {
         if let refusal = variables.refusal { throw refusal }
-        // The entry script of Consul's image writes it into a directory that it then names.
-        if !consul.hasFiles, environment["CONSUL_LOCAL_CONFIG"]?.isEmpty == false {
-            let reason = "is not read; put it in a file for -config-file, or unset it"
-            throw .file(path: "CONSUL_LOCAL_CONFIG", reason: reason)
-        }
         var own = variables.values.mapValues { GivenValue($0, from: .environment) }
         for (setting, text) in flags { own[setting] = GivenValue(text, from: .flag) }
         let file = try self.file.map { path throws(ConfigurationError) in try SettingsFile(at: path)
@@ -58,6 +53,11 @@ package struct SettingSources: Sendable {
             own[setting]?.text = try Self.expand(given, of: setting)
         }
         let files = try ConsulSource.files(consul, beside: file)
+        // The entry script of Consul's image writes it into a directory that it then names.
+        if let text = environment["CONSUL_LOCAL_CONFIG"], !files.hasRead(text) {
+            let reason = "is not read; put it in a file for -config-file, or unset it"
+            throw .file(path: "CONSUL_LOCAL_CONFIG", reason: reason)
+        }
         let role = try RoleChoice(command: command, own: own, files: consul.isEmpty ? nil : files)
             .role()
         let zooCfg =
