@@ -90,6 +90,15 @@ package struct ZooCfg {
             advice: "the server does not get it; put it in JVMFLAGS (no inner quotes)"
         )
         warnings += try stray.check(script.variables.values + script.otherCommands)
+        guard !script.history.isEmpty else { return }
+        // A shell may run a script otherwise than `ShellScript`, so none may undo a protection.
+        let lost = StrayFlags(
+            read: flags.all + ofFile,
+            own: own,
+            host: host,
+            advice: "it is overridden, or left to a program; write it out once in JVMFLAGS"
+        )
+        _ = try lost.check(script.history)
     }
 
     /// Whether the operator has forbidden to create `dataDir`.

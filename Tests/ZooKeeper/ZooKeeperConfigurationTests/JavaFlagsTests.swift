@@ -60,7 +60,7 @@ import Testing
         #expect(found.map(\.line) == [2, 3, 4, 4, 5])
     }
 
-    @Test(arguments: ["@", "-XX:VMOptionsFile="])
+    @Test(arguments: ["@", "-XX:VMOptionsFile=", "-Xoptionsfile="])
     func `a file of flags is read in its place, and must exist`(_ mark: String) throws {
         var machine = machine("", ["JVMFLAGS": "-Djute.maxbuffer=5000 \(mark)/f"])
         #expect(machine.refusal.hasPrefix("JVMFLAGS: there is no file /f"))
@@ -88,6 +88,7 @@ import Testing
         #"_JAVA_OPTIONS="FLAGS"; export _JAVA_OPTIONS"#, #"export "JDK_JAVA_OPTIONS=FLAGS""#,
         #"set -ea; JAVA_TOOL_OPTIONS="FLAGS""#, #". "$ZOOCFGDIR/more.sh""#,
         #"source "$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)/more.sh""#,
+        "command . /c/more.sh", "builtin source /c/more.sh",
         #"JVMFLAGS=$(cat /c/flags)"#, #"JVMFLAGS="$(< /c/flags)""#, "JVMFLAGS=`echo FLAGS`",
         #"eval 'JVMFLAGS="FLAGS"'"#, "JVMFLAGS='FLAGS'\nreturn\nJVMFLAGS=",
         "JVMFLAGS='FLAGS'\ncat >/dev/null 2>&1 <<-'END'\nJVMFLAGS=it's\n\tEND\n(JVMFLAGS=)",
@@ -159,6 +160,21 @@ import Testing
         #expect(machine.refusal == "")
         machine.files["/c/zoo.cfg"]? += "secureClientPort=2281".utf8
         #expect(machine.refusal.contains("not in effect"))
+    }
+
+    @Test(arguments: [
+        #"JVMFLAGS=-Xmx1g; JVMFLAGS+=$(printf " %s" FLAGS)"#,
+        #"JVMFLAGS="-Xmx1g$([ -f /j ] && echo " FLAGS")""#,
+        #"f() { echo " FLAGS"; }; JVMFLAGS="-Xmx1g$(f)""#,
+        #"set -a; JVMFLAGS="FLAGS"; set +a; _JAVA_OPTIONS=$OFF"#,
+        #"JVMFLAGS="FLAGS"; _JAVA_OPTIONS=$OFF; [ -f /no ] && export _JAVA_OPTIONS"#,
+        #"JVMFLAGS="FLAGS"; local JVMFLAGS=-Xmx1g"#,
+        #"readonly JVMFLAGS="FLAGS"; export JVMFLAGS=-Xmx1g"#,
+    ])
+    func `a protection that a script names and loses is refused`(_ script: String) {
+        let off = ["OFF": "-Dzookeeper.sessionRequireClientSASLAuth=false"]
+        let refusal = machine(script, off).refusal
+        #expect(refusal.hasPrefix("/c/zookeeper-env.sh:1: ") && refusal.contains("not in effect"))
     }
 
     @Test func `a protection that a script overwrites is refused`() {

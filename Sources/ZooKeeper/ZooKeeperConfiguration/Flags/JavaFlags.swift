@@ -19,6 +19,8 @@ struct JavaFlags {
         "java.security.krb5.conf", "java.security.krb5.realm", "java.net.preferIPv4Stack",
     ]
     private static let optionsFile = "-XX:VMOptionsFile="
+    /// The last is OpenJ9's, whose files have comments as an argfile has.
+    private static let fileMarks = ["@", optionsFile, "-Xoptionsfile="]
 
     init(on host: ZooKeeperHost) { self.host = host }
 
@@ -70,7 +72,7 @@ struct JavaFlags {
 
     /// Whether the word names a file of further flags. `-XX:Flags` has none that is a property.
     static func namesFile(_ word: String) -> Bool {
-        word.hasPrefix(optionsFile) || word.hasPrefix("@") && !word.hasPrefix("@@")
+        fileMarks.contains(where: word.hasPrefix) && !word.hasPrefix("@@")
     }
 
     /// Adds a property, or those of the file that the word names.
@@ -84,8 +86,8 @@ struct JavaFlags {
     }
 
     private mutating func add(fileOf word: String, at place: String) throws(ConfigurationError) {
-        let isArgumentFile = word.hasPrefix("@")
-        let path = String(word.dropFirst(isArgumentFile ? 1 : Self.optionsFile.count))
+        let mark = Self.fileMarks.first(where: word.hasPrefix) ?? ""
+        let path = String(word.dropFirst(mark.count))
         fileCount += 1
         guard fileCount <= ZooCfgLimits.flagFilesMax else {
             throw .file(
@@ -98,7 +100,7 @@ struct JavaFlags {
             throw .file(path: place, reason: reason)
         }
         let text = String(decoding: PropertiesFile.withoutEncodingMark(bytes), as: UTF8.self)
-        if isArgumentFile {
+        if mark != Self.optionsFile {
             for (word, line) in JavaArguments.split(file: text) {
                 try add(word, at: "\(path):\(line)")
             }

@@ -57,6 +57,10 @@ struct ShellParser {
         return text
     }
 
+    private func source(since earlier: ArraySlice<Character>) -> String {
+        String(earlier.dropLast(rest.count))
+    }
+
     private static func endsWord(_ character: Character) -> Bool {
         character.isWhitespace || ";&|()<>".contains(character)
     }
@@ -223,8 +227,9 @@ struct ShellParser {
         skipBlanks()
         if skip("(") { try expect(")") }
         skipLines()
-        let start = line
-        return .function(name: name, body: try command(), line: start)
+        let (start, before) = (line, rest)
+        let body = try command()
+        return .function(name: name, body: body, source: source(since: before), line: start)
     }
 
     private mutating func simple() throws(ConfigurationError) -> ShellCommand {
@@ -327,14 +332,17 @@ struct ShellParser {
         var inner = take { $0 != "`" }
         while inner.last == "\\", skip("`") { inner += "`" + take { $0 != "`" } }
         try expect("`")
-        if inner.contains("\\") { return .unknown }
-        return .output(try Self.parse(inner, path: path, line: start, depth: depth))
+        if inner.contains("\\") { return .output(.apart, source: inner) }
+        return .output(try Self.parse(inner, path: path, line: start, depth: depth), source: inner)
     }
 
     /// Behind a dollar sign.
     private mutating func expansion(isQuoted: Bool) throws(ConfigurationError) -> ShellWord.Part {
         if skip("(") {
-            guard rest.first == "(" else { return .output(try sequence(until: ")")) }
+            guard rest.first == "(" else {
+                let before = rest
+                return .output(try sequence(until: ")"), source: source(since: before))
+            }
             skipBrackets("(", ")")
             return .unknown
         }

@@ -6,6 +6,8 @@ struct ShellScript {
     private(set) var variables: [String: Property] = [:]
     /// The arguments of commands that only a shell can run.
     private(set) var otherCommands: [Property] = []
+    /// Each value that a variable has had, and the text of commands whose output cannot be told.
+    private(set) var history: [Property] = []
     /// Where each word with a mark first stood.
     private(set) var origins: [String: String] = [:]
     private(set) var warnings: Set<String> = []
@@ -18,7 +20,7 @@ struct ShellScript {
     private var exportsAll = false
     /// For each function that is being run, what its local variables hide.
     private var hidden: [[String: Property?]] = []
-    private var functions: [String: (body: ShellCommand, definition: Frame)] = [:]
+    private var functions: [String: (body: ShellCommand, source: String, definition: Frame)] = [:]
     private var frame = Frame(path: "")
     /// Whether the current command runs only under a condition that cannot be told.
     private var isDoubtful = false
@@ -47,6 +49,7 @@ struct ShellScript {
         """.words
     )
 
+    private static let declarations = ["export", "declare", "typeset", "readonly", "local"]
     private static let wildcards = "*?[{}"
 
     init(environment: [String: String], on host: ZooKeeperHost) {
@@ -130,9 +133,9 @@ struct ShellScript {
             frame.line = line
             try loop(body, with: variable, over: turns(of: list))
         case .loop(let body): try loop(body, with: "_", over: nil)
-        case .function(let name, let body, let line):
+        case .function(let name, let body, let source, let line):
             frame.line = line
-            functions[name] = (body, frame)
+            functions[name] = (body, source, frame)
         case .apart: break
         }
         return status
@@ -191,11 +194,19 @@ struct ShellScript {
 
     // MARK: Commands
 
-    private mutating func perform(_ all: [ShellWord]) throws(ConfigurationError) -> Bool? {
+    /// Without `command` or the like before a builtin that sets variables.
+    private static func unwrapped(_ words: [ShellWord]) -> [ShellWord] {
+        let rest = words.drop { ["command", "builtin", "time", "-p", "--"].contains($0.plain) }
+        let setters = [".", "source", "eval"] + declarations
+        return setters.contains(rest.first?.plain ?? "") ? Array(rest) : words
+    }
+
+    private mutating func perform(_ given: [ShellWord]) throws(ConfigurationError) -> Bool? {
+        let all = Self.unwrapped(given)
         let rest = Array(all.drop { $0.assignment != nil })
         guard let first = rest.first else { return try declare(all) }
         let name = try expand(first)
-        if ["export", "declare", "typeset", "readonly", "local"].contains(name) {
+        if Self.declarations.contains(name) {
             return try declare(Array(all.dropLast(rest.count) + rest.dropFirst()), by: name)
         }
         if name == "[[" { return try test(expand(Array(rest.dropFirst())), hasPatterns: true) }
@@ -232,7 +243,7 @@ struct ShellScript {
         case "printf" where arguments.first == "-v":
             try assign(unknown(), to: arguments.dropFirst().first ?? "")
         default:
-            if let (body, start) = functions[name] {
+            if let (body, _, start) = functions[name] {
                 let inner = Frame(
                     path: start.path,
                     line: start.line,
@@ -294,6 +305,7 @@ struct ShellScript {
 
     private mutating func assign(_ given: String?, to name: String) throws(ConfigurationError) {
         let text = isDoubtful ? ShellText.either(try value(of: name) ?? "", given ?? "") : given
+        history.append(Property(key: name, value: given ?? "", place: place))
         if exportsAll { exported.insert(name) }
         variables[name] = text.map { Property(key: name, value: $0, place: place) }
         for word in text?.words ?? [] where !ShellText.isCertain(word) && origins[word] == nil {
@@ -374,6 +386,16 @@ struct ShellScript {
         return word
     }
 
+    /// The output may have any flag that the command, or a function that it names, spells out.
+    private mutating func noteOutput(of source: String) throws(ConfigurationError) {
+        let called = source.split { !$0.isOfShellName }.compactMap { functions[String($0)]?.source }
+        for text in [source] + called {
+            try spend(text.utf8.count)
+            let marked = text.replacing("$", with: String(ShellText.unknown))
+            history.append(Property(key: "this command", value: marked, place: place))
+        }
+    }
+
     /// Nil if it is not set.
     private mutating func value(of name: String) throws(ConfigurationError) -> String? {
         var found = variables[name]?.value
@@ -425,7 +447,10 @@ struct ShellScript {
             case .quoted(let parts): text += try expand(ShellWord(parts: parts))
             case .variable(let name, let operation, let word):
                 text += try expand(name, operation, word ?? ShellWord())
-            case .output(let command): text += try output(of: command) ?? unknown()
+            case .output(let command, let source):
+                let known = try output(of: command)
+                if known == nil { try noteOutput(of: source) }
+                text += known ?? unknown()
             case .array(let elements): text += " " + (try expand(elements).joined(separator: " "))
             case .unknown: text += unknown()
             }

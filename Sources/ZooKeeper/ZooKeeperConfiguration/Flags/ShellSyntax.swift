@@ -12,7 +12,7 @@ indirect enum ShellCommand {
     case iteration(variable: String, over: [ShellWord], body: ShellCommand, line: Int)
     /// `while` or `until`, with its condition.
     case loop(ShellCommand)
-    case function(name: String, body: ShellCommand, line: Int)
+    case function(name: String, body: ShellCommand, source: String, line: Int)
     /// A pipeline, a subshell or a job, none of which changes the script's variables.
     case apart
 }
@@ -24,7 +24,7 @@ struct ShellWord {
         case quoted([Part])
         /// `$NAME`, or `${NAME` with an operator such as `:-` and its word.
         case variable(String, operation: String = "", ShellWord? = nil)
-        case output(ShellCommand)
+        case output(ShellCommand, source: String)
         case array([ShellWord])
         /// Arithmetic, and the like.
         case unknown

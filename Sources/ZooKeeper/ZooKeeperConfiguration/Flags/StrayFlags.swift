@@ -42,7 +42,7 @@ package struct StrayFlags {
         ),
     ]
 
-    /// All that the server has read, by whole names, also what a later one has replaced.
+    /// What counts as having reached the server, by whole names.
     let read: [Property]
     /// The settings that were given in Roost's way.
     let own: ResolvedSettings
