@@ -168,7 +168,7 @@ package struct RaftNode: ~Copyable {
         try requireRoom(for: payloads)
         let first = log.last.next
         log.reserve(payloads.count)
-        for payload in payloads { appendOwn(.normal, payload) }
+        for place in payloads.indices { appendOwn(.normal, payloads[place]) }
         return Proposal(first: first, last: log.last, term: term)
     }
 

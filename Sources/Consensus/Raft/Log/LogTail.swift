@@ -69,21 +69,23 @@ struct LogTail {
 
     /// Drops entries up to `limit` while the rest weighs more than `bytesMax`.
     mutating func dropFront(upTo limit: LogIndex, keepingBytes bytesMax: Int) {
+        let start = head
         while first <= limit, weightBytes > bytesMax, head < entries.count {
-            let entry = entries[head]
-            weightBytes -= entry.weightBytes
-            previousTerm = entry.term
-            entries[head].payload = []
+            weightBytes -= entries[head].weightBytes
+            previousTerm = entries[head].term
             head += 1
             first = first.next
         }
+        guard head > start else { return }
         if head == entries.count {
             assert(weightBytes == 0, "an empty tail weighs nothing")
-            entries.removeAll(keepingCapacity: entries.count <= 4_096)
+            entries = []
             head = 0
         } else if head > 1_024, head > entries.count / 2 {
             entries.removeFirst(head)
             head = 0
+        } else {
+            for place in start..<head { entries[place].payload = [] }
         }
     }
 

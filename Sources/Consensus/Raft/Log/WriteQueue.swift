@@ -103,12 +103,13 @@ struct WriteQueue {
         precondition(id <= issued, "durable without having been issued")
         durable = max(durable, id)
         var released = Released()
-        let done = outstanding.prefix { $0.id <= id }
-        for write in done {
+        var doneCount = 0
+        for write in outstanding where write.id <= id {
+            doneCount += 1
             released.durable = write.last ?? released.durable
             released.installed = write.snapshot ?? released.installed
         }
-        outstanding.removeFirst(done.count)
+        outstanding.removeFirst(doneCount)
         assert((outstanding.first?.id ?? next) == durable.next, "writes become durable in order")
         released.messages = held.lazy.filter { $0.until <= id }.map(\.message)
         held.removeAll { $0.until <= id }

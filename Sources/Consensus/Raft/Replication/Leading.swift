@@ -18,6 +18,7 @@ extension RaftNode {
         }
     }
 
+    @inline(__always)
     mutating func appendOwn(_ kind: Entry.Kind, _ payload: [UInt8]) {
         precondition(role == .leader, "only a leader creates entries")
         let entry = Entry(index: log.last.next, term: term, kind: kind, payload: payload)

@@ -40,17 +40,25 @@ extension RaftNode {
             beginReadRound()
             try sendAppends()
         }
-        var ready = Ready()
-        ready.committed = try takeCommitted()
-        if takesWrite { ready.write = takeWrite() }
-        swap(&ready.messages, &outbox)
-        swap(&ready.reads, &readStates)
-        swap(&ready.snapshotTransfers, &snapshotTransfers)
-        swap(&ready.needsSnapshot, &needsSnapshot)
-        swap(&ready.losses, &losses)
-        ready.leadership = takeLeadership()
+        let committed = try takeCommitted()
+        let write = takesWrite ? takeWrite() : nil
+        let leadership = takeLeadership()
         log.trim(keepingBytes: limits.tailBytesMax, keepsDelivered: !tracker.peers.isEmpty)
-        return ready.isEmpty ? nil : ready
+        guard
+            write != nil || !committed.isEmpty || !outbox.isEmpty || !readStates.isEmpty
+                || !snapshotTransfers.isEmpty || needsSnapshot || leadership != nil
+                || !losses.isEmpty
+        else { return nil }
+        return Ready(
+            write: write,
+            messages: exchange(&outbox, with: []),
+            committed: committed,
+            reads: exchange(&readStates, with: []),
+            snapshotTransfers: exchange(&snapshotTransfers, with: []),
+            needsSnapshot: exchange(&needsSnapshot, with: false),
+            leadership: leadership,
+            losses: exchange(&losses, with: [])
+        )
     }
 
     private mutating func takeCommitted() throws(LogStorageError) -> [Entry] {
@@ -136,12 +144,5 @@ extension RaftNode {
         guard message.to == id else { return outbox.append(message) }
         guard case .voteResponse(let response) = message.body else { return }
         receiveVote(response, from: id, term: message.term)
-    }
-}
-
-extension Ready {
-    fileprivate var isEmpty: Bool {
-        write == nil && messages.isEmpty && committed.isEmpty && reads.isEmpty
-            && snapshotTransfers.isEmpty && !needsSnapshot && leadership == nil && losses.isEmpty
     }
 }

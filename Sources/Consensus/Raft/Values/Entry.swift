@@ -1,7 +1,7 @@
 /// One entry of the replicated log.
-package struct Entry: Hashable, Sendable {
+public struct Entry: Hashable, Sendable {
     /// The payload's type. The raw values are part of the log format.
-    package enum Kind: UInt8, Hashable, Sendable {
+    public enum Kind: UInt8, Hashable, Sendable {
         /// A command for the state machine.
         case normal = 0
         /// An encoded `Membership`; in effect as soon as it is in the log.
@@ -10,12 +10,12 @@ package struct Entry: Hashable, Sendable {
         case empty = 2
     }
 
-    package var index: LogIndex
-    package var term: Term
-    package var kind: Kind
-    package var payload: [UInt8]
+    public var index: LogIndex
+    public var term: Term
+    public var kind: Kind
+    public var payload: [UInt8]
 
-    package init(index: LogIndex, term: Term, kind: Kind = .normal, payload: [UInt8] = []) {
+    public init(index: LogIndex, term: Term, kind: Kind = .normal, payload: [UInt8] = []) {
         self.index = index
         self.term = term
         self.kind = kind
@@ -23,10 +23,10 @@ package struct Entry: Hashable, Sendable {
     }
 
     /// Added to the payload's size in every limit that counts bytes.
-    package static let overheadBytes = 32
+    public static let overheadBytes = 32
 
     /// The size that counts for limits.
-    package var weightBytes: Int { payload.count + Entry.overheadBytes }
+    public var weightBytes: Int { payload.count + Entry.overheadBytes }
 }
 
 /// What a node must store besides its log.

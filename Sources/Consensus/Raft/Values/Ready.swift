@@ -82,7 +82,7 @@ package struct SnapshotTransfer: Hashable, Sendable {
     }
 }
 
-package enum Role: UInt8, Hashable, Sendable {
+public enum Role: UInt8, Hashable, Sendable {
     case follower
     /// Runs a pre-vote, without raising its term.
     case preCandidate
