@@ -25,10 +25,15 @@ package final class SharedDistribution: Sendable {
         let before = Double(bitPattern: squares.load(ordering: .relaxed))
         squares.store((before + square).bitPattern, ordering: .relaxed)
         let signed = Int64(clamping: value)
-        least.min(signed, ordering: .relaxed)
-        greatest.max(signed, ordering: .relaxed)
-        recentLeast.min(signed, ordering: .relaxed)
-        recentGreatest.max(signed, ordering: .relaxed)
+        // Few values are extremes, and a load costs far less than an atomic update.
+        if signed < least.load(ordering: .relaxed) { least.min(signed, ordering: .relaxed) }
+        if signed > greatest.load(ordering: .relaxed) { greatest.max(signed, ordering: .relaxed) }
+        if signed < recentLeast.load(ordering: .relaxed) {
+            recentLeast.min(signed, ordering: .relaxed)
+        }
+        if signed > recentGreatest.load(ordering: .relaxed) {
+            recentGreatest.max(signed, ordering: .relaxed)
+        }
     }
 
     /// A copy of the current values.

@@ -59,11 +59,13 @@ package struct ReplicaGauge {
         )
         let count = UInt64(write.entries.count)
         var bytes = 0
-        for entry in write.entries {
-            bytes += entry.payload.count
-            guard role == .leader, entry.kind == .normal else { continue }
-            counters.proposalBytes.add(UInt64(entry.payload.count))
-            counters.lastProposalBytes.store(entry.payload.count, ordering: .relaxed)
+        let (entries, sizes, isLeader) = (write.entries, counters.proposalBytes, role == .leader)
+        for place in entries.indices {
+            let size = entries[place].payload.count
+            bytes += size
+            guard isLeader, entries[place].kind == .normal else { continue }
+            sizes.add(UInt64(size))
+            counters.lastProposalBytes.store(size, ordering: .relaxed)
         }
         counters.commitEntries.add(count)
         counters.commitBytes.add(UInt64(bytes))
