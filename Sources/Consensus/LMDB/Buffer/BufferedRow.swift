@@ -114,8 +114,27 @@ struct BufferedRow {
         let common = min(keyBytes, other.byteCount)
         let found = unsafe other.withUnsafeBytes { bytes in
             guard let start = bytes.baseAddress else { return Int32(0) }
-            return unsafe memcmp(keyStart, start, common)
+            return unsafe Self.compare(keyStart, start, count: common)
         }
         return found == 0 ? keyBytes - other.byteCount : Int(found)
+    }
+
+    /// As `memcmp`, whose call costs more than a few words. Each word begins at `count - 8` or
+    /// before, so the last may overlap the one before it.
+    @inline(__always)
+    private static func compare(
+        _ left: UnsafeRawPointer,
+        _ right: UnsafeRawPointer,
+        count: Int
+    ) -> Int32 {
+        guard count >= 8, count <= 32 else { return unsafe memcmp(left, right, count) }
+        var offset = 0
+        while true {
+            let own = unsafe left.loadUnaligned(fromByteOffset: offset, as: UInt64.self)
+            let other = unsafe right.loadUnaligned(fromByteOffset: offset, as: UInt64.self)
+            if own != other { return own.bigEndian < other.bigEndian ? -1 : 1 }
+            if offset == count &- 8 { return 0 }
+            offset = min(offset &+ 8, count &- 8)
+        }
     }
 }

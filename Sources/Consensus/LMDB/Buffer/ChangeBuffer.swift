@@ -120,7 +120,7 @@ final class ChangeBuffer: @unchecked Sendable {
     private func makeDraft(_ before: Moment) -> LayerDraft {
         reclaim()
         var draft = LayerDraft(before.active)
-        draft.retired.reserveCapacity(16)
+        draft.retired.reserveCapacity(64)
         return draft
     }
 

@@ -32,6 +32,7 @@ struct KeyIndex {
         XXH64.hash(key, seed: UInt64(table.handle))
     }
 
+    @inline(__always)
     subscript(hash: UInt64) -> Answer {
         let word = unsafe words[place(of: hash)].load(ordering: .acquiring)
         guard ~word & Self.bits(of: hash) == 0 else { return .absent }

@@ -18,6 +18,7 @@ package struct LayerSize: Equatable, Sendable {
 
     package var isEmpty: Bool { memoryBytes == 0 }
 
+    @inline(__always)
     fileprivate mutating func add(_ row: BufferedRow, sign: Int, run: UInt32) {
         rowCount += sign
         byteCount += sign * row.byteCount
@@ -73,16 +74,14 @@ struct LayerDraft {
     /// - Parameter value: nil puts the mark of a deleted row.
     mutating func put(_ key: RawSpan, _ value: RawSpan?, in table: Table) throws(LMDBError) {
         let hash = KeyIndex.hash(key, in: table)
+        let newest = layer.newestRow(key, hash: hash, in: table)
         // No reader has a row of this draft. So a parent gets many children for one walk.
-        if let value, let own = layer.newestRow(key, hash: hash, in: table),
-            own.transaction == transaction, own.overwrite(with: value)
-        {
+        if let value, let newest, newest.transaction == transaction, newest.overwrite(with: value) {
             return
         }
         let row = try BufferedRow(key: key, value: value, in: table, of: owned)
         let leaf = try leafWithRoom(for: row, in: table)
-        let (place, isFound) =
-            indexedPlace(of: key, hash: hash, in: leaf).map { ($0, true) } ?? leaf.search(key)
+        let (place, isFound) = newest.flatMap(leaf.place).map { ($0, true) } ?? leaf.search(key)
         if isFound {
             let old = leaf[row: place]
             if old.isSaved(before: owned.run) { row.noteThatItReplacesSaved() }
@@ -94,13 +93,6 @@ struct LayerDraft {
         layer.index?.set(row, for: hash)
         owned.size.add(row, sign: 1, run: owned.run)
         owned.size.memoryBytes = owned.arena.byteCount
-    }
-
-    private func indexedPlace(of key: RawSpan, hash: UInt64, in leaf: RowNode) -> Int? {
-        guard case .maybe(let last?)? = layer.index?[hash], last.order(against: key) == 0 else {
-            return nil
-        }
-        return leaf.place(of: last)
     }
 
     /// Takes out a row that the layer has, and leaves no mark.

@@ -107,7 +107,8 @@ struct RowNode {
 
     /// In a leaf, the place of this very row; found without reading any row.
     func place(of row: BufferedRow) -> Int? {
-        (0..<count).first { unsafe slots[$0] == row.start }
+        for place in 0..<count where unsafe self[row: place].start == row.start { return place }
+        return nil
     }
 
     /// In a branch, the place of the child whose range has the key.
