@@ -23,6 +23,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "Settings": "",
         "Zlib": "CZlib",
         "AuditTests": "ConsulAudit HTTP",
+        "BytesTests": "SeededRandom",
         "DaemonTests": "",
         "GoFormatsTests": "HTTP",
         "IPAddressesTests": "",
@@ -448,8 +449,7 @@ func configured(_ target: Target, path: String, imports: [String]) -> Target {
     target.exclude = fixtures[target.name] ?? []
     target.swiftSettings = target.isTest ? strict + testIndex : strict
     if target.name == "roost" {
-        // Swift's runtime within the binary, as in the packages: it is called without a detour,
-        // which saves 7 % of the server's processor time for an HTTP read.
+        // Swift's runtime within the binary, as in the packages, saves 7 % of an HTTP read's time.
         let flags = ["-static-stdlib"]
         target.swiftSettings?.append(.unsafeFlags(flags, .when(configuration: .release)))
         target.linkerSettings = [.unsafeFlags(flags, .when(configuration: .release))]

@@ -19,13 +19,11 @@ public struct ByteWriter: Sendable {
     /// writing a field. Traps if they take more than `bytesMax`.
     @inlinable
     @inline(__always)
-    public mutating func fields(bytesMax: Int, _ write: (inout OutputRawSpan) -> Void) {
+    public mutating func fields(bytesMax: Int, _ write: (inout FieldWriter) -> Void) {
         bytes.append(addingCapacity: bytesMax) { added in
             unsafe added.withUnsafeMutableBufferPointer { buffer, count in
                 let room = UnsafeMutableRawBufferPointer(buffer)
-                var output = unsafe OutputRawSpan(buffer: room, initializedCount: count)
-                write(&output)
-                count = unsafe output.finalize(for: room)
+                unsafe FieldWriter.append(to: room, filled: &count, write)
             }
         }
     }
@@ -62,9 +60,9 @@ public struct ByteWriter: Sendable {
         bytes.append(contentsOf: more)
     }
 
-    @inlinable
     public mutating func append(_ text: String) {
-        bytes.append(contentsOf: text.utf8)
+        var text = text
+        text.withUTF8 { unsafe bytes.append(contentsOf: $0) }
     }
 
     /// Bytes, preceded by their varint length.
@@ -87,10 +85,21 @@ public struct ByteWriter: Sendable {
 
     /// Overwrites four bytes that were appended before, for a length that was not known then.
     @inlinable
+    @inline(__always)
     public mutating func patch(_ value: UInt32, at offset: Int) {
-        precondition(offset >= 0 && offset + 4 <= bytes.count, "patch at \(offset)")
-        unsafe bytes.withUnsafeMutableBytes { raw in
-            unsafe raw.storeBytes(of: value.bigEndian, toByteOffset: offset, as: UInt32.self)
+        bytes.patch(value, at: offset)
+    }
+}
+
+extension [UInt8] {
+    /// Overwrites bytes with a big-endian integer.
+    @inlinable
+    @inline(__always)
+    public mutating func patch<T: FixedWidthInteger & BitwiseCopyable>(_ value: T, at offset: Int) {
+        precondition(offset >= 0 && offset <= count - MemoryLayout<T>.size, "patch at \(offset)")
+        unsafe withUnsafeMutableBufferPointer { buffer in
+            let raw = UnsafeMutableRawBufferPointer(buffer)
+            unsafe raw.storeBytes(of: value.bigEndian, toByteOffset: offset, as: T.self)
         }
     }
 }

@@ -4,7 +4,7 @@
 /// write to a `ByteWriter`, without copying what they only pass on. The module never allocates
 /// unseen, does no I/O and imports nothing.
 ///
-/// Map: `SpanReader` reads, `ByteWriter` and `OutputBytes` write, `KeyBuffer` builds LMDB keys,
+/// Map: `SpanReader` reads, `ByteWriter` and `FieldWriter` write, `KeyBuffer` builds LMDB keys,
 /// `XXH64` is the checksum of records and chunks, `ByteString` is a hashable byte string for paths
 /// and keys, `Hexadecimal` prints, `HostPort` parses network addresses, `PrintableText` escapes
 /// untrusted text.
@@ -130,12 +130,13 @@ extension [UInt8] {
 }
 
 extension RawSpan {
-    @inlinable
     public func copiedBytes() -> [UInt8] {
-        // `Array(unsafeUninitializedCapacity:)` looks its type up at each call (Swift 6.3).
-        var writer = ByteWriter()
-        writer.append(self)
-        return writer.bytes
+        unsafe withUnsafeBytes { unsafe $0.withMemoryRebound(to: UInt8.self) { unsafe Array($0) } }
+    }
+
+    /// The text, with U+FFFD in place of invalid UTF-8, and `streamSafe`.
+    public var text: String {
+        unsafe withUnsafeBytes { unsafe String(decoding: $0, as: UTF8.self) }.streamSafe
     }
 
     @inlinable
@@ -218,10 +219,34 @@ extension RawSpan {
         return unsafe unsafeLoad(fromByteOffset: offset, as: UInt8.self)
     }
 
+    /// Where `slice` lies in the memory of this span; nil if it lies elsewhere.
+    @inlinable
+    public func range(ofSlice slice: RawSpan) -> Range<Int>? {
+        let start = slice.address &- address
+        guard start >= 0, start <= byteCount - slice.byteCount else { return nil }
+        return start..<(start + slice.byteCount)
+    }
+
+    @inlinable
+    var address: Int { unsafe withUnsafeBytes { Int(bitPattern: $0.baseAddress) } }
+
+    /// The big-endian word that has 0x80 in each place of `byte`, and 0 in the others.
+    @inlinable
+    func matches(of byte: UInt8, inWordAt offset: Int) -> UInt64 {
+        let lowBits: UInt64 = 0x7f7f_7f7f_7f7f_7f7f
+        let differing = self[word: offset] ^ (UInt64(byte) &* 0x0101_0101_0101_0101)
+        return ~(((differing & lowBits) &+ lowBits) | differing | lowBits)
+    }
+
     /// nil if there is none.
     @inlinable
     public func lastOffset(of byte: UInt8) -> Int? {
         var offset = byteCount - 1
+        while offset >= 7 {
+            let found = matches(of: byte, inWordAt: offset - 7)
+            if found != 0 { return offset - found.trailingZeroBitCount / 8 }
+            offset -= 8
+        }
         while offset >= 0 {
             if unsafe unsafeLoad(fromByteOffset: offset, as: UInt8.self) == byte { return offset }
             offset -= 1
@@ -233,6 +258,11 @@ extension RawSpan {
     @inlinable
     public func firstOffset(of byte: UInt8, from start: Int = 0) -> Int? {
         var offset = start
+        while offset <= byteCount - 8 {
+            let found = matches(of: byte, inWordAt: offset)
+            if found != 0 { return offset + found.leadingZeroBitCount / 8 }
+            offset += 8
+        }
         while offset < byteCount {
             if unsafe unsafeLoad(fromByteOffset: offset, as: UInt8.self) == byte { return offset }
             offset += 1

@@ -6,6 +6,7 @@ public struct SpanReader: ~Escapable {
     /// Bytes read so far.
     @inlinable
     public var offset: Int { position }
+    /// Within `0...span.byteCount`: it advances only by counts that were compared with `remaining`.
     @usableFromInline var position: Int
 
     @inlinable
@@ -17,13 +18,14 @@ public struct SpanReader: ~Escapable {
 
     /// Bytes left.
     @inlinable
-    public var remaining: Int { span.byteCount - offset }
+    public var remaining: Int { span.byteCount &- offset }
 
     @inlinable
     public var isAtEnd: Bool { remaining == 0 }
 
     /// A fixed-width big-endian integer.
     @inlinable
+    @inline(__always)
     @_lifetime(self: copy self)
     public mutating func integer<T: FixedWidthInteger & BitwiseCopyable>(
         as type: T.Type = T.self
@@ -32,7 +34,7 @@ public struct SpanReader: ~Escapable {
         guard remaining >= width else {
             throw .truncated(offset: offset, wanted: width, left: remaining)
         }
-        let value = unsafe span.unsafeLoadUnaligned(fromByteOffset: offset, as: T.self)
+        let value = unsafe span.unsafeLoadUnaligned(fromUncheckedByteOffset: offset, as: T.self)
         advance(by: width)
         return T(bigEndian: value)
     }
@@ -43,20 +45,22 @@ public struct SpanReader: ~Escapable {
     @_lifetime(self: copy self)
     public mutating func varint() throws(BytesError) -> UInt64 {
         let start = offset
-        var value: UInt64 = 0
-        var shift: UInt64 = 0
+        let first: UInt8 = try integer()
+        if first < 0x80 { return UInt64(first) }
+        var value = UInt64(first & 0x7f)
+        var shift: UInt64 = 7
         while true {
             let byte: UInt8 = try integer()
             if shift == 63 && byte > 1 { throw .badVarint(offset: start) }
-            value |= UInt64(byte & 0x7f) << shift
+            value |= UInt64(byte & 0x7f) &<< shift
             if byte < 0x80 { return value }
-            shift += 7
-            if shift > 63 { throw .badVarint(offset: start) }
+            shift &+= 7
         }
     }
 
     /// A zig-zag LEB128 varint.
     @inlinable
+    @inline(__always)
     @_lifetime(self: copy self)
     public mutating func signedVarint() throws(BytesError) -> Int64 {
         let raw = try varint()
@@ -73,7 +77,7 @@ public struct SpanReader: ~Escapable {
         guard remaining >= count else {
             throw .truncated(offset: offset, wanted: count, left: remaining)
         }
-        let slice = span.extracting(offset..<(offset + count))
+        let slice = unsafe span.extracting(unchecked: offset..<(offset &+ count))
         advance(by: count)
         return slice
     }
@@ -105,6 +109,6 @@ public struct SpanReader: ~Escapable {
     @inlinable
     @_lifetime(self: copy self)
     mutating func advance(by count: Int) {
-        position += count
+        position &+= count
     }
 }

@@ -7,27 +7,24 @@ public struct XXH64: Sendable {
     @usableFromInline static let p4: UInt64 = 0x85EB_CA77_C2B2_AE63
     @usableFromInline static let p5: UInt64 = 0x27D4_EB2F_1656_67C5
 
-    @inlinable
     public static func hash(_ span: RawSpan, seed: UInt64 = 0) -> UInt64 {
-        var offset = span.byteCount & ~31
-        var hash = offset > 0 ? stripes(span, seed) : seed &+ p5
-        hash &+= UInt64(span.byteCount)
-        while offset + 8 <= span.byteCount {
-            hash ^= round(0, word(span, offset))
+        let count = span.byteCount
+        var offset = count & ~31
+        var hash = (offset > 0 ? stripes(span, seed) : seed &+ p5) &+ UInt64(count)
+        while offset < count & ~7 {
+            hash ^= round(0, unsafe load(UInt64.self, from: span, at: offset))
             hash = rotate(hash, 27) &* p1 &+ p4
-            offset += 8
+            offset &+= 8
         }
-        if offset + 4 <= span.byteCount {
-            let half = unsafe span.unsafeLoadUnaligned(fromByteOffset: offset, as: UInt32.self)
-            hash ^= UInt64(UInt32(littleEndian: half)) &* p1
+        if offset < count & ~3 {
+            hash ^= UInt64(unsafe load(UInt32.self, from: span, at: offset)) &* p1
             hash = rotate(hash, 23) &* p2 &+ p3
-            offset += 4
+            offset &+= 4
         }
-        while offset < span.byteCount {
-            let byte = unsafe span.unsafeLoad(fromByteOffset: offset, as: UInt8.self)
-            hash ^= UInt64(byte) &* p5
+        while offset < count {
+            hash ^= UInt64(unsafe load(UInt8.self, from: span, at: offset)) &* p5
             hash = rotate(hash, 11) &* p1
-            offset += 1
+            offset &+= 1
         }
         return avalanche(hash)
     }
@@ -43,24 +40,21 @@ public struct XXH64: Sendable {
         avalanche((rotate(first, 27) &* p1 &+ p4) ^ round(0, second))
     }
 
-    /// Of all whole stripes of 32 bytes.
-    @usableFromInline
-    static func stripes(_ span: RawSpan, _ seed: UInt64) -> UInt64 {
+    /// Of all whole stripes of 32 bytes; there is at least one.
+    @inline(never)
+    private static func stripes(_ span: RawSpan, _ seed: UInt64) -> UInt64 {
         var a = seed &+ p1 &+ p2
         var b = seed &+ p2
         var c = seed
         var d = seed &- p1
-        for stripe in 0..<span.byteCount / 32 {
-            // One check of the bounds for four words.
-            let words = unsafe span.unsafeLoadUnaligned(
-                fromByteOffset: stripe &* 32,
-                as: (UInt64, UInt64, UInt64, UInt64).self
-            )
-            a = round(a, UInt64(littleEndian: words.0))
-            b = round(b, UInt64(littleEndian: words.1))
-            c = round(c, UInt64(littleEndian: words.2))
-            d = round(d, UInt64(littleEndian: words.3))
-        }
+        var offset = 0
+        repeat {
+            a = round(a, unsafe load(UInt64.self, from: span, at: offset))
+            b = round(b, unsafe load(UInt64.self, from: span, at: offset &+ 8))
+            c = round(c, unsafe load(UInt64.self, from: span, at: offset &+ 16))
+            d = round(d, unsafe load(UInt64.self, from: span, at: offset &+ 24))
+            offset &+= 32
+        } while offset < span.byteCount & ~31
         var hash = rotate(a, 1) &+ rotate(b, 7) &+ rotate(c, 12) &+ rotate(d, 18)
         hash = merge(hash, a)
         hash = merge(hash, b)
@@ -68,15 +62,23 @@ public struct XXH64: Sendable {
         return merge(hash, d)
     }
 
-    @inlinable
-    static func word(_ span: RawSpan, _ offset: Int) -> UInt64 {
-        let raw = unsafe span.unsafeLoadUnaligned(fromByteOffset: offset, as: UInt64.self)
-        return UInt64(littleEndian: raw)
+    /// Checks no bounds. Each caller's offset is a multiple of the word's size, and below the
+    /// span's length rounded down to such a multiple, so the whole word is within the span.
+    @unsafe
+    @inline(__always)
+    private static func load<Word: FixedWidthInteger & BitwiseCopyable>(
+        _: Word.Type,
+        from span: RawSpan,
+        at offset: Int
+    ) -> Word {
+        assert(offset >= 0 && offset + MemoryLayout<Word>.size <= span.byteCount, "a whole word")
+        let word = unsafe span.unsafeLoadUnaligned(fromUncheckedByteOffset: offset, as: Word.self)
+        return Word(littleEndian: word)
     }
 
     @inlinable
     static func rotate(_ value: UInt64, _ bits: UInt64) -> UInt64 {
-        (value << bits) | (value >> (64 - bits))
+        (value &<< bits) | (value &>> (64 &- bits))
     }
 
     @inlinable
@@ -84,8 +86,7 @@ public struct XXH64: Sendable {
         rotate(accumulator &+ input &* p2, 31) &* p1
     }
 
-    @usableFromInline
-    static func merge(_ hash: UInt64, _ accumulator: UInt64) -> UInt64 {
+    private static func merge(_ hash: UInt64, _ accumulator: UInt64) -> UInt64 {
         (hash ^ round(0, accumulator)) &* p1 &+ p4
     }
 

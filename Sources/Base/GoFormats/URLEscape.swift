@@ -13,6 +13,8 @@ public enum URLEscape {
     }
 
     private static func unescape(_ text: RawSpan, plusIsSpace: Bool) -> [UInt8]? {
+        let hasPlus = plusIsSpace && text.firstOffset(of: UInt8(ascii: "+")) != nil
+        if !hasPlus, text.firstOffset(of: UInt8(ascii: "%")) == nil { return text.copiedBytes() }
         var result: [UInt8] = []
         result.reserveCapacity(text.byteCount)
         var offset = 0

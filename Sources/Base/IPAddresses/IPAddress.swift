@@ -63,11 +63,18 @@ public enum IPAddress: Hashable, Sendable {
     /// Writes 4 or 16 bytes in network order.
     @inlinable
     public func encode(into writer: inout ByteWriter) {
+        writer.fields(bytesMax: 16) { encode(into: &$0) }
+    }
+
+    @inlinable
+    @inline(__always)
+    @_lifetime(output: copy output)
+    public func encode(into output: inout FieldWriter) {
         switch self {
-        case .v4(let bits): writer.integer(bits)
+        case .v4(let bits): output.integer(bits)
         case .v6(let high, let low):
-            writer.integer(high)
-            writer.integer(low)
+            output.integer(high)
+            output.integer(low)
         }
     }
 

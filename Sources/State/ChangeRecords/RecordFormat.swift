@@ -34,6 +34,9 @@ enum RecordFormat {
     static let lengthBytes = 4
     /// Of the flag "kept" within a record.
     static let keptOffset = 5
+    /// Of a record up to its author's identities.
+    static var headBytesMax: Int { 2 * lengthBytes + 2 + 2 * ByteWriter.varintBytesMax + 43 }
+    static var statBytesMax: Int { 11 * ByteWriter.varintBytesMax }
 
     enum Tag: UInt8 {
         case node = 0
@@ -72,11 +75,13 @@ enum RecordFormat {
 extension ByteWriter {
     /// Leaves room for a length.
     /// - Returns: the offset to give to `endSection`.
+    @inline(__always)
     mutating func beginSection() -> Int {
         integer(UInt32(0))
         return count
     }
 
+    @inline(__always)
     mutating func endSection(from start: Int) {
         patch(UInt32(count - start), at: start - RecordFormat.lengthBytes)
     }
@@ -85,6 +90,35 @@ extension ByteWriter {
         varint(byteCount.map { UInt64($0) + 1 } ?? 0)
     }
 
+    mutating func row(_ definition: some Definition, createIndex: UInt64, modifyIndex: UInt64) {
+        varint(createIndex)
+        varint(modifyIndex)
+        let start = beginSection()
+        definition.encodeRow(into: &self)
+        endSection(from: start)
+    }
+
+    mutating func checks(_ checks: [CheckRecord]) {
+        varint(UInt64(checks.count))
+        for check in checks {
+            signedVarint(check.statusSinceMilliseconds)
+            row(check.definition, createIndex: check.createIndex, modifyIndex: check.modifyIndex)
+        }
+    }
+}
+
+extension FieldWriter {
+    /// Leaves room for a length.
+    /// - Returns: the bytes written up to its end.
+    @inline(__always)
+    @_lifetime(self: copy self)
+    mutating func beginSection() -> Int {
+        integer(UInt32(0))
+        return byteCount
+    }
+
+    @inline(__always)
+    @_lifetime(self: copy self)
     mutating func author(_ header: CommandHeader, identities: [UInt8]) {
         typealias Mark = RecordFormat.AuthorMark
         let client = header.client
@@ -103,39 +137,23 @@ extension ByteWriter {
             integer(token.low)
         }
         if header.session != .none { integer(header.session.value) }
-        if !identities.isEmpty { append(identities) }
+        if !identities.isEmpty { copy(identities.rawSpan) }
     }
 
+    @inline(__always)
+    @_lifetime(self: copy self)
     mutating func stat(_ stat: Stat) {
-        fields(bytesMax: 11 * ByteWriter.varintBytesMax) { output in
-            output.varint(stat.czxid)
-            output.varint(stat.mzxid &- stat.czxid)
-            output.varint(stat.pzxid &- stat.czxid)
-            output.signedVarint(stat.ctimeMilliseconds)
-            output.signedVarint(stat.mtimeMilliseconds &- stat.ctimeMilliseconds)
-            output.signedVarint(Int64(stat.version))
-            output.signedVarint(Int64(stat.cversion))
-            output.signedVarint(Int64(stat.aversion))
-            output.signedVarint(stat.ephemeralOwner)
-            output.signedVarint(Int64(stat.dataLength))
-            output.signedVarint(Int64(stat.childCount))
-        }
-    }
-
-    mutating func row(_ definition: some Definition, createIndex: UInt64, modifyIndex: UInt64) {
-        varint(createIndex)
-        varint(modifyIndex)
-        let start = beginSection()
-        definition.encodeRow(into: &self)
-        endSection(from: start)
-    }
-
-    mutating func checks(_ checks: [CheckRecord]) {
-        varint(UInt64(checks.count))
-        for check in checks {
-            signedVarint(check.statusSinceMilliseconds)
-            row(check.definition, createIndex: check.createIndex, modifyIndex: check.modifyIndex)
-        }
+        varint(stat.czxid)
+        varint(stat.mzxid &- stat.czxid)
+        varint(stat.pzxid &- stat.czxid)
+        signedVarint(stat.ctimeMilliseconds)
+        signedVarint(stat.mtimeMilliseconds &- stat.ctimeMilliseconds)
+        signedVarint(Int64(stat.version))
+        signedVarint(Int64(stat.cversion))
+        signedVarint(Int64(stat.aversion))
+        signedVarint(stat.ephemeralOwner)
+        signedVarint(Int64(stat.dataLength))
+        signedVarint(Int64(stat.childCount))
     }
 }
 

@@ -29,7 +29,7 @@ public struct RecordWriter {
 
     public init(limits: RecordLimits = .standard, reserving capacity: Int = 0) {
         self.limits = limits
-        writer = ByteWriter(reserving: capacity)
+        writer = ByteWriter(reserving: capacity + RecordFormat.statBytesMax)
     }
 
     /// The records of the entries that have ended.
@@ -53,15 +53,16 @@ public struct RecordWriter {
     ) {
         precondition(entry == nil, "entry \(index) within another")
         let start = writer.count
-        _ = writer.beginSection()
-        writer.fields(bytesMax: 2 + 2 * ByteWriter.varintBytesMax) { output in
+        var author = start
+        writer.fields(bytesMax: RecordFormat.headBytesMax + identities.count) { output in
+            _ = output.beginSection()
             output.integer(RecordFormat.version)
             output.integer(UInt8(1))
             output.varint(index)
             output.signedVarint(header.timeMilliseconds)
+            author += output.beginSection()
+            output.author(header, identities: identities)
         }
-        let author = writer.beginSection()
-        writer.author(header, identities: identities)
         writer.endSection(from: author)
         entry = OpenEntry(
             start: start,
@@ -141,16 +142,13 @@ public struct RecordWriter {
             case .acl: .znodeACL
             case .delete: .znodeDelete
             }
-        guard beginChange(tag, name: path, scope: accessList) else { return }
-        writer.varint(previousIndex)
-        writer.stat(stat)
-        if let data {
-            writer.nullableLength(data.byteCount)
-            writer.append(data)
-        } else {
-            writer.nullableLength(nil)
+        let size = RecordFormat.statBytesMax + 2 * ByteWriter.varintBytesMax + (data?.byteCount ?? 0)
+        let isKept = beginChange(tag, name: path, scope: accessList, bytesMax: size) { output in
+            output.varint(previousIndex)
+            output.stat(stat)
+            output.nullableBytes(data)
         }
-        endItem()
+        if isKept { endItem() }
     }
 
     /// Adds the value before to the last change, if there is room.
@@ -176,7 +174,7 @@ public struct RecordWriter {
     /// The node of the instances that are set next.
     public mutating func setNode(_ node: NodeRecord, checks: [CheckRecord]) {
         guard entry?.lost == nil else { return }
-        beginItem(.node)
+        beginItem(.node, bytesMax: 0) { _ in }
         writer.row(node.definition, createIndex: node.createIndex, modifyIndex: node.modifyIndex)
         writer.checks(checks)
         endItem()
@@ -215,28 +213,43 @@ public struct RecordWriter {
         return beginChange(tag, name: key, scope: mark.rawSpan)
     }
 
+    /// - Parameter fields: writes at most `bytesMax` bytes behind the scope.
     /// - Returns: false if the entry is not kept.
+    @inline(__always)
     private mutating func beginChange(
         _ tag: RecordFormat.Tag,
         name: RawSpan,
-        scope: RawSpan
+        scope: RawSpan,
+        bytesMax: Int = 0,
+        fields: (inout FieldWriter) -> Void = { _ in }
     ) -> Bool {
         guard entry?.lost == nil else {
             entry?.lost?.add(tag.kind, name: name)
             return false
         }
-        beginItem(tag)
-        writer.fields(bytesMax: name.byteCount + scope.byteCount + 2 * ByteWriter.varintBytesMax) {
-            output in
+        let nameBytes = name.byteCount + scope.byteCount + 2 * ByteWriter.varintBytesMax
+        beginItem(tag, bytesMax: nameBytes + bytesMax) { output in
             output.varBytes(name)
             output.varBytes(scope)
+            fields(&output)
         }
         return true
     }
 
-    private mutating func beginItem(_ tag: RecordFormat.Tag) {
-        writer.integer(tag.rawValue)
-        itemStart = writer.beginSection()
+    /// - Parameter firstFields: writes at most `bytesMax` bytes of the item's content.
+    @inline(__always)
+    private mutating func beginItem(
+        _ tag: RecordFormat.Tag,
+        bytesMax: Int,
+        firstFields: (inout FieldWriter) -> Void
+    ) {
+        let headBytes = 1 + RecordFormat.lengthBytes
+        itemStart = writer.count + headBytes
+        writer.fields(bytesMax: headBytes + bytesMax) { output in
+            output.integer(tag.rawValue)
+            _ = output.beginSection()
+            firstFields(&output)
+        }
     }
 
     private mutating func endItem() {

@@ -11,7 +11,9 @@ public struct ClientAddress: Equatable, Sendable {
     public let ip: IPAddress?
     public let port: UInt16
 
-    public static let none = ClientAddress(ip: nil, port: 0)
+    @inlinable
+    public static var none: ClientAddress { ClientAddress(ip: nil, port: 0) }
+    static let encodedBytesMax = 19
 
     public static func ipv4(_ address: UInt32, port: UInt16) -> ClientAddress {
         ClientAddress(ip: .v4(address), port: port)
@@ -28,7 +30,8 @@ public struct ClientAddress: Equatable, Sendable {
         self.port = ip == nil ? 0 : UInt16(clamping: port ?? 0)
     }
 
-    private init(ip: IPAddress?, port: UInt16) {
+    @inlinable
+    init(ip: IPAddress?, port: UInt16) {
         self.ip = ip
         self.port = port
     }
@@ -42,11 +45,13 @@ public struct ClientAddress: Equatable, Sendable {
     /// The address alone: "127.0.0.1", or eight groups for IPv6 as Java prints them.
     public var host: String { ip?.expandedText ?? "" }
 
-    func encode(into writer: inout ByteWriter) {
-        guard let ip else { return writer.integer(UInt8(0)) }
-        writer.integer(UInt8(ip.bitWidth / 8))
-        ip.encode(into: &writer)
-        writer.integer(port)
+    @inline(__always)
+    @_lifetime(output: copy output)
+    func encode(into output: inout FieldWriter) {
+        guard let ip else { return output.integer(UInt8(0)) }
+        output.integer(UInt8(ip.bitWidth / 8))
+        ip.encode(into: &output)
+        output.integer(port)
     }
 
     @_lifetime(reader: copy reader)

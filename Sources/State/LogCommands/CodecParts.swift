@@ -45,6 +45,7 @@ extension SpanReader {
     }
 
     /// Znode data: varint length + 1, or 0 for null.
+    @inline(__always)
     @_lifetime(copy self)
     @_lifetime(self: copy self)
     mutating func nullableBytes() throws(BytesError) -> RawSpan? {
@@ -76,11 +77,7 @@ extension ByteWriter {
     mutating func signedVarint32(_ value: Int32) { signedVarint(Int64(value)) }
 
     mutating func nullableBytes(_ value: RawSpan?) {
-        guard let value else { return varint(0) }
-        fields(bytesMax: ByteWriter.varintBytesMax + value.byteCount) { output in
-            output.varint(UInt64(value.byteCount) + 1)
-            output.copy(value)
-        }
+        fields(bytesMax: Self.varintBytesMax + (value?.byteCount ?? 0)) { $0.nullableBytes(value) }
     }
 
     mutating func nullableBytes(_ value: [UInt8]?) {

@@ -75,7 +75,7 @@ public struct CommandHeader: Equatable, Sendable {
     /// Writes the leader's time into an encoded command.
     public static func stamp(_ payload: inout [UInt8], timeMilliseconds: Int64) {
         precondition(payload.count >= timeOffset + 8, "payload of \(payload.count) bytes")
-        write(timeMilliseconds, into: &payload, at: timeOffset)
+        payload.patch(timeMilliseconds, at: timeOffset)
     }
 
     /// Writes the leader's wall clock into the permit of an encoded command, if it has one.
@@ -84,14 +84,7 @@ public struct CommandHeader: Equatable, Sendable {
         let addressBytes = Int(payload[addressOffset])
         let offset = addressOffset + 1 + (addressBytes == 0 ? 0 : addressBytes + 2) + 16
         precondition(payload.count >= offset + 8, "payload of \(payload.count) bytes")
-        write(wallMilliseconds, into: &payload, at: offset)
-    }
-
-    private static func write(_ time: Int64, into payload: inout [UInt8], at offset: Int) {
-        let bits = UInt64(bitPattern: time)
-        for position in 0..<8 {
-            payload[offset + position] = UInt8(truncatingIfNeeded: bits >> (56 - 8 * position))
-        }
+        payload.patch(wallMilliseconds, at: offset)
     }
 
     /// The leader's time in an encoded command; nil if the payload is no command.
@@ -104,14 +97,14 @@ public struct CommandHeader: Equatable, Sendable {
 
     @usableFromInline
     func encode(_ kind: CommandKind, into writer: inout ByteWriter) {
-        writer.fields(bytesMax: Self.addressOffset) { output in
+        writer.fields(bytesMax: Self.addressOffset + ClientAddress.encodedBytesMax) { output in
             output.integer(format)
             output.integer(kind.rawValue)
             output.integer(timeMilliseconds)
             output.integer(session.value)
             output.integer(connection)
+            client.encode(into: &output)
         }
-        client.encode(into: &writer)
         token?.encode(into: &writer)
         permit?.encode(into: &writer)
     }
@@ -130,6 +123,14 @@ public struct CommandHeader: Equatable, Sendable {
     public static func decode(
         _ reader: inout SpanReader
     ) throws(CommandError) -> (header: CommandHeader, kind: CommandKind) {
+        var header = CommandHeader()
+        let kind = try header.read(from: &reader)
+        return (header, kind)
+    }
+
+    /// As `decode`, in place.
+    @_lifetime(reader: copy reader)
+    public mutating func read(from reader: inout SpanReader) throws(CommandError) -> CommandKind {
         let version: UInt8
         let number: UInt8
         do throws(BytesError) {
@@ -138,16 +139,18 @@ public struct CommandHeader: Equatable, Sendable {
         } catch {
             throw .malformed(error)
         }
-        guard isKnown(version) else { throw .unknownFormat(version: version) }
+        guard Self.isKnown(version) else { throw .unknownFormat(version: version) }
         guard let kind = CommandKind(rawValue: number) else { throw .unknownKind(number) }
         do throws(BytesError) {
-            var header = try CommandHeader(fieldsFrom: &reader)
-            if version != plain, version != optionalFields {
-                header.token = try UUIDValue(from: &reader)
-            }
-            if version >= plainWithPermit { header.permit = try WritePermit.decode(from: &reader) }
-            if version >= optionalFields, version != plainWithPermit { header.level = .two }
-            return (header, kind)
+            timeMilliseconds = try reader.integer()
+            session = SessionID(try reader.integer())
+            connection = try reader.integer()
+            client = try ClientAddress(from: &reader)
+            let hasToken = version != Self.plain && version != Self.optionalFields
+            token = hasToken ? try UUIDValue(from: &reader) : nil
+            permit = version >= Self.plainWithPermit ? try WritePermit.decode(from: &reader) : nil
+            level = version >= Self.optionalFields && version != Self.plainWithPermit ? .two : .one
+            return kind
         } catch {
             throw .malformed(error)
         }
@@ -155,14 +158,5 @@ public struct CommandHeader: Equatable, Sendable {
 
     private static func isKnown(_ version: UInt8) -> Bool {
         (plain...formatMax).contains(version)
-    }
-
-    @_lifetime(reader: copy reader)
-    private init(fieldsFrom reader: inout SpanReader) throws(BytesError) {
-        timeMilliseconds = try reader.integer()
-        session = SessionID(try reader.integer())
-        connection = try reader.integer()
-        client = try ClientAddress(from: &reader)
-        level = .one
     }
 }

@@ -44,7 +44,7 @@ public struct SessionID: Hashable, Comparable, Sendable, CustomStringConvertible
         self.value = value
     }
 
-    public static let none = SessionID(0)
+    @inlinable public static var none: SessionID { SessionID(0) }
 
     public static func < (left: SessionID, right: SessionID) -> Bool { left.value < right.value }
 
@@ -61,7 +61,7 @@ public struct ACLID: Hashable, Sendable {
         self.value = value
     }
 
-    public static let open = ACLID(0)
+    @inlinable public static var open: ACLID { ACLID(0) }
     /// Set in the ID of every ACL that lets anyone read.
     public static let worldReadableBit: UInt32 = 0x8000_0000
 

@@ -14,6 +14,8 @@ public struct ZnodeWatches: ~Copyable {
     private var byPath: [ByteString: [ClientSlot: Kinds]] = [:]
     private var bySlot: [ClientSlot: Held] = [:]
     private var recursiveCount = 0
+    /// Of the change that is being fired.
+    private var changedPath = ByteString([])
 
     /// Number of watches: pairs of a path and a kind, per connection.
     public private(set) var count = 0
@@ -138,15 +140,16 @@ public struct ZnodeWatches: ~Copyable {
         emit: (ClientSlot, ZnodeWatchEvent) -> Void
     ) {
         guard count > 0 else { return }
+        change.copyPath(to: &changedPath)
         switch change.kind {
         case .created:
-            fire(.created, change.path, change.acl, zxid, on: .data, emit)
+            fire(.created, changedPath, change.acl, zxid, on: .data, emit)
             fireParent(of: change, zxid, emit)
         case .deleted:
-            fire(.deleted, change.path, change.acl, zxid, on: .oneShot, emit)
+            fire(.deleted, changedPath, change.acl, zxid, on: .oneShot, emit)
             fireParent(of: change, zxid, emit)
         case .dataChanged:
-            fire(.dataChanged, change.path, change.acl, zxid, on: .data, emit)
+            fire(.dataChanged, changedPath, change.acl, zxid, on: .data, emit)
         }
     }
 
@@ -155,7 +158,7 @@ public struct ZnodeWatches: ~Copyable {
         _ zxid: UInt64,
         _ emit: (ClientSlot, ZnodeWatchEvent) -> Void
     ) {
-        guard let parent = ZnodePath.parent(of: change.path) else { return }
+        guard let parent = ZnodePath.parent(of: changedPath) else { return }
         guard let slots = byPath[parent] else { return }
         let event = ZnodeWatchEvent(
             kind: .childrenChanged,

@@ -104,7 +104,7 @@ package struct ConnectReply: Equatable, Sendable {
     package var frameBytes: Int { 24 + password.count + (readOnly == nil ? 0 : 1) }
 
     @_lifetime(output: copy output)
-    package func write(into output: inout OutputRawSpan) {
+    package func write(into output: inout FieldWriter) {
         output.integer(Int32(frameBytes - 4))
         output.integer(Int32(0))
         output.integer(timeoutMilliseconds)

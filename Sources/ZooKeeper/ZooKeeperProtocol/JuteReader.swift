@@ -12,6 +12,7 @@ package struct JuteReader: ~Escapable {
 
     package var remaining: Int { reader.remaining }
 
+    @inline(__always)
     @_lifetime(self: copy self)
     package mutating func int() throws(JuteError) -> Int32 {
         do throws(BytesError) { return try reader.integer() } catch { throw .malformed(error) }
@@ -34,6 +35,7 @@ package struct JuteReader: ~Escapable {
     }
 
     /// A buffer or a ustring; nil for null.
+    @inline(__always)
     @_lifetime(copy self)
     @_lifetime(self: copy self)
     package mutating func buffer() throws(JuteError) -> RawSpan? {
@@ -54,6 +56,7 @@ package struct JuteReader: ~Escapable {
     }
 
     /// A ustring; null reads as empty.
+    @inline(__always)
     @_lifetime(copy self)
     @_lifetime(self: copy self)
     package mutating func textOrEmpty() throws(JuteError) -> RawSpan {

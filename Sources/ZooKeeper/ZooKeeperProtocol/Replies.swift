@@ -1,4 +1,4 @@
-import Bytes
+package import Bytes
 package import LogCommands
 
 /// The start of every reply and every watch event.
@@ -26,7 +26,7 @@ package struct ReplyHeader: Equatable, Sendable {
 
     /// Writes the frame's length and the header, for a record of `bodyBytes`.
     @_lifetime(output: copy output)
-    package func write(bodyBytes: Int, into output: inout OutputRawSpan) {
+    package func write(bodyBytes: Int, into output: inout FieldWriter) {
         output.integer(Int32(truncatingIfNeeded: Self.byteCount + bodyBytes))
         output.integer(xid)
         output.integer(zxid)
@@ -42,7 +42,7 @@ extension Stat {
     /// ephemeralOwner Int64; dataLength, numChildren Int32; pzxid Int64
     /// ```
     @_lifetime(output: copy output)
-    package func write(into output: inout OutputRawSpan) {
+    package func write(into output: inout FieldWriter) {
         output.integer(czxid)
         output.integer(mzxid)
         output.integer(ctimeMilliseconds)
@@ -75,7 +75,7 @@ extension Stat {
 }
 
 /// Writes jute's composite types to reserved memory.
-extension OutputRawSpan {
+extension FieldWriter {
     /// A buffer or ustring.
     @_lifetime(self: copy self)
     package mutating func juteBytes(_ bytes: RawSpan) {
@@ -102,7 +102,7 @@ extension OutputRawSpan {
     }
 }
 
-/// Sizes of the types that `OutputRawSpan` writes.
+/// Sizes of the types that `FieldWriter` writes.
 package enum JuteSize {
     package static func acl(_ entries: [ACLEntry]) -> Int {
         entries.reduce(4) { size, entry in

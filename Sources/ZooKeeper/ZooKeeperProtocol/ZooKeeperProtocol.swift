@@ -3,7 +3,7 @@ package import Bytes
 /// ZooKeeper's client protocol: jute frames, and the texts of four-letter words.
 ///
 /// Requests are decoded in place: they hold slices of the receive buffer. Responses are written to
-/// reserved memory of the send buffer (`OutputRawSpan`) after their exact size was computed. The
+/// reserved memory of the send buffer (`FieldWriter`) after their exact size was computed. The
 /// module decides nothing: it keeps no session, reads no state and no clock, and does no I/O.
 /// Decoding never traps: invalid bytes throw a `JuteError`.
 ///

@@ -25,16 +25,21 @@ struct ReplyBuffer {
         return taken
     }
 
+    @inline(__always)
+    private mutating func fields(bytesMax: Int, _ write: (inout FieldWriter) -> Void) {
+        bytes.writeWithOutputRawSpan(minimumWritableBytes: bytesMax) { $0.fields(write) }
+    }
+
     /// A reply that is only a header: an error, or a success without data.
     mutating func plain(_ header: ReplyHeader) {
-        bytes.writeWithOutputRawSpan(minimumWritableBytes: ReplyHeader.frameBytes) { output in
+        fields(bytesMax: ReplyHeader.frameBytes) { output in
             header.write(bodyBytes: 0, into: &output)
         }
     }
 
     mutating func stat(_ header: ReplyHeader, _ stat: Stat) {
         let size = ReplyHeader.frameBytes + Stat.byteCount
-        bytes.writeWithOutputRawSpan(minimumWritableBytes: size) { output in
+        fields(bytesMax: size) { output in
             header.write(bodyBytes: Stat.byteCount, into: &output)
             stat.write(into: &output)
         }
@@ -44,7 +49,7 @@ struct ReplyBuffer {
     mutating func data(_ header: ReplyHeader, _ data: RawSpan, isNull: Bool, _ stat: Stat) {
         let bodyBytes = 4 + data.byteCount + Stat.byteCount
         let size = ReplyHeader.frameBytes + bodyBytes
-        bytes.writeWithOutputRawSpan(minimumWritableBytes: size) { output in
+        fields(bytesMax: size) { output in
             header.write(bodyBytes: bodyBytes, into: &output)
             output.integer(isNull ? -1 : Int32(truncatingIfNeeded: data.byteCount))
             output.copy(data)
@@ -56,7 +61,7 @@ struct ReplyBuffer {
     mutating func path(_ header: ReplyHeader, _ path: RawSpan) {
         let bodyBytes = 4 + path.byteCount
         let size = ReplyHeader.frameBytes + bodyBytes
-        bytes.writeWithOutputRawSpan(minimumWritableBytes: size) { output in
+        fields(bytesMax: size) { output in
             header.write(bodyBytes: bodyBytes, into: &output)
             output.juteBytes(path)
         }
@@ -66,7 +71,7 @@ struct ReplyBuffer {
     mutating func pathAndStat(_ header: ReplyHeader, _ path: RawSpan, _ stat: Stat) {
         let bodyBytes = 4 + path.byteCount + Stat.byteCount
         let size = ReplyHeader.frameBytes + bodyBytes
-        bytes.writeWithOutputRawSpan(minimumWritableBytes: size) { output in
+        fields(bytesMax: size) { output in
             header.write(bodyBytes: bodyBytes, into: &output)
             output.juteBytes(path)
             stat.write(into: &output)
@@ -75,7 +80,7 @@ struct ReplyBuffer {
 
     mutating func number(_ header: ReplyHeader, _ number: Int32) {
         let size = ReplyHeader.frameBytes + 4
-        bytes.writeWithOutputRawSpan(minimumWritableBytes: size) { output in
+        fields(bytesMax: size) { output in
             header.write(bodyBytes: 4, into: &output)
             output.integer(number)
         }
@@ -85,7 +90,7 @@ struct ReplyBuffer {
         let bodyBytes = JuteSize.watchEvent(path: path)
         let size = ReplyHeader.frameBytes + bodyBytes
         let header = ReplyHeader(xid: SpecialXID.watchEvent, zxid: zxid)
-        bytes.writeWithOutputRawSpan(minimumWritableBytes: size) { output in
+        fields(bytesMax: size) { output in
             header.write(bodyBytes: bodyBytes, into: &output)
             output.juteWatchEvent(kind: kind, path: path)
         }
@@ -97,7 +102,7 @@ struct ReplyBuffer {
     }
 
     mutating func connect(_ reply: ConnectReply) {
-        bytes.writeWithOutputRawSpan(minimumWritableBytes: reply.frameBytes) { output in
+        fields(bytesMax: reply.frameBytes) { output in
             reply.write(into: &output)
         }
     }
@@ -154,25 +159,25 @@ extension ReplyBuffer {
     }
 
     mutating func juteBytes(_ span: RawSpan) {
-        bytes.writeWithOutputRawSpan(minimumWritableBytes: 4 + span.byteCount) { output in
+        fields(bytesMax: 4 + span.byteCount) { output in
             output.juteBytes(span)
         }
     }
 
     mutating func stat(_ stat: Stat) {
-        bytes.writeWithOutputRawSpan(minimumWritableBytes: Stat.byteCount) { output in
+        fields(bytesMax: Stat.byteCount) { output in
             stat.write(into: &output)
         }
     }
 
     mutating func accessControl(_ entries: [ACLEntry]) {
-        bytes.writeWithOutputRawSpan(minimumWritableBytes: JuteSize.acl(entries)) { output in
+        fields(bytesMax: JuteSize.acl(entries)) { output in
             output.juteACL(entries)
         }
     }
 
     mutating func multiHeader(_ header: MultiHeader) {
-        bytes.writeWithOutputRawSpan(minimumWritableBytes: MultiHeader.byteCount) { output in
+        fields(bytesMax: MultiHeader.byteCount) { output in
             header.write(into: &output)
         }
     }

@@ -224,14 +224,16 @@ struct LogFrameWriter {
         previous: UInt64
     ) -> LogFrame {
         writer.bytes.removeAll(keepingCapacity: true)
-        writer.integer(mark)
-        writer.integer(UInt64(0))
-        writer.integer(previous)
-        writer.integer(UInt32(0))
-        writer.integer(
+        let flags =
             (memberships == nil ? 0 : LogFrame.hasMemberships)
-                | (opening == nil ? 0 : LogFrame.opensSegment)
-        )
+            | (opening == nil ? 0 : LogFrame.opensSegment)
+        writer.fields(bytesMax: LogFrame.headerBytes) { output in
+            output.integer(mark)
+            output.integer(UInt64(0))
+            output.integer(previous)
+            output.integer(UInt32(0))
+            output.integer(flags)
+        }
         write(commit)
         if let memberships { write(memberships) }
         if let opening { write(opening) }
@@ -239,14 +241,7 @@ struct LogFrameWriter {
         writer.varint(first.rawValue)
         writer.varint(UInt64(entries.count))
         let entriesOffset = writer.count
-        for entry in entries {
-            writer.fields(bytesMax: entry.payload.count + 1 + 2 * ByteWriter.varintBytesMax) {
-                output in
-                output.integer(entry.kind.rawValue)
-                output.varint(entry.term.rawValue)
-                output.varBytes(entry.payload.rawSpan)
-            }
-        }
+        write(entries.span)
         let checksum = seal(XXH64.combine(mark, UInt64(offset)))
         return LogFrame(
             offset: offset,
@@ -271,16 +266,31 @@ struct LogFrameWriter {
         return checksum
     }
 
+    private mutating func write(_ entries: Span<Entry>) {
+        var bytesMax = entries.count * (1 + 2 * ByteWriter.varintBytesMax)
+        for place in entries.indices { bytesMax += entries[place].payload.count }
+        writer.fields(bytesMax: bytesMax) { output in
+            for place in entries.indices {
+                let entry = entries[place]
+                output.integer(entry.kind.rawValue)
+                output.varint(entry.term.rawValue)
+                output.varBytes(entry.payload.rawSpan)
+            }
+        }
+    }
+
     private mutating func write(_ commit: LogCommit) {
-        writer.varint(commit.transaction)
-        writer.varint(commit.era)
-        writer.varint(commit.firstIndex.rawValue)
-        writer.varint(commit.baseTerm.rawValue)
-        writer.varint(commit.lastIndex.rawValue)
-        writer.varint(commit.lastTerm.rawValue)
-        writer.varint(commit.hardState.term.rawValue)
-        writer.varint(commit.hardState.vote?.rawValue ?? 0)
-        writer.varint(commit.hardState.commit.rawValue)
+        writer.fields(bytesMax: 9 * ByteWriter.varintBytesMax) { output in
+            output.varint(commit.transaction)
+            output.varint(commit.era)
+            output.varint(commit.firstIndex.rawValue)
+            output.varint(commit.baseTerm.rawValue)
+            output.varint(commit.lastIndex.rawValue)
+            output.varint(commit.lastTerm.rawValue)
+            output.varint(commit.hardState.term.rawValue)
+            output.varint(commit.hardState.vote?.rawValue ?? 0)
+            output.varint(commit.hardState.commit.rawValue)
+        }
     }
 
     private mutating func write(_ memberships: [MembershipRecord]) {

@@ -37,15 +37,43 @@ public struct ZnodeChange: Equatable, Sendable {
     }
 
     public var kind: Kind
-    public var path: ByteString
     /// The znode's ACL (the last one if it was deleted), to check that the watcher may read it.
     public var acl: ACLID
     public var parentACL: ACLID
+    /// Has the path at `pathRange`.
+    private let storage: [UInt8]
+    private let pathRange: Range<Int>
+
+    /// An event loop may keep a change for long, so it keeps no larger command alive.
+    private static let sharedBytesMax = 1_024
 
     public init(kind: Kind, path: ByteString, acl: ACLID, parentACL: ACLID) {
         self.kind = kind
-        self.path = path
+        (storage, pathRange) = (path.bytes, path.bytes.indices)
         self.acl = acl
         self.parentACL = parentACL
+    }
+
+    /// Allocates nothing if `path` is a slice of a small `command`.
+    public init(kind: Kind, path: RawSpan, in command: [UInt8], acl: ACLID, parentACL: ACLID) {
+        if command.count <= Self.sharedBytesMax, let range = command.rawSpan.range(ofSlice: path) {
+            (storage, pathRange) = (command, range)
+        } else {
+            (storage, pathRange) = (path.copiedBytes(), 0..<path.byteCount)
+        }
+        (self.kind, self.acl, self.parentACL) = (kind, acl, parentACL)
+    }
+
+    public var path: ByteString { ByteString(Array(storage[pathRange])) }
+
+    /// Sets `target` to the path, in the memory that it has.
+    public func copyPath(to target: inout ByteString) {
+        target.bytes.removeAll(keepingCapacity: target.bytes.count <= Self.sharedBytesMax)
+        target.bytes.append(contentsOf: storage[pathRange])
+    }
+
+    public static func == (left: ZnodeChange, right: ZnodeChange) -> Bool {
+        left.kind == right.kind && left.acl == right.acl && left.parentACL == right.parentACL
+            && left.storage[left.pathRange] == right.storage[right.pathRange]
     }
 }

@@ -101,11 +101,11 @@ public struct TransactionOutcome: Equatable, Sendable {
 
 /// The outcome of a Consul command.
 public enum ConsulOutcome: Equatable, Sendable {
-    case failed(ConsulError)
+    indirect case failed(ConsulError)
     /// The response to a KV write, true or false. False if a condition did not hold: cas, a lock
     /// held by another session or under lock-delay, an unlock by a session that is not the holder.
     case key(Bool)
-    case transaction(TransactionOutcome)
+    indirect case transaction(TransactionOutcome)
     case sessionCreated
     /// Also if it did not exist.
     case sessionDestroyed
@@ -114,10 +114,10 @@ public enum ConsulOutcome: Equatable, Sendable {
     case checkUpdated
     case reaped(count: Int)
     /// The token as it is now, also after a bootstrap.
-    case token(TokenRecord)
+    indirect case token(TokenRecord)
     /// The same from level 3 on, with the names of what it links.
-    case linkedToken(TokenRecord, LinkNames)
-    case aclObject(ACLObjectRecord, LinkNames)
+    indirect case linkedToken(TokenRecord, LinkNames)
+    indirect case aclObject(ACLObjectRecord, LinkNames)
     case object(ObjectOutcome)
     case tokensInitialized
     /// Of any ACL object, also if it did not exist.

@@ -4,6 +4,6 @@ public enum Outcome: Equatable, Sendable {
     case none
     case znode(ZnodeOutcome)
     case consul(ConsulOutcome)
-    case member(MemberOutcome)
-    case restore(RestoreOutcome)
+    indirect case member(MemberOutcome)
+    indirect case restore(RestoreOutcome)
 }

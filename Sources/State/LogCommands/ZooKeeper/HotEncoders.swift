@@ -15,10 +15,12 @@ public enum ZnodeEncoder {
     ) -> [UInt8] {
         let size = path.byteCount + (data?.byteCount ?? 0) + acl.byteCount
         var writer = payload(header, .createZnode, size, identities)
-        writer.varBytes(path)
-        writer.nullableBytes(data)
-        writer.varBytes(acl)
-        writer.signedVarint32(flags)
+        writer.fields(bytesMax: size + 4 * ByteWriter.varintBytesMax) { output in
+            output.varBytes(path)
+            output.nullableBytes(data)
+            output.varBytes(acl)
+            output.signedVarint(Int64(flags))
+        }
         request.encode(options, into: &writer)
         writer.append(identities.encoded)
         return writer.bytes
@@ -34,10 +36,13 @@ public enum ZnodeEncoder {
     ) -> [UInt8] {
         let size = path.byteCount + (data?.byteCount ?? 0)
         var writer = payload(header, .setData, size, identities)
-        writer.varBytes(path)
-        writer.nullableBytes(data)
-        conditions.encode(version: version, into: &writer)
-        writer.append(identities.encoded)
+        let numberBytes = 2 * ByteWriter.varintBytesMax + WriteConditions.encodedBytesMax
+        writer.fields(bytesMax: numberBytes + size + identities.encoded.count) { output in
+            output.varBytes(path)
+            output.nullableBytes(data)
+            conditions.encode(version: version, into: &output)
+            output.copy(identities.encoded.rawSpan)
+        }
         return writer.bytes
     }
 
@@ -60,7 +65,7 @@ public enum ZnodeEncoder {
         _ bodyBytes: Int,
         _ identities: IdentityList
     ) -> ByteWriter {
-        var writer = ByteWriter(reserving: 80 + bodyBytes + identities.encoded.count)
+        var writer = ByteWriter(reserving: 88 + bodyBytes + identities.encoded.count)
         header.encode(kind, into: &writer)
         return writer
     }

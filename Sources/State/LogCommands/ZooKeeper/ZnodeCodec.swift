@@ -172,16 +172,24 @@ extension WriteConditions {
     private static let quotaMark: UInt8 = 1
     private static let indexMark: UInt8 = 2
 
+    static var encodedBytesMax: Int { 21 }
+
     func encode(version: Int32, into writer: inout ByteWriter) {
-        let marks = (enforcesQuota ? Self.quotaMark : 0) | (modifyIndex == nil ? 0 : Self.indexMark)
-        if marks != 0 {
-            writer.signedVarint(Self.introduction)
-            writer.integer(marks)
-            if let modifyIndex { writer.varint(modifyIndex) }
-        }
-        writer.signedVarint32(version)
+        writer.fields(bytesMax: Self.encodedBytesMax) { encode(version: version, into: &$0) }
     }
 
+    @_lifetime(output: copy output)
+    func encode(version: Int32, into output: inout FieldWriter) {
+        let marks = (enforcesQuota ? Self.quotaMark : 0) | (modifyIndex == nil ? 0 : Self.indexMark)
+        if marks != 0 {
+            output.signedVarint(Self.introduction)
+            output.integer(marks)
+            if let modifyIndex { output.varint(modifyIndex) }
+        }
+        output.signedVarint(Int64(version))
+    }
+
+    @inline(__always)
     @_lifetime(reader: copy reader)
     static func decode(
         _ reader: inout SpanReader

@@ -20,9 +20,9 @@ public struct CommittedEntry: Equatable, Sendable {
 
 /// An entry's outcome, and which of the batch's changes it made.
 public struct AppliedEntry: Equatable, Sendable {
+    public var outcome: Outcome
     /// As clients see it.
     public var index: UInt64
-    public var outcome: Outcome
     public var changes: Range<Int>
 }
 

@@ -18,7 +18,6 @@ struct ApplyTransaction: ~Copyable {
     private var effect: UInt64 = 0
     /// Undoes the writes of the current multi or transaction; nil outside of one.
     private var undo: [UndoStep]?
-    private var spare = ByteWriter(reserving: 4_096)
     /// The highest level that this version applies.
     let levelMax: ClusterLevel
 
@@ -40,6 +39,7 @@ struct ApplyTransaction: ~Copyable {
         self.caches = caches
     }
 
+    @inline(__always)
     var view: StateView {
         @_lifetime(borrow self)
         get { StateView(transaction.reader, tables: tables) }
@@ -49,10 +49,10 @@ struct ApplyTransaction: ~Copyable {
     consuming func finish(
         _ willCommit: () -> Void
     ) throws(StateError) -> (StateSummary, ApplyCaches) {
-        var writer = ByteWriter(reserving: 256)
+        var writer = takeWriter()
         summary.encode(into: &writer)
         let summary = self.summary
-        let caches = self.caches
+        var caches = self.caches
         let table = tables.meta
         let key = StateView.summaryKey
         do throws(LMDBError) {
@@ -62,6 +62,7 @@ struct ApplyTransaction: ~Copyable {
         } catch {
             throw .storage(error)
         }
+        caches.writer = writer
         return (summary, caches)
     }
 
@@ -72,9 +73,7 @@ struct ApplyTransaction: ~Copyable {
             throw .outOfOrder(index: committed.index, applied: summary.appliedIndex)
         }
         let index = summary.restores.clientIndex(ofEntry: committed.index)
-        entry = EntryContext(index: index, term: committed.term)
-        entry.hasResponse = committed.hasResponse
-        entry.payloadBytes = committed.payload.count
+        entry.begin(committed, at: index)
         effect = 0
         let level = summary.level
         let (indexOffset, changeCount) = (summary.restores.indexOffset, changes.count)
@@ -154,13 +153,13 @@ struct ApplyTransaction: ~Copyable {
     /// A reusable writer, to be returned with `giveBack`. Nested calls get a new one.
     mutating func takeWriter() -> ByteWriter {
         var writer = ByteWriter()
-        swap(&writer, &spare)
+        swap(&writer, &caches.writer)
         writer.bytes.removeAll(keepingCapacity: true)
         return writer
     }
 
     mutating func giveBack(_ writer: consuming ByteWriter) {
-        if writer.bytes.capacity <= Self.spareBytesMax { spare = writer }
+        if writer.bytes.capacity <= Self.spareBytesMax { caches.writer = writer }
     }
 
     private static let spareBytesMax = 1 << 16
@@ -242,7 +241,7 @@ struct EntryContext {
     var term: UInt64 = 0
     var header = CommandHeader()
     var hasResponse = true
-    var payloadBytes = 0
+    var payload: [UInt8] = []
     /// Blobs and tombstones that the entry has created so far; also the next one's ordinal.
     var blobCount: UInt32 = 0
     var tombstoneCount: UInt32 = 0
@@ -253,6 +252,15 @@ struct EntryContext {
     var touchedNodes: Set<ByteString>?
 
     var timeMilliseconds: Int64 { header.timeMilliseconds }
+
+    /// Forgets the entry before, except for a header that the command's own is about to replace.
+    mutating func begin(_ committed: CommittedEntry, at index: UInt64) {
+        (self.index, term) = (index, committed.term)
+        (hasResponse, payload) = (committed.hasResponse, committed.payload)
+        (blobCount, tombstoneCount, hasCheckedDelays) = (0, 0, false)
+        (znodes, touchedNodes) = (ZnodeWork(), nil)
+        if payload.isEmpty { header = CommandHeader() }
+    }
 }
 
 extension Outcome {

@@ -7,7 +7,7 @@ extension ApplyTransaction {
         var reader = SpanReader(payload)
         let kind: CommandKind
         do throws(CommandError) {
-            (entry.header, kind) = try CommandHeader.decode(&reader)
+            kind = try entry.header.read(from: &reader)
         } catch {
             throw .undecodable(index: entry.index, error)
         }

@@ -68,21 +68,22 @@ public final class Machine {
         batch.changes.reserveCapacity(entries.count)
         var marks: [StateMark] = []
         var digestSince: UInt64?
-        for (offset, entry) in entries.enumerated() {
+        let committed = entries.span
+        for offset in committed.indices {
+            let index = committed[offset].index
             let firstChange = batch.changes.count
-            let outcome = try batch.apply(entry)
             applied.append(
                 AppliedEntry(
+                    outcome: try batch.apply(committed[offset]),
                     index: batch.summary.clientIndex,
-                    outcome: outcome,
                     changes: firstChange..<batch.changes.count
                 )
             )
-            if batch.summary.digestSince == entry.index {
+            if batch.summary.digestSince == index {
                 marks.removeAll()
-                digestSince = entry.index
+                digestSince = index
             }
-            if StateMark.isCheckpoint(entry.index) || offset + 1 == entries.count {
+            if StateMark.isCheckpoint(index) || offset + 1 == entries.count {
                 marks.append(batch.summary.mark)
             }
         }
@@ -182,6 +183,8 @@ struct ApplyCaches {
     var identityNames = IdentityNames()
     /// Whether /zookeeper/quota has children; nil: not known.
     var hasQuotas: Bool?
+    /// See `ApplyTransaction.takeWriter`.
+    var writer = ByteWriter()
 
     struct SessionSlot {
         var id = SessionID.none

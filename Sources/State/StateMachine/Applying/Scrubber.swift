@@ -36,7 +36,7 @@ extension ApplyTransaction {
         mix(walk.digest)
         var writer = takeWriter()
         writer.integer(walk.table)
-        writer.append(walk.key)
+        writer.append(walk.key.bytes)
         try put(Scrubber.key.rawSpan, writer.bytes.rawSpan, in: tables.meta)
         giveBack(writer)
     }
@@ -46,7 +46,7 @@ extension ApplyTransaction {
 private struct ScrubberWalk {
     var table: UInt8 = 0
     /// The last key read; empty: none in this table yet.
-    var key: [UInt8] = []
+    var key = ByteWriter()
     var digest: UInt64
     var records = 0
     var bytes = 0
@@ -64,7 +64,7 @@ private struct ScrubberWalk {
             throw .damaged(table: "meta", detail: "patrol: \(span.byteCount) bytes")
         }
         table = span[byte: 0]
-        key = span.extracting(1..<span.byteCount).copiedBytes()
+        key.bytes = span.extracting(1..<span.byteCount).copiedBytes()
     }
 
     /// Hashes the table's next records. The end of a table counts as a record, so that a step over
@@ -74,9 +74,10 @@ private struct ScrubberWalk {
         _ view: borrowing StateView
     ) throws(StateError) {
         var cursor = try view.cursor(in: opened)
-        let start = key.isEmpty ? [0] : key
+        let last = key.bytes
+        let start = last.isEmpty ? [0] : last
         var isPlaced = try view.seek(&cursor, atOrAfter: start.rawSpan)
-        if isPlaced, cursor.key.hasSameBytes(as: key.rawSpan) {
+        if isPlaced, cursor.key.hasSameBytes(as: last.rawSpan) {
             isPlaced = try view.next(&cursor)
         }
         while isPlaced, hasRoom {
@@ -84,7 +85,8 @@ private struct ScrubberWalk {
             if !isSkipped(name) {
                 let named = XXH64.hash(name, seed: XXH64.combine(digest, UInt64(table)))
                 digest = XXH64.hash(value, seed: named)
-                key = name.copiedBytes()
+                key.bytes.removeAll(keepingCapacity: true)
+                key.append(name)
                 records += 1
                 bytes += name.byteCount + value.byteCount
             }
@@ -93,7 +95,7 @@ private struct ScrubberWalk {
         guard !isPlaced else { return }
         records += 1
         table = Int(table) + 1 < StateTables.count ? table + 1 : 0
-        key = []
+        key.bytes = []
     }
 
     private func isSkipped(_ name: RawSpan) -> Bool {

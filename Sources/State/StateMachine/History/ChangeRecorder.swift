@@ -31,13 +31,14 @@ final class ChangeRecorder {
     }
 
     /// Begins the entry's record at its first change.
+    @inline(__always)
     func open(_ entry: EntryContext, identities: [UInt8] = []) {
         if writer.isInEntry { return }
         writer.beginEntry(
             index: entry.index,
             header: entry.header,
             identities: identities,
-            payloadBytes: entry.payloadBytes
+            payloadBytes: entry.payload.count
         )
     }
 }

@@ -5,10 +5,10 @@ internal import LogCommands
 /// Records changes of services' instances.
 extension ApplyTransaction {
     /// Records what the entry did to the catalog, and ends its record.
-    func endRecord() throws(StateError) {
+    mutating func endRecord() throws(StateError) {
         guard let recorder else { return }
-        let nodes = recorder.catalog.nodes
-        if !nodes.isEmpty {
+        if !recorder.catalog.nodes.isEmpty {
+            let nodes = recorder.catalog.nodes
             recorder.catalog = CatalogChanges()
             for node in nodes { try recordInstances(of: node, with: recorder) }
         }

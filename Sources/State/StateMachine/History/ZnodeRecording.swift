@@ -24,10 +24,10 @@ extension ApplyTransaction {
             }
             recorder.open(entry, identities: names)
         }
-        let view = self.view
         var stat = record.stat
         // So that an undo knows a container or a TTL. Clients do not see a deletion's stat.
         if action == .delete { stat.ephemeralOwner = record.owner }
+        let view = self.view
         recorder.writer.changeZnode(
             action,
             path: path,
@@ -39,7 +39,7 @@ extension ApplyTransaction {
     }
 
     /// Adds the data that the last recorded change replaces, which must still be stored.
-    func recordPrevious(_ old: ZnodeRecord, key: RawSpan) throws(StateError) {
+    mutating func recordPrevious(_ old: ZnodeRecord, key: RawSpan) throws(StateError) {
         guard let recorder, old.mzxid < recorder.previousBefore else { return }
         let byteCount = old.dataIsNull ? nil : old.dataBytes
         guard recorder.writer.beginPrevious(flags: 0, byteCount: byteCount) else { return }

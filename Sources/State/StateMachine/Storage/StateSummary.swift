@@ -49,7 +49,7 @@ public struct StateSummary: Equatable, Sendable {
     /// Hash of all fields.
     var counted: UInt64 {
         var mixed: UInt64 = 0
-        for field in fields { mixed = XXH64.combine(mixed, field) }
+        forEachField { mixed = XXH64.combine(mixed, $0) }
         return mixed
     }
 
@@ -114,22 +114,26 @@ extension TableIndexes {
 
 extension StateSummary {
     package func encode(into writer: inout ByteWriter) {
-        writer.integer(UInt64(format))
-        for field in fields { writer.integer(field) }
+        writer.fields(bytesMax: 8 * (1 + fieldCount)) { output in
+            output.integer(UInt64(format))
+            forEachField { output.integer($0) }
+        }
     }
 
-    private var fields: [UInt64] {
-        let common = [
+    /// Later levels have added fields at the end.
+    private var fieldCount: Int { level < .two ? 18 : level < .four ? 19 : level < .six ? 23 : 24 }
+
+    @inline(__always)
+    private func forEachField(_ body: (UInt64) -> Void) {
+        let fields: InlineArray<24, UInt64> = [
             appliedIndex, appliedTerm, digest, znodeCount, ephemeralCount, znodeBytes, keyCount,
             aclCount, zooKeeperSessionCount, indexes.keys, indexes.tombstones, indexes.nodes,
             indexes.services, indexes.checks, indexes.sessions, indexes.serviceExtinction,
-            indexes.nodeExtinction, digestSince,
+            indexes.nodeExtinction, digestSince, aclNewest, restores.indexOffset, restores.index,
+            restores.znodesIndex, restores.id, UInt64(protection.byte),
         ]
-        if level < .two { return common }
-        if level < .four { return common + [aclNewest] }
-        let marks = [restores.indexOffset, restores.index, restores.znodesIndex, restores.id]
-        if level < .six { return common + [aclNewest] + marks }
-        return common + [aclNewest] + marks + [UInt64(protection.byte)]
+        let span = fields.span
+        for place in 0..<fieldCount { body(span[place]) }
     }
 
     /// Decodes the record of `StateTables.summaryPlace`: for tools that read pages without LMDB.

@@ -172,10 +172,18 @@ struct ZnodeRecord: Equatable {
         return .pieces(id, byteCount: Int(truncatingIfNeeded: try reader.varint()))
     }
 
-    /// Writes all fields; the caller appends the bytes of an inline blob.
-    /// - Parameter optional: the optional fields of the stored record.
-    func encodeFields(_ optional: [UInt8], into writer: inout ByteWriter) {
-        writer.fields(bytesMax: 1 + 9 * ByteWriter.varintBytesMax) { output in
+    /// - Parameters:
+    ///   - optional: the optional fields of the stored record.
+    ///   - name: with `data`, the bytes of an inline blob, unless the caller appends them.
+    func encodeFields(
+        _ optional: [UInt8],
+        name: RawSpan = RawSpan(),
+        data: RawSpan = RawSpan(),
+        into writer: inout ByteWriter
+    ) {
+        let inlineBytes = if case .inline = blob { name.byteCount + data.byteCount } else { 0 }
+        let bytesMax = 1 + 13 * ByteWriter.varintBytesMax + optional.count + inlineBytes
+        writer.fields(bytesMax: bytesMax) { output in
             output.integer(optional.isEmpty ? marks : marks | Mark.optional)
             output.varint(czxid)
             output.varint(mzxid &- czxid)
@@ -186,11 +194,14 @@ struct ZnodeRecord: Equatable {
             output.signedVarint(Int64(cversion))
             output.signedVarint(Int64(aversion))
             output.varint(UInt64(childCount))
+            if acl != .open { output.varint(UInt64(acl.value)) }
+            if owner != 0 { output.integer(owner) }
+            if !optional.isEmpty { output.varBytes(optional.rawSpan) }
+            if pathBytes > 0 { output.varint(UInt64(pathBytes)) }
+            guard inlineBytes > 0 else { return }
+            output.copy(name)
+            output.copy(data)
         }
-        if acl != .open { writer.varint(UInt64(acl.value)) }
-        if owner != 0 { writer.integer(owner) }
-        if !optional.isEmpty { writer.varBytes(optional) }
-        if pathBytes > 0 { writer.varint(UInt64(pathBytes)) }
         if case .pieces(let id, let byteCount) = blob {
             id.encode(into: &writer)
             writer.varint(UInt64(byteCount))

@@ -6,7 +6,7 @@ extension ApplyTransaction {
     /// Why the entry's session may not write; nil if it may, or if the server itself sent the
     /// command.
     mutating func sessionError() throws(StateError) -> ZnodeError? {
-        let header = entry.header
+        let header = (session: entry.header.session, connection: entry.header.connection)
         if header.session == .none { return nil }
         let attached: UInt64
         if let known = caches.connection(of: header.session) {

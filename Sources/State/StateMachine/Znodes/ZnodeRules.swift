@@ -68,7 +68,8 @@ extension ApplyTransaction {
             .znode(
                 ZnodeChange(
                     kind: .dataChanged,
-                    path: ByteString(copying: path),
+                    path: path,
+                    in: entry.payload,
                     acl: record.acl,
                     parentACL: .open
                 )

@@ -25,6 +25,7 @@ extension ApplyTransaction {
         return data
     }
 
+    @inline(__always)
     func znodeRecord(_ key: RawSpan) throws(StateError) -> ZnodeRecord? {
         guard key.byteCount > 0, let span = try view.get(key, in: tables.znodes) else {
             return nil
@@ -45,11 +46,7 @@ extension ApplyTransaction {
         let optional = try optionalFields(of: record, key)
         record.blob = try place(name, data, keyBytes: key.byteCount + optional.count)
         var writer = takeWriter()
-        record.encodeFields(optional, into: &writer)
-        if case .inline = record.blob {
-            writer.append(name)
-            writer.append(data)
-        }
+        record.encodeFields(optional, name: name, data: data, into: &writer)
         try put(key, writer.bytes.rawSpan, in: tables.znodes, append: append)
         giveBack(writer)
     }
@@ -70,6 +67,7 @@ extension ApplyTransaction {
     }
 
     /// - Parameter record: as read from `key`, or new.
+    @inline(__always)
     private func optionalFields(
         of record: ZnodeRecord,
         _ key: RawSpan

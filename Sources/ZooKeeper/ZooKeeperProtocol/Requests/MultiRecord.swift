@@ -1,4 +1,4 @@
-import Bytes
+package import Bytes
 package import LogCommands
 
 /// A multi or a multiRead: steps, each with a header, and an end marker.
@@ -31,7 +31,7 @@ package struct MultiHeader: Equatable, Sendable {
     }
 
     @_lifetime(output: copy output)
-    package func write(into output: inout OutputRawSpan) {
+    package func write(into output: inout FieldWriter) {
         output.integer(opcode)
         output.integer(UInt8(isDone ? 1 : 0))
         output.integer(error)
