@@ -146,18 +146,7 @@ package final class Applier {
         if batch.entries.count == 1, let waiting = batch.origins.first {
             loops[Int(waiting.origin.loop)].wake()
         }
-        var origins = batch.origins[...]
-        let commands = batch.entries.enumerated().map { offset, entry in
-            let hasResponse = origins.first?.offset == offset
-            if hasResponse { origins = origins.drop { $0.offset == offset } }
-            return CommittedEntry(
-                index: entry.index.rawValue,
-                term: entry.term.rawValue,
-                payload: entry.kind == .normal ? entry.payload : [],
-                hasResponse: hasResponse
-            )
-        }
-        assert(origins.isEmpty, "origins ascend, and each names an entry")
+        let commands = batch.commands
         beginRecording()
         defer { if history.isOn { historyWriter.end() } }
         var announced: UInt64 = 0
@@ -239,7 +228,7 @@ package final class Applier {
         report.quotaExcesses = result.quotaExcesses
         report.digestSince = result.digestSince
         if result.digestSince != nil { report.level = machine.summary.level }
-        let leaseChanges = result.changes.filter(\.concernsLeases)
+        var leaseChanges: [Change] = []
         var (concernsMembers, concernsTokens) = (false, startsLeases)
         var concernsAutopilot = startsLeases
         for change in result.changes {
@@ -247,7 +236,7 @@ package final class Applier {
             case .member: concernsMembers = true
             case .token: concernsTokens = true
             case .object(.autopilot): concernsAutopilot = true
-            default: break
+            default: if change.concernsLeases { leaseChanges.append(change) }
             }
         }
         guard concernsTokens || concernsMembers || concernsAutopilot || !leaseChanges.isEmpty else {
@@ -303,6 +292,21 @@ package final class Applier {
         do { try reading.open() } catch { throw .state(.storage(error)) }
         defer { reading.close() }
         do { try reading.view(body) } catch { throw .state(error) }
+    }
+}
+
+extension CommittedBatch {
+    fileprivate var commands: [CommittedEntry] {
+        var commands = entries.map { entry in
+            CommittedEntry(
+                index: entry.index.rawValue,
+                term: entry.term.rawValue,
+                payload: entry.kind == .normal ? entry.payload : [],
+                hasResponse: false
+            )
+        }
+        for origin in origins { commands[origin.offset].hasResponse = true }
+        return commands
     }
 }
 

@@ -48,9 +48,9 @@ package enum ApplyTask: Sendable {
     /// Complete these barriers when everything up to `index` is applied.
     case barrier(index: LogIndex, [Origin])
     /// Replace the state with the leader's snapshot.
-    case install(SnapshotManifest)
+    indirect case install(SnapshotManifest)
     /// Replace a corrupt state; this node's other snapshots are corrupt too and are deleted first.
-    case refill(SnapshotManifest)
+    indirect case refill(SnapshotManifest)
     /// Look for what the leader cleans up.
     case chores(CleanupScan)
 }

@@ -178,9 +178,10 @@ package struct Consensus: ~Copyable {
 
     /// Requests of one event loop.
     mutating func handle(
-        _ requests: LoopRequests,
+        _ taken: consuming LoopRequests,
         _ effects: inout [ConsensusEffect]
     ) throws(ReplicaError) {
+        var requests = consume taken
         if corruption.divergence != nil {
             let origins =
                 requests.proposals.map(\.origin) + requests.barriers + requests.leaseBarriers
@@ -193,10 +194,9 @@ package struct Consensus: ~Copyable {
             effects.append(.forward(to: leader, beats))
         }
         let deadline = now + limits.leaderWaitMilliseconds
-        try propose(
-            requests.proposals.map { HeldProposal(proposal: $0, deadline: deadline) },
-            &effects
-        )
+        var proposals = requests.proposals.map { HeldProposal(proposal: $0, deadline: deadline) }
+        requests.proposals = []
+        try propose(&proposals, &effects)
         func held(_ origins: [Origin]) -> [HeldBarrier] {
             origins.map { HeldBarrier(origin: $0, deadline: deadline) }
         }
@@ -308,17 +308,21 @@ extension Consensus {
             "a commit is published before it is applied"
         )
         var batch = CommittedBatch(entries: entries)
+        batch.origins.reserveCapacity(min(entries.count, pending.placedCount))
+        let isLeader = leadership?.role == .leader
         var lost: [Origin] = []
-        for (offset, entry) in entries.enumerated() {
+        let committed = entries.span
+        for offset in committed.indices {
+            let entry = committed[offset]
             if let origin = pending.complete(entry, &lost) {
                 batch.origins.append(EntryOrigin(offset: offset, origin: origin))
             }
-            if entry.kind == .empty, entry.term == leadership?.term, leadership?.role == .leader {
+            if entry.kind == .empty, entry.term == leadership?.term, isLeader {
                 tasks.termStart = entry.index
                 batch.startsLeases = true
             }
             // No renewal arrives while this is applied, and an expiry would hit the restored state.
-            if entry.kind == .normal, leadership?.role == .leader,
+            if entry.kind == .normal, isLeader,
                 CommandKind(of: entry.payload.rawSpan) == .finishRestore
             {
                 tasks.forgetLeases()

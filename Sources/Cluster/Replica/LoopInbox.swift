@@ -7,7 +7,7 @@ import Synchronization
 package struct LoopEvent: Sendable {
     package enum Body: Sendable {
         /// An applied batch, and the requests that its entries complete.
-        case delivery(AppliedBatch, [EntryOrigin])
+        indirect case delivery(AppliedBatch, [EntryOrigin])
         case barrier(index: UInt64, [Origin])
         case refused([Origin], Refusal)
         /// The state at the start, for its restores and protection; precedes all other events.

@@ -1,23 +1,27 @@
-import Synchronization
+public import Synchronization
 
 /// Thread-safe queue, drained in batches. `post` wakes the receiver once per batch.
-package final class Mailbox<Value: Sendable>: Sendable {
-    private struct Contents {
-        var values: [Value] = []
-        var isSignalled = false
+public final class Mailbox<Value: Sendable>: Sendable {
+    @usableFromInline
+    struct Contents {
+        @usableFromInline var values: [Value] = []
+        @usableFromInline var isSignalled = false
     }
 
-    private let contents = Mutex(Contents())
-    private let wake: @Sendable () -> Void
+    @usableFromInline let contents = Mutex(Contents())
+    @usableFromInline let wake: @Sendable () -> Void
 
     /// - Parameter wake: wakes the receiver; called on the sender's thread.
     package init(wake: @escaping @Sendable () -> Void) {
         self.wake = wake
     }
 
-    package func post(_ value: sending Value) {
+    @inlinable
+    public func post(_ value: consuming Value) {
+        // The sender keeps no reference, so the receiver can change the value without copying it.
+        var moved: Value? = consume value
         let mustWake = contents.withLock { contents in
-            contents.values.append(value)
+            if let value = moved.take() { contents.values.append(value) }
             if contents.isSignalled { return false }
             contents.isSignalled = true
             return true
@@ -25,10 +29,12 @@ package final class Mailbox<Value: Sendable>: Sendable {
         if mustWake { wake() }
     }
 
-    package var isEmpty: Bool { contents.withLock { $0.values.isEmpty } }
+    @inlinable
+    public var isEmpty: Bool { contents.withLock { $0.values.isEmpty } }
 
     /// Everything posted since the last call, in order.
-    package func takeAll() -> [Value] {
+    @inlinable
+    public func takeAll() -> [Value] {
         contents.withLock { contents in
             contents.isSignalled = false
             guard !contents.values.isEmpty else { return [] }

@@ -5,6 +5,8 @@ import LogCommands
 struct OutgoingRequests {
     private let limits: ReplicaLimits
     private var requests = LoopRequests()
+    /// The next turn is likely to have as many.
+    private var lastProposalCount = 0
     /// Refuses all further requests if set.
     var isStopped = false
 
@@ -19,6 +21,7 @@ struct OutgoingRequests {
         guard payload.count <= limits.commandBytesMax else {
             return .tooLarge(bytes: payload.count, bound: limits.commandBytesMax)
         }
+        if requests.proposals.isEmpty { requests.proposals.reserveCapacity(lastProposalCount) }
         requests.proposals.append(PendingProposal(payload: payload, origin: origin))
         return nil
     }
@@ -44,8 +47,7 @@ struct OutgoingRequests {
     /// Removes and returns the collected requests; nil if there are none.
     mutating func take() -> LoopRequests? {
         guard !requests.isEmpty else { return nil }
-        let taken = requests
-        requests = LoopRequests()
-        return taken
+        lastProposalCount = requests.proposals.count
+        return exchange(&requests, with: LoopRequests())
     }
 }

@@ -49,6 +49,7 @@ struct PendingRequests {
     var holdsProposals: Bool { !held.isEmpty }
     var heldCount: Int { held.count + heldBarriers.count }
     var sentCount: Int { sent.count }
+    var placedCount: Int { placed.count }
     var hasStrays: Bool { strayCount > 0 }
 
     /// Whether held requests can be sent. Not while a later request is still at a leader that
@@ -201,7 +202,7 @@ struct PendingRequests {
         let new = Placed(index: index, term: term, origin: origin, deadline: deadline)
         var position = placed.count
         while position > 0, placed[position - 1].index > index { position -= 1 }
-        placed.insert(new, at: position)
+        if position == placed.count { placed.append(new) } else { placed.insert(new, at: position) }
         return true
     }
 

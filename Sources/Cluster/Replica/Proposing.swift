@@ -8,46 +8,45 @@ import RaftStore
 extension Consensus {
     /// Keeps the order of a client's requests: new ones queue behind those that wait.
     mutating func propose(
-        _ proposals: [HeldProposal],
+        _ proposals: inout [HeldProposal],
         _ effects: inout [ConsensusEffect]
     ) throws(ReplicaError) {
         guard !pending.holdsProposals, !pending.hasStrays else {
             return hold(proposals, &effects)
         }
-        try submit(proposals, &effects)
+        try submit(&proposals, &effects)
     }
 
+    /// - Parameter proposals: a leader stamps them in place, and removes those that it refuses.
     private mutating func submit(
-        _ proposals: [HeldProposal],
+        _ proposals: inout [HeldProposal],
         _ effects: inout [ConsensusEffect]
     ) throws(ReplicaError) {
         assert(!pending.holdsProposals && !pending.hasStrays, "no request overtakes one that waits")
         guard !proposals.isEmpty else { return }
         guard leadership?.role == .leader else { return forward(proposals, &effects) }
         var payloads: [[UInt8]] = []
-        var accepted: [HeldProposal] = []
         payloads.reserveCapacity(proposals.count)
-        accepted.reserveCapacity(proposals.count)
-        for request in proposals {
-            if let refusal = refusal(of: request.proposal.payload) {
-                effects.append(.refuse([request.proposal.origin], refusal))
+        for place in proposals.indices {
+            if let refusal = admit(&proposals[place].proposal.payload) {
+                effects.append(.refuse([proposals[place].proposal.origin], refusal))
                 continue
             }
-            payloads.append(request.proposal.payload)
-            stamp(&payloads[payloads.count - 1])
-            accepted.append(request)
+            payloads.append(proposals[place].proposal.payload)
+            if payloads.count <= place { proposals.swapAt(payloads.count - 1, place) }
         }
+        proposals.removeLast(proposals.count - payloads.count)
         guard !payloads.isEmpty else { return }
         do {
             let range = try node.propose(payloads)
             assert(
-                range.last.next == range.first.advanced(by: accepted.count),
+                range.last.next == range.first.advanced(by: proposals.count),
                 "each request has one entry"
             )
             let deadline = now + limits.requestMilliseconds
-            for (offset, request) in accepted.enumerated() {
+            for offset in proposals.indices {
                 let isNew = pending.place(
-                    request.proposal.origin,
+                    proposals[offset].proposal.origin,
                     at: range.first.advanced(by: offset),
                     term: range.term,
                     until: deadline
@@ -56,8 +55,8 @@ extension Consensus {
             }
         } catch {
             let refusal = try refusal(for: error)
-            if refusal == .noLeader { return hold(accepted, &effects) }
-            effects.append(.refuse(accepted.map(\.proposal.origin), refusal))
+            if refusal == .noLeader { return hold(proposals, &effects) }
+            effects.append(.refuse(proposals.map(\.proposal.origin), refusal))
         }
     }
 
@@ -117,8 +116,8 @@ extension Consensus {
     ) throws(ReplicaError) {
         guard pending.mayRetry, let leader = leadership?.leader, !unreachable.contains(leader)
         else { return }
-        let held = pending.takeHeld()
-        try submit(held.proposals, &effects)
+        var held = pending.takeHeld()
+        try submit(&held.proposals, &effects)
         requestReads(held.barriers, &effects)
     }
 
@@ -140,6 +139,13 @@ extension Consensus {
         var payloads = commands
         for offset in payloads.indices { stamp(&payloads[offset]) }
         do { _ = try node.propose(payloads) } catch { _ = try refusal(for: error) }
+    }
+
+    /// Stamps a client's command, unless it is refused.
+    private func admit(_ payload: inout [UInt8]) -> Refusal? {
+        if let refusal = refusal(of: payload) { return refusal }
+        stamp(&payload)
+        return nil
     }
 
     /// Writes the leader's time into a command before it is proposed.

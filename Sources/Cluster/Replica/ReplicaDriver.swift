@@ -52,11 +52,17 @@ package struct ReplicaDriver: ~Copyable {
         _ surroundings: some ReplicaSurroundings
     ) throws(ReplicaError) -> LogWrite? {
         guard consensus.takesInputs else { return nil }
-        let inputs = inbox.takeAll()
+        var inputs = inbox.takeAll()
         let now = now()
-        for input in inputs {
-            try consensus.handle(input, now: now, wall: wall, &effects)
-            handled(input, surroundings)
+        for place in inputs.indices {
+            if let requests = inputs[place].takeRequests() {
+                consensus.updateClocks(now, wall)
+                try consensus.handle(requests, &effects)
+            } else {
+                let input = inputs[place]
+                try consensus.handle(input, now: now, wall: wall, &effects)
+                handled(input, surroundings)
+            }
         }
         if now >= nextTick { try tick(now: now, wall: wall, surroundings) }
         if exchange(&isSteeringDue, with: false) { surroundings.steer(&consensus, now: now) }
@@ -144,7 +150,7 @@ package struct ReplicaDriver: ~Copyable {
             let write = try consensus.advance(&effects)
             for effect in effects { try perform(effect, surroundings) }
             for case .respond(let peer, _) in effects { surroundings.peers.flush(to: peer) }
-            effects.removeAll(keepingCapacity: true)
+            if !effects.isEmpty { effects.removeAll(keepingCapacity: true) }
             guard let write else { return nil }
             if try consensus.begin(write) { return write }
             publish(write, isStored: false, surroundings)

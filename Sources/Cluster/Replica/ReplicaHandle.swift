@@ -53,6 +53,7 @@ package final class ReplicaHandle {
     private var slots = SlotTable()
     private var outgoing: OutgoingRequests
     private var isFlushScheduled = false
+    private var lastResponder: ClientSlot?
     private var woken: Set<BlockingQueryID> = []
     private var fired: [(ClientSlot, ZnodeWatchEvent)] = []
     /// Whether the inbox knows that clients of this loop wait for changes. Watches and blocking
@@ -158,6 +159,16 @@ package final class ReplicaHandle {
     /// requests are handed over.
     package func wantsTurnEnd(_ slot: ClientSlot) {
         if slots.requestTurnEnd(slot) { scheduleFlushIfNeeded() }
+    }
+
+    /// As `wantsTurnEnd`, for responses to what the connection has just read. Sending them at the
+    /// turn's end wakes a process with many connections only once. A connection that has the loop
+    /// to itself gains nothing by that, and gets `turnEnded` at once.
+    package func hasResponded(_ slot: ClientSlot) {
+        guard exchange(&lastResponder, with: slot) == slot, !isFlushScheduled else {
+            return wantsTurnEnd(slot)
+        }
+        slots.client(in: slot)?.turnEnded()
     }
 
     // MARK: Requests
@@ -271,14 +282,7 @@ package final class ReplicaHandle {
 
     private func deliverAll() throws(LMDBError) {
         assert(openDepth == 1, "events are delivered before any read of the snapshot")
-        var events = inbox.drain(upTo: reading.id)
-        let hasEvents = !events.isEmpty
-        if hasEvents { deliveredAt = clock.microseconds() }
-        while let last = events.last {
-            for event in events { deliver(event) }
-            guard try switchState(after: last) else { break }
-            events = inbox.drain(upTo: reading.id)
-        }
+        let hasEvents = try deliverEvents()
         if !woken.isEmpty {
             let queries = woken.sorted()
             woken.removeAll(keepingCapacity: true)
@@ -286,6 +290,20 @@ package final class ReplicaHandle {
         }
         if hasEvents { onDelivered?() }
         while let slot = slots.nextFlush() { slots.client(in: slot)?.flush() }
+    }
+
+    /// - Returns: whether there were any.
+    private func deliverEvents() throws(LMDBError) -> Bool {
+        var events = inbox.drain(upTo: reading.id)
+        guard !events.isEmpty else { return false }
+        deliveredAt = clock.microseconds()
+        while let event = events.popFirst() {
+            deliver(event)
+            if events.isEmpty, try switchState(after: event) {
+                events = inbox.drain(upTo: reading.id)
+            }
+        }
+        return true
     }
 
     private func deliver(_ event: LoopEvent) {
@@ -347,19 +365,21 @@ package final class ReplicaHandle {
         if let onRecords, history.isOn, let slice = batch.slice { onRecords(slice) }
         if batch.hasRestore { adopt(batch.restores) }
         var next = 0
-        for (offset, entry) in batch.entries.enumerated() {
+        let entries = batch.entries.span
+        for offset in entries.indices {
+            let (index, changes) = (entries[offset].index, entries[offset].changes)
             // Before a client sees a later zxid: its watches are told by that when it comes back.
-            if entry.index == batch.restores.znodesIndex { sendAway() }
-            deliveredIndex = entry.index
+            if index == batch.restores.znodesIndex { sendAway() }
+            deliveredIndex = index
             if hasListeners {
-                for place in entry.changes { collectWakes(batch.changes[place], zxid: entry.index) }
+                for place in changes { collectWakes(batch.changes[place], zxid: index) }
             }
             while next < origins.count, origins[next].offset == offset {
-                complete(origins[next].origin, .applied(index: entry.index, entry.outcome))
+                complete(origins[next].origin, .applied(index: index, entries[offset].outcome))
                 next += 1
             }
             guard batch.endsSessions else { continue }
-            for change in batch.changes[entry.changes] { endSession(by: change) }
+            for change in batch.changes[changes] { endSession(by: change) }
         }
         assert(next == origins.count, "each request of the batch is completed")
     }

@@ -5,7 +5,7 @@ package import RaftStore
 /// Input for the owner of `Consensus`.
 package enum ReplicaInput: Sendable {
     case requests(LoopRequests)
-    case report(ApplyReport)
+    indirect case report(ApplyReport)
     case messages([Message])
     /// Requests of another node's clients.
     case forwarded(ForwardedRequests, from: NodeID)
@@ -19,7 +19,7 @@ package enum ReplicaInput: Sendable {
     /// The peer's process has ended, according to its host.
     case died(NodeID)
     /// A snapshot of a leader is complete and on the disk.
-    case snapshotReceived(SnapshotManifest, from: NodeID, term: Term)
+    indirect case snapshotReceived(SnapshotManifest, from: NodeID, term: Term)
     case snapshotSent(to: NodeID, succeeded: Bool)
     /// Asks for a report; the function is called once, on the replica's thread.
     case describe(@Sendable (ReplicaReport) -> Void)
@@ -40,8 +40,15 @@ package enum ReplicaInput: Sendable {
     /// Why the state's disk is full; nil when it has room again.
     case stateRoom(String?)
     /// A snapshot is on the disk and verified.
-    case snapshotTaken(SnapshotManifest)
+    indirect case snapshotTaken(SnapshotManifest)
     case stop
+
+    /// Moves an event loop's requests out, so that their commands are stamped without a copy.
+    mutating func takeRequests() -> LoopRequests? {
+        guard case .requests(let requests) = self else { return nil }
+        self = .messages([])
+        return requests
+    }
 }
 
 extension Consensus {

@@ -1,14 +1,14 @@
-package import LogCommands
-package import Raft
+public import LogCommands
+public import Raft
 import Synchronization
 
 /// This node's view of the cluster, for the front ends.
-package struct ReplicaStatus: Sendable {
+public struct ReplicaStatus: Sendable {
     package var node: NodeID
     package var name: String
-    package var role: Role = .follower
+    public var role: Role = .follower
     package var term: UInt64 = 0
-    package var leader: NodeID?
+    public var leader: NodeID?
     /// HOST:PORT of the leader's peer port; empty if unknown.
     package var leaderAddress = ""
     /// HOST:PORT of this node's peer port.
@@ -21,15 +21,15 @@ package struct ReplicaStatus: Sendable {
         }
     }
     /// HOST:PORT of every voter's peer port.
-    package private(set) var peerAddresses: [String] = []
-    package private(set) var isVoter = true
+    public private(set) var peerAddresses: [String] = []
+    public private(set) var isVoter = true
     package var standing = Standing(seat: .voter)
     package var protectionKnowledge = ProtectionKnowledge.confirmed
     package var applied: UInt64 = 0
     /// The cluster's level; lags for a moment after it was raised.
-    package var level = ClusterLevel.one
+    public var level = ClusterLevel.one
     /// Whether the level rises by itself, as far as this node knows its peers.
-    package var raisesLevel = false
+    public var raisesLevel = false
     package var commit: UInt64 = 0
     /// The end of this node's log as of the last tick.
     package var last: UInt64 = 0
@@ -95,17 +95,17 @@ package struct ReplicaStatus: Sendable {
     }
 
     /// Whether the level is about to rise, as in a cluster that has just begun.
-    package var isLevelDue: Bool { raisesLevel && level < .newest }
+    public var isLevelDue: Bool { raisesLevel && level < .newest }
 
     /// Entries that the cluster has committed, and this node has not applied.
     package var unappliedCount: Int {
         LogIndex(max(commit, clusterCommit)).count(after: LogIndex(applied))
     }
 
-    package var isLeader: Bool { role == .leader }
-    package var knowsLeader: Bool { leader != nil }
+    public var isLeader: Bool { role == .leader }
+    public var knowsLeader: Bool { leader != nil }
     /// Whether this node is the only voter.
-    package var isAlone: Bool { isVoter && peerAddresses.count <= 1 }
+    public var isAlone: Bool { isVoter && peerAddresses.count <= 1 }
 
     /// Why this node serves no clients; nil if it does.
     package var notServingReason: String? {

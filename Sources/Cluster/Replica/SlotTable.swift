@@ -127,7 +127,7 @@ struct SlotTable {
     /// The next connection to flush, in order of request. Requests may be added meanwhile.
     mutating func nextFlush() -> ClientSlot? {
         guard flushedCount < flushes.count else {
-            flushes.removeAll(keepingCapacity: true)
+            if flushedCount > 0 { flushes.removeAll(keepingCapacity: true) }
             flushedCount = 0
             return nil
         }

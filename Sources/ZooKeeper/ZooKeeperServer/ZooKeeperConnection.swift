@@ -20,6 +20,7 @@ import ZooKeeperProtocol
 /// follows it. So a client's requests take effect in the order in which it sent them.
 final class ZooKeeperConnection {
     let loop: ZooKeeperLoop
+    let replica: ReplicaHandle
     let frontEnd: ZooKeeperFrontEnd
     private(set) var context: ChannelHandlerContext?
     private(set) var slot = ClientSlot(rawValue: .max)
@@ -69,6 +70,7 @@ final class ZooKeeperConnection {
             subject: subject
         )
         self.loop = loop
+        replica = loop.replica
         self.frontEnd = frontEnd
         stepsMax = loop.limits.stepsPerTurnMax
         requestMemory = ReservedMemory(of: loop.settings.requestMemory)
@@ -84,7 +86,6 @@ final class ZooKeeperConnection {
         )
     }
 
-    var replica: ReplicaHandle { loop.replica }
     var limits: ZooKeeperLimits { loop.settings.limits }
     private var isAttached: Bool { slot.rawValue != .max }
 
@@ -146,7 +147,7 @@ final class ZooKeeperConnection {
 
     func readCompleted() {
         guard isAttached, unsentBytes > 0 || state.closesWhenSent else { return }
-        replica.wantsTurnEnd(slot)
+        replica.hasResponded(slot)
     }
 
     func writabilityChanged(isWritable: Bool) {
@@ -467,7 +468,10 @@ final class ZooKeeperConnection {
 
 extension ZooKeeperConnection: LoopClient {
     /// - Returns: the tag for the request's proposal or barrier.
-    func append(_ request: RequestPipeline.Request) -> UInt32 { pipeline.append(request) }
+    @inline(__always)
+    func append(_ request: consuming RequestPipeline.Request, path: RawSpan = RawSpan()) -> UInt32 {
+        pipeline.append(request, path: path)
+    }
 
     func completed(tag: UInt32, _ completion: Completion) {
         replica.wantsFlush(slot)

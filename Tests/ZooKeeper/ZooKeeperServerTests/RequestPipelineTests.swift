@@ -40,6 +40,23 @@ struct RequestPipelineTests {
         #expect(pipeline.isEmpty)
     }
 
+    @Test("each request leaves with its own path, while the queue fills and drains")
+    func paths() {
+        var pipeline = RequestPipeline(countMax: 100, bytesMax: 10_000)
+        var waiting: [(tag: UInt32, path: String)] = []
+        for number in 0..<600 {
+            let path = String(repeating: "/\(number)", count: number % 7 * 20)
+            let bytes = Array(path.utf8)
+            let tag = pipeline.append(Self.request(Int32(number)), path: bytes.rawSpan)
+            waiting.append((tag, path))
+            while waiting.count > min(number % 150, 30) {
+                let next = waiting.removeFirst()
+                #expect(Self.complete(&pipeline, next.tag).count == 1)
+                #expect(pipeline.paths.lastRemoved == next.path)
+            }
+        }
+    }
+
     @Test("a read waits for writes, a write for a sync, and both for room")
     func admission() {
         var pipeline = RequestPipeline(countMax: 3, bytesMax: 100)

@@ -17,8 +17,10 @@ struct RequestPipeline {
         var detail = Detail.none
         /// The command's length; 0 for a sync.
         var commandBytes = 0
-        /// The command, if requests are audited, or slow or traced ones reported; else empty.
-        var payload: [UInt8] = []
+        /// The length of its path in `paths`; 0 if it has none there.
+        var pathBytes = 0
+        /// The command, if the audit log or a report may need it.
+        var payload: [UInt8]?
         var isTraced = false
 
         enum Detail {
@@ -27,7 +29,7 @@ struct RequestPipeline {
             case path([UInt8])
             /// The operations of a multi.
             case steps([Opcode])
-            case reconfig(PendingReconfig)
+            indirect case reconfig(PendingReconfig)
         }
     }
 
@@ -41,6 +43,9 @@ struct RequestPipeline {
     private let bytesMax: Int
     private var requests = Deque<Request>()
     private(set) var commandBytes = 0
+    private(set) var paths = PathQueue()
+    /// Whether the newest request is a sync or a reconfig.
+    private var isLastBarrier = false
     /// The tag of the first request; the others' follow it.
     private var firstTag: UInt32 = 0
     /// Completions that came before those of earlier requests.
@@ -64,15 +69,20 @@ struct RequestPipeline {
 
     /// Whether the next request may begin. A read waits for all earlier writes. A write waits for a
     /// sync: it could precede the sync's barrier in the log, and get a lower zxid than the sync.
+    @inline(__always)
     func admits(isWrite: Bool) -> Bool {
-        guard let last = requests.last else { return true }
-        return isWrite && last.opcode != .sync && last.opcode != .reconfig
-            && requests.count < countMax && commandBytes < bytesMax
+        if requests.isEmpty { return true }
+        guard isWrite, !isLastBarrier, requests.count < countMax else { return false }
+        return commandBytes < bytesMax
     }
 
     /// - Returns: the tag that the request's completion carries.
-    mutating func append(_ request: Request) -> UInt32 {
+    @inline(__always)
+    mutating func append(_ request: consuming Request, path: RawSpan = RawSpan()) -> UInt32 {
+        request.pathBytes = path.byteCount
+        paths.append(path)
         let tag = firstTag &+ UInt32(requests.count)
+        isLastBarrier = request.opcode == .sync || request.opcode == .reconfig
         commandBytes += request.commandBytes
         requests.append(request)
         return tag
@@ -82,6 +92,7 @@ struct RequestPipeline {
     mutating func removeAll() {
         requests.removeAll()
         commandBytes = 0
+        paths = PathQueue()
     }
 
     // MARK: Deliveries
@@ -117,6 +128,7 @@ struct RequestPipeline {
         guard let request = requests.popFirst() else { return nil }
         firstTag &+= 1
         commandBytes -= request.commandBytes
+        paths.removeFirst(byteCount: request.pathBytes)
         return request
     }
 

@@ -36,7 +36,7 @@ extension ZooKeeperConnection {
         var report = RequestReport(
             .zookeeper,
             kind: "\(request.opcode)",
-            subject: Self.subject(of: request),
+            subject: subject(of: request),
             client: session.header.client.endpoint,
             began: request.startMicroseconds,
             ended: time
@@ -48,10 +48,13 @@ extension ZooKeeperConnection {
         loop.watch.deliver(report)
     }
 
-    private static func subject(of request: RequestPipeline.Request) -> String {
+    /// - Parameter request: the one that left the pipeline last.
+    private func subject(of request: RequestPipeline.Request) -> String {
+        if request.pathBytes > 0 { return pipeline.paths.lastRemoved }
         if case .path(let path) = request.detail { return String(decoding: path, as: UTF8.self) }
+        guard let command = request.payload else { return "" }
         do throws(CommandError) {
-            let summary = try CommandSummary(decoding: request.payload.rawSpan)
+            let summary = try CommandSummary(decoding: command.rawSpan)
             return summary.paths.first?.text ?? ""
         } catch {
             // The report then has no path.

@@ -64,7 +64,8 @@ extension ZooKeeperConnection {
         }
         if case .reconfig(let pending) = request.detail { pending.describe(in: &event) }
         var steps: [MultiOperation] = []
-        switch try? Command.decode(request.payload.rawSpan).command {
+        let payload = request.payload ?? []
+        switch try? Command.decode(payload.rawSpan).command {
         case .attachSession?: event.operation = "attachSession"
         case .createZnode(let operation, _)?: event.describe(.create(operation), outcome: outcome)
         case .deleteZnode(let operation, _)?: event.describe(.delete(operation), outcome: outcome)

@@ -11,9 +11,9 @@ extension ZooKeeperConnection {
     func write(_ request: LoggedRequest, xid: Int32, opcode: Opcode, body: RawSpan) -> FrameResult {
         do throws(JuteError) {
             switch request {
-            case .create: submit(try create(opcode, body), xid: xid, opcode)
-            case .delete: submit(try delete(body), xid: xid, opcode)
-            case .setData: submit(try setData(body), xid: xid, opcode)
+            case .create: try create(xid, opcode, body)
+            case .delete: try delete(xid, body)
+            case .setData: try setData(xid, body)
             case .setACL: submit(try setACL(body), xid: xid, opcode)
             case .multi: return multi(xid, body)
             case .checkNotExists: submit(try checkNotExists(body), xid: xid, opcode)
@@ -29,25 +29,27 @@ extension ZooKeeperConnection {
     }
 
     /// Sends a command to the log; its outcome comes by `completed`.
+    /// - Parameter path: for reports; if it is empty, they decode the command.
     func submit(
         _ command: [UInt8],
         xid: Int32,
         _ opcode: Opcode,
+        path: RawSpan = RawSpan(),
         detail: RequestPipeline.Request.Detail = .none
     ) {
-        var request = RequestPipeline.Request(
+        let queuesPath = (1...PathQueue.pathBytesMax).contains(path.byteCount)
+        let request = RequestPipeline.Request(
             xid: xid,
             opcode: opcode,
             startMicroseconds: input.arrivedAt,
             detail: detail,
-            commandBytes: command.count
+            commandBytes: command.count,
+            payload: loop.audit != nil || !queuesPath && loop.watch.isOn ? command : nil,
+            isTraced: loop.watch.isTracing && loop.sampler.takes()
         )
-        if loop.watch.isOn || loop.audit != nil {
-            request.payload = command
-            request.isTraced = loop.watch.isTracing && loop.sampler.takes()
-        }
         loop.usage.writes.add(bytes: command.count)
-        replica.propose(command, from: slot, tag: append(request))
+        let tag = append(request, path: path.extracting(first: queuesPath ? path.byteCount : 0))
+        replica.propose(command, from: slot, tag: tag)
     }
 
     /// Responds with an error, once no earlier request is in work.
@@ -63,7 +65,7 @@ extension ZooKeeperConnection {
 
     // MARK: Commands
 
-    private func create(_ opcode: Opcode, _ body: RawSpan) throws(JuteError) -> [UInt8] {
+    private func create(_ xid: Int32, _ opcode: Opcode, _ body: RawSpan) throws(JuteError) {
         var reader = JuteReader(body)
         let record = try CreateRecord(&reader, hasTimeToLive: opcode == .createTTL)
         let acl =
@@ -72,7 +74,7 @@ extension ZooKeeperConnection {
             : ACLCodec.encode(authentication.lists.provable(try record.decodedACL()))
         var options = loop.settings.writes.createOptions(flags: record.flags, at: loop.level)
         if opcode == .createIfNotExists { options.insert(.keepsExisting) }
-        return ZnodeEncoder.create(
+        let command = ZnodeEncoder.create(
             session.header,
             identities: authentication.identities,
             path: record.path,
@@ -82,23 +84,25 @@ extension ZooKeeperConnection {
             request: record.request(opcode),
             options: options
         )
+        submit(command, xid: xid, opcode, path: record.path)
     }
 
-    private func delete(_ body: RawSpan) throws(JuteError) -> [UInt8] {
+    private func delete(_ xid: Int32, _ body: RawSpan) throws(JuteError) {
         var reader = JuteReader(body)
         let record = try VersionedPathRecord(&reader)
-        return ZnodeEncoder.delete(
+        let command = ZnodeEncoder.delete(
             session.header,
             identities: authentication.identities,
             path: record.path,
             version: record.version
         )
+        submit(command, xid: xid, .delete, path: record.path)
     }
 
-    private func setData(_ body: RawSpan) throws(JuteError) -> [UInt8] {
+    private func setData(_ xid: Int32, _ body: RawSpan) throws(JuteError) {
         var reader = JuteReader(body)
         let record = try SetDataRecord(&reader)
-        return ZnodeEncoder.setData(
+        let command = ZnodeEncoder.setData(
             session.header,
             identities: authentication.identities,
             path: record.path,
@@ -106,6 +110,7 @@ extension ZooKeeperConnection {
             version: record.version,
             conditions: loop.settings.writes.conditions(at: loop.level)
         )
+        submit(command, xid: xid, .setData, path: record.path)
     }
 
     private func setACL(_ body: RawSpan) throws(JuteError) -> [UInt8] {
