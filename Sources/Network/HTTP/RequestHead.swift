@@ -169,7 +169,7 @@ public struct RequestHead: Equatable, Sendable {
             let second = line.firstOffset(of: space, from: first + 1),
             first > 0, Self.isToken(line.extracting(0..<first))
         else { throw .badRequest() }
-        method = Self.text(line.extracting(0..<first))
+        method = line.extracting(0..<first).text
         target = line.extracting((first + 1)..<second).copiedBytes()
         let version = line.extracting((second + 1)..<line.byteCount)
         guard version.byteCount == 8 else { throw .badRequest() }
@@ -192,7 +192,7 @@ public struct RequestHead: Equatable, Sendable {
         let name = line.extracting(0..<colon)
         let value = Self.trimmed(line.extracting((colon + 1)..<line.byteCount))
         try readField(name: name, value)
-        allFields?.append(HeaderField(Self.lowercased(name), Self.text(value)))
+        allFields?.append(HeaderField(Self.lowercased(name), value.text))
     }
 
     private mutating func readField(name: RawSpan, _ value: RawSpan) throws(RequestHeadError) {
@@ -201,16 +201,16 @@ public struct RequestHead: Equatable, Sendable {
         switch name.byteCount {
         case 4 where Self.same(name, "host"): hostCount += 1
         case 6 where Self.same(name, "accept"): if acceptedFormats == nil { readAccept(value) }
-        case 6 where Self.same(name, "expect"): expect = Self.text(value)
+        case 6 where Self.same(name, "expect"): expect = value.text
         case 10 where Self.same(name, "connection"): readConnection(value)
         case 10 where Self.same(name, "user-agent"): readUserAgent(value)
-        case 11 where Self.same(name, "traceparent"): traceParent = traceParent ?? Self.text(value)
-        case 13 where Self.same(name, "cache-control"): cacheControl = Self.text(value)
+        case 11 where Self.same(name, "traceparent"): traceParent = traceParent ?? value.text
+        case 13 where Self.same(name, "cache-control"): cacheControl = value.text
         case 13 where Self.same(name, "authorization"):
-            bearerToken = bearerToken ?? Self.bearer(Self.text(value))
+            bearerToken = bearerToken ?? Self.bearer(value.text)
         case 14 where Self.same(name, "content-length"): try readLength(value)
         case 14 where Self.same(name, "x-consul-token"):
-            consulToken = consulToken ?? Self.text(value)
+            consulToken = consulToken ?? value.text
         case 15 where Self.same(name, "accept-encoding"): acceptsGzip = Self.gzip(value)
         case 15 where Self.same(name, "x-roost-cluster"):
             if clusterTag == nil {
@@ -221,7 +221,7 @@ public struct RequestHead: Equatable, Sendable {
         case 17 where Self.same(name, "transfer-encoding"): try readEncoding(value)
         default:
             for kept in Self.keptNames where Self.same(name, kept) {
-                keptFields.append(HeaderField(kept, Self.text(value)))
+                keptFields.append(HeaderField(kept, value.text))
             }
         }
     }
@@ -244,7 +244,7 @@ public struct RequestHead: Equatable, Sendable {
         guard value.hasPrefix(Self.mozilla.rawSpan), value.contains(Self.gecko.rawSpan) else {
             return
         }
-        keptFields.append(HeaderField("user-agent", Self.text(value)))
+        keptFields.append(HeaderField("user-agent", value.text))
     }
 
     private mutating func keepHost(of bytes: RawSpan) {
@@ -253,7 +253,7 @@ public struct RequestHead: Equatable, Sendable {
             if end - start >= 5, Self.same(bytes.extracting(start..<(start + 5)), "host:") {
                 let last = bytes[byte: end - 1] == UInt8(ascii: "\r") ? end - 1 : end
                 let value = Self.trimmed(bytes.extracting((start + 5)..<last))
-                return keptFields.append(HeaderField("host", Self.text(value)))
+                return keptFields.append(HeaderField("host", value.text))
             }
             start = end + 1
         }
@@ -314,10 +314,6 @@ public struct RequestHead: Equatable, Sendable {
 
     // MARK: Texts
 
-    private static func text(_ bytes: RawSpan) -> String {
-        String(decoding: bytes.copiedBytes(), as: UTF8.self).streamSafe
-    }
-
     private static func lowercased(_ bytes: RawSpan) -> String {
         var lowered = bytes.copiedBytes()
         for place in lowered.indices { lowered[place] = lowered[place].lowercased }
@@ -327,10 +323,9 @@ public struct RequestHead: Equatable, Sendable {
     /// Compares without regard to ASCII case; `lowered` is in lower case.
     private static func same(_ bytes: RawSpan, _ lowered: String) -> Bool {
         guard bytes.byteCount == lowered.utf8.count else { return false }
-        var offset = 0
-        for wanted in lowered.utf8 {
-            if bytes[byte: offset].lowercased != wanted { return false }
-            offset += 1
+        let wanted = lowered.utf8.span
+        for offset in wanted.indices where bytes[byte: offset].lowercased != wanted[offset] {
+            return false
         }
         return true
     }

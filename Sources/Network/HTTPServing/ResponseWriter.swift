@@ -15,7 +15,7 @@ struct ResponseWriter {
     var hasRoom: Bool { isWritable && byteCount < ServingLimits.unsentBytesMax }
 
     mutating func encode(_ response: Response, with port: PortFields, scratch: inout ByteWriter) {
-        if buffer == nil { buffer = ByteBufferAllocator().buffer(capacity: 512) }
+        if buffer == nil { buffer = ByteBufferAllocator().buffer(capacity: 512 + response.body.count) }
         buffer?.write(response, with: port, scratch: &scratch)
     }
 

@@ -150,10 +150,6 @@ struct ConnectionPhase {
             state = .ready(response, at: time)
         case (.barrier(let read, let ledTerm, _), .barrier):
             state = .passed(read, ledTerm: ledTerm)
-        case (.barrier(.request(var request, _), _, _), .refused(let refusal))
-        where request.leaderNeed == .preferred && (refusal == .noLeader || refusal == .timedOut):
-            request.leaderNeed = .missed
-            state = .passed(.request(request, .stale), ledTerm: nil)
         case (.commands, .refused(let refusal)), (.barrier, .refused(let refusal)):
             state = .ready(OutcomeResponse.respond(refusal), at: time)
         default: return .ignore

@@ -97,7 +97,8 @@ final class ConsulConnection: LoopClient, RequestReceiver {
 
     func partsPaused() {
         endReading()
-        writeAtTurnEnd()
+        guard case .socket(let socket) = transport, socket.hasOutput, let slot else { return }
+        loop.replica.hasResponded(slot)
     }
 
     private func writeAtTurnEnd() {

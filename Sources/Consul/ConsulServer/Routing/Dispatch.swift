@@ -60,7 +60,7 @@ enum Dispatch {
         if request.parameters.isEmpty { return nil }
         let refusal =
             otherNamespace(request) ?? unservedParameter(request)
-            ?? otherDatacenter(request, settings: loop.settings)
+            ?? otherDatacenter(request, own: loop.settings.datacenter)
         guard let refusal else { return nil }
         guard request.endpoint.flags.contains(.readOptions) else { return refusal }
         do throws(Response) {
@@ -98,13 +98,10 @@ enum Dispatch {
         return nil
     }
 
-    private static func otherDatacenter(
-        _ request: Request,
-        settings: ConsulSettings
-    ) -> Response? {
+    private static func otherDatacenter(_ request: Request, own: String) -> Response? {
         let short = request.parameters.first("dc")
         let datacenter = short.isEmpty ? request.parameters.first("datacenter") : short
-        guard !datacenter.isEmpty, datacenter != settings.datacenter,
+        guard !datacenter.isEmpty, datacenter != own,
             !request.endpoint.flags.contains(.ignoresDatacenter)
         else { return nil }
         let text = "No path to datacenter"

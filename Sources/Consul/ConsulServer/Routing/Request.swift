@@ -41,15 +41,6 @@ package struct Request {
         }
     }
 
-    /// What follows if the request's wait finds no leader.
-    enum LeaderNeed {
-        /// It fails.
-        case required
-        /// It is handled again, as `missed`.
-        case preferred
-        case missed
-    }
-
     package var endpoint: Endpoint
     package var method: Method
     /// The path after the endpoint's prefix: a key, a name, an identifier.
@@ -86,7 +77,6 @@ package struct Request {
     var skipsACLs = false
     /// Whether the wait of `HandlerAction.wait` is over.
     var hasWaited = false
-    var leaderNeed = LeaderNeed.required
     /// The result of `HandlerAction.verify`.
     var verification: VerificationResult?
     /// Of its commands with `ResponseKind.handleAgain`, in order.
@@ -150,7 +140,7 @@ package enum HandlerAction {
     /// Respond with the cluster's overview.
     case overview
     /// Wait until the state is this fresh, then handle the request again.
-    case wait(Request, Consistency)
+    indirect case wait(Request, Consistency)
     /// Verify on another thread, catch up with the leader, then handle the request again.
     indirect case verify(Request, Verification)
     /// Decode its `LongBody` on another thread, then handle the request again.
