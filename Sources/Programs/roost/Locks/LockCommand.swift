@@ -10,8 +10,9 @@ struct LockCommand: AsyncParsableCommand {
             Waits for lock NAME, runs the command and releases the lock when it exits. The lock is \
             the key NAME/.lock, as with `consul lock NAME`, and also works with Consul. If the \
             lock is lost (session ended, key released, or no server reachable for --ttl), the \
-            command gets SIGTERM, then SIGKILL after --kill-after. Signals (HUP, INT, QUIT, TERM, \
-            USR1, USR2) are forwarded to the command and its children; children of a command that \
+            command gets SIGTERM, then SIGKILL after --kill-after. INT, QUIT and TERM are \
+            forwarded to the command and its children; HUP, USR1 and USR2 to those in its \
+            process group. Children of a command that \
             a signal ended get --kill-after to exit. They all stop while this process is stopped, \
             and end when it dies. The command's environment has \
             CONSUL_LOCK_HELD=true, ROOST_LOCK_SESSION and ROOST_LOCK_FENCE. Options come before \
