@@ -15,7 +15,8 @@ struct ResponseWriter {
     var hasRoom: Bool { isWritable && byteCount < ServingLimits.unsentBytesMax }
 
     mutating func encode(_ response: Response, with port: PortFields, scratch: inout ByteWriter) {
-        if buffer == nil { buffer = ByteBufferAllocator().buffer(capacity: 512 + response.body.count) }
+        let bodyBytes = response.omitsBody ? 0 : response.body.count
+        if buffer == nil { buffer = ByteBufferAllocator().buffer(capacity: 512 + bodyBytes) }
         buffer?.write(response, with: port, scratch: &scratch)
     }
 

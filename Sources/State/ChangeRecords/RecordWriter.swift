@@ -142,7 +142,8 @@ public struct RecordWriter {
             case .acl: .znodeACL
             case .delete: .znodeDelete
             }
-        let size = RecordFormat.statBytesMax + 2 * ByteWriter.varintBytesMax + (data?.byteCount ?? 0)
+        let size =
+            RecordFormat.statBytesMax + 2 * ByteWriter.varintBytesMax + (data?.byteCount ?? 0)
         let isKept = beginChange(tag, name: path, scope: accessList, bytesMax: size) { output in
             output.varint(previousIndex)
             output.stat(stat)

@@ -35,7 +35,7 @@ import Testing
     }
 
     /// A renamed module would be optimised differently without a word.
-    @Test(arguments: ["cold", "hot"])
+    @Test(arguments: ["cold", "serving", "hot"])
     func `the compiler's lists name modules that exist`(list: String) throws {
         let url = tree.root.appendingPathComponent("Tools/develop/swiftc")
         let lists = try String(contentsOf: url, encoding: .utf8)
