@@ -341,7 +341,8 @@ struct ShellParser {
         if skip("(") {
             guard rest.first == "(" else {
                 let before = rest
-                return .output(try sequence(until: ")"), source: source(since: before))
+                let commands = try sequence(until: ")")
+                return .output(commands, source: String(source(since: before).dropLast()))
             }
             skipBrackets("(", ")")
             return .unknown
