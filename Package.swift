@@ -13,6 +13,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "ByteStreams": "Platform Zlib",
         "Bytes": "",
         "Daemon": "Bytes Logging MetricTypes Platform",
+        "Fairness": "Bytes DequeModule IPAddresses",
         "GoFormats": "Bytes",
         "HCL": "Bytes",
         "IPAddresses": "Bytes",
@@ -22,23 +23,15 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "Retries": "",
         "Settings": "",
         "Zlib": "CZlib",
-        "AuditTests": "ConsulAudit HTTP",
-        "BytesTests": "SeededRandom",
-        "DaemonTests": "",
-        "GoFormatsTests": "HTTP",
-        "IPAddressesTests": "",
-        "JSONTests": "",
-        "MetricTypesTests": "",
-        "PlatformTests": "",
-        "RetriesTests": "",
-        "ZlibTests": "Bytes SeededRandom",
+        "AuditTests": "ConsulAudit HTTP", "BytesTests": "SeededRandom", "DaemonTests": "",
+        "GoFormatsTests": "HTTP", "IPAddressesTests": "", "JSONTests": "", "MetricTypesTests": "",
+        "PlatformTests": "", "RetriesTests": "", "ZlibTests": "Bytes SeededRandom",
     ],
     "Consensus": [
         "LMDB": "Bytes CLMDB",
         "Raft": "",
         "RaftStore": "Bytes Crypto HeapModule LMDB MetricTypes Platform Raft",
-        "LMDBTests": "Platform SeededRandom",
-        "RaftStoreTests": "DiskRecorder SeededRandom",
+        "LMDBTests": "Platform SeededRandom", "RaftStoreTests": "DiskRecorder SeededRandom",
         "RaftTests": "SeededRandom",
     ],
     "State": [
@@ -51,18 +44,15 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         Bytes CatalogCosts ChangeRecords ConsulACL Crypto GoFormats IPAddresses LMDB LogCommands
         """,
         "Watches": "Bytes LogCommands",
-        "ChangeRecordsTests": "SeededRandom",
-        "ConsulACLTests": "PolicyLanguage SeededRandom",
-        "HistoryStoreTests": "LogCommands SeededRandom",
-        "LogCommandsTests": "",
-        "StateMachineTests": "SeededRandom",
-        "WatchesTests": "",
+        "ChangeRecordsTests": "SeededRandom", "ConsulACLTests": "PolicyLanguage SeededRandom",
+        "HistoryStoreTests": "LogCommands SeededRandom", "LogCommandsTests": "",
+        "StateMachineTests": "SeededRandom", "WatchesTests": "",
     ],
     "Network": [
         "BoringCalls": "CNIOBoringSSL",
         "HTTP": "Bytes GoFormats JSON Zlib",
-        "HTTPServing": "Bytes DequeModule HTTP IPAddresses Listeners NIOCore Workers",
-        "Listeners": "Bytes Logging NIOCore NIOPosix Platform",
+        "HTTPServing": "Bytes Fairness HTTP IPAddresses Listeners NIOCore Workers",
+        "Listeners": "Bytes Fairness Logging NIOCore NIOPosix Platform",
         "Multiplexing": "NIOCore NIOHTTP2",
         "TransportSecurity": """
         BoringCalls Bytes Crypto GoFormats Listeners Logging MetricTypes NIOCore NIOSSL NIOTLS
@@ -70,10 +60,8 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         """,
         "WebClient": "AsyncHTTPClient NIOCore NIOHTTP1 TransportSecurity",
         "Workers": "DequeModule IPAddresses NIOCore",
-        "HTTPServingTests": "NIOEmbedded",
-        "HTTPTests": "ConsulProtocol SeededRandom",
-        "ListenersTests": "NIOEmbedded",
-        "TransportSecurityTests": "NIOEmbedded",
+        "HTTPServingTests": "NIOEmbedded", "HTTPTests": "ConsulProtocol SeededRandom",
+        "ListenersTests": "NIOEmbedded", "TransportSecurityTests": "NIOEmbedded",
         "WorkersTests": "NIOEmbedded",
     ],
     "Cluster": [
@@ -96,19 +84,17 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         Replica Retries TransportSecurity
         """,
         "Replica": """
-        Bytes DequeModule HeapModule HistoryStore LMDB LogCommands MetricTypes Raft RaftStore
-        Settings StateMachine Watches
+        Bytes DequeModule Fairness HeapModule HistoryStore LMDB LogCommands MetricTypes Raft
+        RaftStore Settings StateMachine Watches
         """,
         "RequestTracing": "Bytes JSON Logging MetricTypes Platform Replica Tracing",
         "VirtualReplica": """
-        HistoryStore LMDB LogCommands NIOCore NIOEmbedded Raft Replica StateMachine Watches
+        Fairness HistoryStore LMDB Listeners LogCommands NIOCore NIOEmbedded Raft Replica
+        StateMachine Watches
         """,
-        "ClusterOverviewTests": "",
-        "KeyRotationTests": "SeededRandom",
-        "MembershipDriverTests": "NIOPosix VirtualReplica",
-        "MembershipTests": "SeededRandom",
-        "PeerProtocolTests": "",
-        "PeerTransportTests": "LMDB NIOEmbedded StateMachine",
+        "ClusterOverviewTests": "", "KeyRotationTests": "SeededRandom",
+        "MembershipDriverTests": "NIOPosix VirtualReplica", "MembershipTests": "SeededRandom",
+        "PeerProtocolTests": "", "PeerTransportTests": "LMDB NIOEmbedded StateMachine",
         "ReplicaTests": "SeededRandom Simulation VirtualReplica",
         "RequestTracingTests": "InMemoryLogging InMemoryTracing",
     ],
@@ -118,7 +104,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         Audit Bytes Crypto GoFormats LogCommands Settings ZooKeeperAuth ZooKeeperProtocol
         """,
         "ZooKeeperAdmin": """
-        Audit Bytes HTTP HTTPServing Listeners LogCommands MetricTypes NIOCore StateMachine
+        Audit Bytes Fairness HTTP HTTPServing Listeners LogCommands MetricTypes NIOCore StateMachine
         ZnodeAccess ZooKeeperProtocol
         """,
         "ZooKeeperAuth": "Crypto HCL",
@@ -129,10 +115,8 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         NIOCore Platform Raft Replica Settings StateMachine Watches Workers ZnodeAccess
         ZooKeeperAuth ZooKeeperProtocol
         """,
-        "ZooKeeperAuthTests": "GSSAPI",
-        "ZooKeeperConfigurationTests": "",
-        "ZooKeeperProtocolTests": "",
-        "ZooKeeperServerTests": "Crypto NIOEmbedded VirtualReplica",
+        "ZooKeeperAuthTests": "GSSAPI", "ZooKeeperConfigurationTests": "",
+        "ZooKeeperProtocolTests": "", "ZooKeeperServerTests": "Crypto NIOEmbedded VirtualReplica",
     ],
     "Consul": [
         "AgentAPI": """
@@ -152,10 +136,10 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         """,
         "ConsulServer": """
         AdminProtocol AgentAPI Audit Bytes CatalogCosts ClusterOverview ConsulACL ConsulAudit
-        ConsulProtocol Crypto DequeModule Discovery Filters GoFormats HTTP HTTPServing IPAddresses
-        JSON Listeners LogCommands Logging LoginRules LongReads MetricTypes Multiplexing NIOCore
-        NIOHPACK NIOHTTP2 PolicyLanguage Raft Replica Settings StateMachine Watches WebConsole
-        Workers
+        ConsulProtocol Crypto DequeModule Discovery Fairness Filters GoFormats HTTP HTTPServing
+        IPAddresses JSON Listeners LogCommands Logging LoginRules LongReads MetricTypes Multiplexing
+        NIOCore NIOHPACK NIOHTTP2 PolicyLanguage Raft Replica Settings StateMachine Watches
+        WebConsole Workers
         """,
         "DNSProtocol": "Bytes IPAddresses",
         "DNSServer": """
@@ -184,18 +168,13 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         ZnodeAccess
         """,
         "WebConsole": "Bytes CWebConsole HTTP IPAddresses JSON",
-        "ConsulConfigurationTests": "SeededRandom",
-        "ConsulProtocolTests": "",
+        "ConsulConfigurationTests": "SeededRandom", "ConsulProtocolTests": "",
         "ConsulServerTests": """
         HistoryStore NIOEmbedded RoostAPI SeededRandom VirtualReplica ZnodeAccess
         """,
-        "DNSProtocolTests": "",
-        "DNSServerTests": "JSON NIOEmbedded VirtualReplica",
-        "FiltersTests": "SeededRandom",
-        "HealthChecksTests": "Crypto SeededRandom SwiftASN1 X509",
-        "LoginRulesTests": "",
-        "ProcessOutputsTests": "",
-        "WebConsoleTests": "",
+        "DNSProtocolTests": "", "DNSServerTests": "JSON NIOEmbedded VirtualReplica",
+        "FiltersTests": "SeededRandom", "HealthChecksTests": "Crypto SeededRandom SwiftASN1 X509",
+        "LoginRulesTests": "", "ProcessOutputsTests": "", "WebConsoleTests": "",
     ],
     "Agent": [
         "AgentState": """
@@ -203,13 +182,12 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         """,
         "LocalAgent": """
         AgentAPI AgentState Audit Bytes ClusterOverview ConfiguredWatches ConsulACL ConsulAudit
-        ConsulConfiguration ConsulProtocol DNSServer Daemon Filters GoFormats HTTP HTTPServing
-        HealthChecks IPAddresses JSON KeyRotation Listeners LogCommands Logging MetricTypes
-        Multiplexing NIOCore NIOHPACK NIOHTTP2 NIOPosix NIOTLS Platform Retries Settings
+        ConsulConfiguration ConsulProtocol DNSServer Daemon Fairness Filters GoFormats HTTP
+        HTTPServing HealthChecks IPAddresses JSON KeyRotation Listeners LogCommands Logging
+        MetricTypes Multiplexing NIOCore NIOHPACK NIOHTTP2 NIOPosix NIOTLS Platform Retries Settings
         TransportSecurity WebConsole Workers
         """,
-        "AgentStateTests": "SeededRandom",
-        "LocalAgentTests": "HCL NIOEmbedded",
+        "AgentStateTests": "SeededRandom", "LocalAgentTests": "HCL NIOEmbedded",
     ],
     "Migration": [
         "Backup": """
@@ -224,8 +202,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         ZooKeeperFiles ZooKeeperProtocol
         """,
         "ZooKeeperFiles": "ByteStreams Bytes LogCommands Zlib ZooKeeperProtocol",
-        "BackupTests": "",
-        "ImportTests": "SeededRandom Zlib",
+        "BackupTests": "", "ImportTests": "SeededRandom Zlib",
     ],
     "Programs": [
         "CatalogChecks": """
@@ -236,10 +213,10 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         """,
         "ClientFormats": "Bytes GoFormats JSON",
         "NodeRuntime": """
-        AdminProtocol AgentAPI Backup Bytes Daemon HistoryStore LMDB Listeners LogCommands Logging
-        Membership MembershipDriver MetricTypes NIOConcurrencyHelpers NIOCore NIOPosix PeerProtocol
-        PeerTransport Platform ProcessOutputs Raft RaftStore Replica RequestTracing ServerMetrics
-        Settings StateMachine Tracing TransportSecurity
+        AdminProtocol AgentAPI Backup Bytes Daemon Fairness HistoryStore LMDB Listeners LogCommands
+        Logging Membership MembershipDriver MetricTypes NIOConcurrencyHelpers NIOCore NIOPosix
+        PeerProtocol PeerTransport Platform ProcessOutputs Raft RaftStore Replica RequestTracing
+        ServerMetrics Settings StateMachine Tracing TransportSecurity
         """,
         "NodeServices": """
         AdminProtocol Audit Bytes ClusterOverview ConsulProtocol ConsulServer CoreMetrics Daemon
@@ -288,13 +265,9 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         ProcessOutputs Raft RaftStore RequestTracing Retries RoostServer ServerMetrics Settings
         SwiftASN1 TransportSecurity WebClient X509 Zlib ZooKeeperFiles ZooKeeperProtocol
         """,
-        "CatalogChecksTests": "VirtualReplica",
-        "ClientFormatsTests": "",
-        "CommandLineTests": "",
-        "NodeRuntimeTests": "",
-        "NodeServicesTests": "InMemoryLogging",
-        "ProcessConfigurationTests": "DNSProtocol PeerProtocol Replica",
-        "ServerMetricsTests": "",
+        "CatalogChecksTests": "VirtualReplica", "ClientFormatsTests": "", "CommandLineTests": "",
+        "NodeRuntimeTests": "", "NodeServicesTests": "InMemoryLogging",
+        "ProcessConfigurationTests": "DNSProtocol PeerProtocol Replica", "ServerMetricsTests": "",
         "ServerPortsTests": "",
     ],
     "Tools": [
@@ -307,10 +280,10 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         """,
         "SeededRandom": "",
         "Simulation": """
-        AdminProtocol AgentAPI AgentState Bytes ChangeRecords ConsulProtocol ConsulServer GoFormats
-        HTTP HeapModule HistoryStore LMDB LogCommands Logging LoginRules Membership MetricTypes
-        NIOCore NIOEmbedded PeerProtocol Platform Raft RaftStore Replica Retries RoostAPI
-        SeededRandom StateMachine Watches Workers ZooKeeperProtocol ZooKeeperServer
+        AdminProtocol AgentAPI AgentState Bytes ChangeRecords ConsulProtocol ConsulServer Fairness
+        GoFormats HTTP HeapModule HistoryStore LMDB LogCommands Logging LoginRules Membership
+        MetricTypes NIOCore NIOEmbedded PeerProtocol Platform Raft RaftStore Replica Retries
+        RoostAPI SeededRandom StateMachine Watches Workers ZooKeeperProtocol ZooKeeperServer
         """,
         "roost-bench": "ArgumentParser Bytes HTTP NIOCore NIOPosix Platform",
         "roost-churn": "ArgumentParser Platform Raft RaftStore SeededRandom",
@@ -325,9 +298,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "ArgumentTests": """
         ArgumentParser roost roost-bench roost-churn roost-fill roost-log roost-sim
         """,
-        "FuzzReplayTests": "FuzzEntry",
-        "InspectorTests": "SeededRandom",
-        "SimulationTests": "",
+        "FuzzReplayTests": "FuzzEntry", "InspectorTests": "SeededRandom", "SimulationTests": "",
         "TidyTests": "",
     ],
 ]

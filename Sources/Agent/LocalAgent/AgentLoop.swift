@@ -1,6 +1,7 @@
 import AgentAPI
 import AgentState
 import Bytes
+import Fairness
 import HTTP
 import HTTPServing
 import HealthChecks
@@ -105,7 +106,7 @@ final class AgentLoop {
             addressMax: limits.requestBytesPerAddressMax,
             uncountedMax: AddressBudget.requestMemory.uncountedMax
         )
-        serving = ServingLoop(requestMemory: memory)
+        serving = ServingLoop(turns: LoopTurns(on: eventLoop), requestMemory: memory)
         let polled = min(configuration.pollMicroseconds, configuration.limits.pollMicrosecondsMax)
         poller = ResponsePoller(
             PollingPolicy(microsecondsMax: polled),

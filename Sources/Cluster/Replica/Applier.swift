@@ -1,4 +1,5 @@
 import Bytes
+import Fairness
 package import HistoryStore
 package import LMDB
 import LogCommands
@@ -13,6 +14,7 @@ package final class Applier {
     private let loops: [LoopInbox]
     private let limits: ReplicaLimits
     private let history: History
+    private let processorClock: () -> Int64
     private var historyWriter: HistoryWriter
     private var reading: StateReading
     private var barriers: [(index: LogIndex, origins: [Origin])] = []
@@ -24,18 +26,21 @@ package final class Applier {
 
     package private(set) var applied: LogIndex
 
+    /// - Parameter processorClock: the processor time of the calling thread, in microseconds.
     package init(
         machine: Machine,
         tables: StateTables,
         environment: Environment,
         loops: [LoopInbox],
         limits: ReplicaLimits,
-        history: History = .off
+        history: History = .off,
+        processorClock: @escaping () -> Int64 = { 0 }
     ) throws(ReplicaError) {
         self.machine = machine
         self.loops = loops
         self.limits = limits
         self.history = history
+        self.processorClock = processorClock
         historyWriter = HistoryWriter(history)
         do throws(LMDBError) {
             reading = try StateReading(environment, tables)
@@ -151,11 +156,15 @@ package final class Applier {
         defer { if history.isOn { historyWriter.end() } }
         var announced: UInt64 = 0
         let result: AppliedBatch
+        let began = batch.origins.isEmpty ? nil : processorClock()
         do {
             result = try machine.apply(commands) { result in
                 announced = result.transactionID
                 if history.isOn, let slice = result.slice { historyWriter.append(slice) }
-                announce(result, batch.origins)
+                announce(
+                    result,
+                    began.map { batch.origins(appliedIn: processorClock() - $0) } ?? []
+                )
             }
         } catch { throw .state(error) }
         assert(announced == result.transactionID, "a batch is announced before its commit")
@@ -296,6 +305,30 @@ package final class Applier {
 }
 
 extension CommittedBatch {
+    /// Its origins. Time that the sizes of its commands do not explain is divided between those
+    /// whose work depends on the state, such as the deletion of a tree.
+    func origins(appliedIn microseconds: Int64) -> [EntryOrigin] {
+        let factor = ReplicaLimits.estimateFactor
+        var extra =
+            (Int(microseconds) - ReplicaLimits.batchMicroseconds)
+            * FairnessLimits.stepsPerMicrosecond
+        guard extra > entries.count * WriteSender.steps(commandBytes: 0) * factor else {
+            return origins
+        }
+        var unbounded: Set<Int> = []
+        let all = entries.span
+        for offset in all.indices where all[offset].kind == .normal {
+            extra -= WriteSender.steps(commandBytes: all[offset].payload.count) * factor
+            if !Command.isBounded(all[offset].payload.rawSpan) { unbounded.insert(offset) }
+        }
+        guard extra > 0, !unbounded.isEmpty else { return origins }
+        return origins.map {
+            var origin = $0
+            if unbounded.contains($0.offset) { origin.extraSteps = extra / unbounded.count }
+            return origin
+        }
+    }
+
     fileprivate var commands: [CommittedEntry] {
         var commands = entries.map { entry in
             CommittedEntry(

@@ -35,6 +35,8 @@ package struct CommittedBatch: Sendable {
 package struct EntryOrigin: Sendable {
     package var offset: Int
     package var origin: Origin
+    /// What applying the entry has taken beyond the estimate by its size.
+    var extraSteps = 0
 
     package init(offset: Int, origin: Origin) {
         self.offset = offset

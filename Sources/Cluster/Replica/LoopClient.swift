@@ -7,6 +7,8 @@ package import Watches
 package protocol LoopClient: AnyObject {
     /// The result of a proposal or a barrier.
     func completed(tag: UInt32, _ completion: Completion)
+    /// The command that is completed next has taken so much more to apply than its size tells.
+    func applied(extraSteps: Int)
     /// An event of one of the connection's watches. It precedes the completion of the write that
     /// caused it, and any read that shows the change.
     func watchFired(_ event: ZnodeWatchEvent)
@@ -22,6 +24,7 @@ package protocol LoopClient: AnyObject {
 }
 
 extension LoopClient {
+    package func applied(extraSteps: Int) {}
     package func turnEnded() {}
     package func stateRestored() {}
 }

@@ -14,16 +14,22 @@ struct OutgoingRequests {
         self.limits = limits
     }
 
-    /// - Returns: why the command is refused; nil if it is accepted.
-    mutating func propose(_ payload: [UInt8], from origin: Origin) -> Refusal? {
+    /// - Returns: why the command is refused; nil if it may be appended.
+    @inline(__always)
+    func refusal(ofCommandBytes bytes: Int) -> Refusal? {
         if isStopped { return .stopping }
         if requests.proposals.count >= limits.outgoingProposalsMax { return .overloaded }
-        guard payload.count <= limits.commandBytesMax else {
-            return .tooLarge(bytes: payload.count, bound: limits.commandBytesMax)
-        }
+        guard bytes > limits.commandBytesMax else { return nil }
+        return .tooLarge(bytes: bytes, bound: limits.commandBytesMax)
+    }
+
+    mutating func append(_ proposal: consuming PendingProposal) {
         if requests.proposals.isEmpty { requests.proposals.reserveCapacity(lastProposalCount) }
-        requests.proposals.append(PendingProposal(payload: payload, origin: origin))
-        return nil
+        requests.proposals.append(proposal)
+    }
+
+    mutating func append(contentsOf proposals: [PendingProposal]) {
+        requests.proposals += proposals
     }
 
     /// - Returns: why the barrier is refused; nil if it is accepted.

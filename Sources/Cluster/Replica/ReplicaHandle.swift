@@ -1,5 +1,6 @@
 package import Bytes
 import DequeModule
+package import Fairness
 package import HistoryStore
 package import LMDB
 package import LogCommands
@@ -14,6 +15,8 @@ package import Watches
 package final class ReplicaHandle {
     package let loop: UInt8
     package let clock: LoopClock
+    package let turns: LoopTurns
+    package let load = LoadTable()
     package var watches = ZnodeWatches()
     package var topics = TopicSubscriptions()
     package var counts = LoopCounts()
@@ -52,6 +55,7 @@ package final class ReplicaHandle {
     private var openDepth = 0
     private var slots = SlotTable()
     private var outgoing: OutgoingRequests
+    private let gate: WriteGate
     private var isFlushScheduled = false
     private var lastResponder: ClientSlot?
     private var woken: Set<BlockingQueryID> = []
@@ -73,6 +77,7 @@ package final class ReplicaHandle {
         outbox: Mailbox<ReplicaInput>,
         sharedStatus: SharedStatus,
         clock: LoopClock,
+        turns: LoopTurns,
         limits: ReplicaLimits,
         scheduleFlush: @escaping () -> Void
     ) throws(LMDBError) {
@@ -81,7 +86,9 @@ package final class ReplicaHandle {
         self.outbox = outbox
         self.sharedStatus = sharedStatus
         self.clock = clock
+        self.turns = turns
         outgoing = OutgoingRequests(limits: limits)
+        gate = WriteGate(limits: limits, clock: clock.microseconds)
         self.scheduleFlush = scheduleFlush
         reading = try StateReading(environment, tables)
     }
@@ -123,11 +130,15 @@ package final class ReplicaHandle {
     /// if it has a session.
     package func detach(_ slot: ClientSlot) {
         slots.detach(slot)
+        gate.drop(slot)
         watches.removeAll(slot: slot)
     }
 
     /// As `detach`, but leaves the watches to `continueDetaching`: a million take half a second.
-    package func beginDetaching(_ slot: ClientSlot) { slots.vacate(slot) }
+    package func beginDetaching(_ slot: ClientSlot) {
+        slots.vacate(slot)
+        gate.drop(slot)
+    }
 
     /// - Returns: false if watches are left, and it must be called again.
     package func continueDetaching(_ slot: ClientSlot, watchesMax: Int) -> Bool {
@@ -174,10 +185,24 @@ package final class ReplicaHandle {
     // MARK: Requests
 
     /// Submits a command. `LoopClient.completed` gets the result.
-    package func propose(_ payload: [UInt8], from slot: ClientSlot, tag: UInt32) {
-        let origin = origin(slot, tag)
-        finish(origin, refusal: outgoing.propose(payload, from: origin))
+    /// - Parameter sender: nil for the server's own commands, which never wait for a turn.
+    package func propose(
+        _ payload: [UInt8],
+        from slot: ClientSlot,
+        tag: UInt32,
+        sender: WriteSender? = nil
+    ) {
+        var proposal = PendingProposal(payload: payload, origin: origin(slot, tag))
+        if let refusal = outgoing.refusal(ofCommandBytes: payload.count) {
+            return finish(proposal.origin, refusal: refusal)
+        }
+        scheduleFlushIfNeeded()
+        if let sender, !gate.admit(&proposal, of: sender) { return }
+        outgoing.append(proposal)
     }
+
+    /// Whether writes of the connection wait for their turn.
+    package func holdsWrites(of slot: ClientSlot) -> Bool { gate.holdsWrites(of: slot) }
 
     /// Completes when this node has applied everything that was committed at the time of the call.
     package func barrier(from slot: ClientSlot, tag: UInt32) {
@@ -199,10 +224,21 @@ package final class ReplicaHandle {
     /// `heartbeatFlushMilliseconds`.
     package func flushOutgoing() {
         isFlushScheduled = false
+        if gate.isHolding { outgoing.append(contentsOf: gate.release()) }
+        gate.window.handOver(at: clock.microseconds())
         if let requests = outgoing.take() { outbox.post(.requests(requests)) }
         var ended = slots.takeTurnEnds()
         for slot in ended { slots.endTurn(of: slot)?.turnEnded() }
         slots.reuse(&ended)
+    }
+
+    /// For how many microseconds each client has had requests waiting for a turn, of the event loop
+    /// or into the log, since the last call.
+    package func takeWaits() -> [ShareID: Int64] {
+        var waits: [ShareID: Int64] = [:]
+        turns.takeWaits(into: &waits)
+        gate.takeWaits(into: &waits)
+        return waits
     }
 
     /// Refuses all requests from now on.
@@ -303,6 +339,8 @@ package final class ReplicaHandle {
                 events = inbox.drain(upTo: reading.id)
             }
         }
+        gate.batchCompleted(at: deliveredAt)
+        if gate.isHolding { scheduleFlushIfNeeded() }
         return true
     }
 
@@ -312,15 +350,24 @@ package final class ReplicaHandle {
         case .delivery(let batch, let origins): deliver(batch, origins)
         case .barrier(let index, let origins):
             for origin in origins { complete(origin, .barrier(index: index)) }
-        case .refused(let origins, let refusal):
-            counts.refusals.add(refusal, times: origins.count { $0.loop == loop })
-            for origin in origins { complete(origin, .refused(refusal)) }
+        case .refused(let origins, let refusal): refuse(origins, refusal)
         case .opened(let summary):
             restores = summary.restores
             adopt(summary.protection, at: summary.clientIndex)
         case .replaced, .moved: return
         case .stoppedServing: sendAway()
         }
+    }
+
+    /// The writes that wait for a turn fail with those before them when the log fails. So they
+    /// wait for no second timeout, and none takes effect after an earlier one that was lost.
+    private func refuse(_ origins: [Origin], _ refusal: Refusal) {
+        var own = origins.filter { $0.loop == loop }
+        guard !own.isEmpty else { return }
+        gate.window.cancelProbe()
+        if refusal == .noLeader || refusal == .timedOut { own += gate.dropAll() }
+        counts.refusals.add(refusal, times: own.count)
+        for origin in own { complete(origin, .refused(refusal)) }
     }
 
     /// Switches to the state that the event names; false if it names none.
@@ -375,6 +422,7 @@ package final class ReplicaHandle {
                 for place in changes { collectWakes(batch.changes[place], zxid: index) }
             }
             while next < origins.count, origins[next].offset == offset {
+                if origins[next].extraSteps > 0 { chargeExtra(origins[next]) }
                 complete(origins[next].origin, .applied(index: index, entries[offset].outcome))
                 next += 1
             }
@@ -398,8 +446,15 @@ package final class ReplicaHandle {
         fired.removeAll(keepingCapacity: true)
     }
 
+    private func chargeExtra(_ entry: EntryOrigin) {
+        guard entry.origin.loop == loop, let client = slots.client(of: entry.origin) else { return }
+        gate.applied(extraSteps: entry.extraSteps, for: entry.origin.slot)
+        client.applied(extraSteps: entry.extraSteps)
+    }
+
     private func complete(_ origin: Origin, _ completion: Completion) {
         guard origin.loop == loop else { return }
+        gate.window.remove(weight: origin.weight)
         slots.client(of: origin)?.completed(tag: origin.tag, completion)
     }
 

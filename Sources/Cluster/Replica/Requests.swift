@@ -5,6 +5,8 @@ package import Watches
 /// Identifies a request: the event loop and connection it came from, and its tag.
 package struct Origin: Hashable, Sendable {
     package var loop: UInt8
+    /// What a write takes of its loop's `WriteWindow` until it is completed.
+    var weight: UInt16 = 0
     package var slot: ClientSlot
     /// Distinguishes successive connections in one slot; completions for earlier ones are dropped.
     package var generation: UInt32

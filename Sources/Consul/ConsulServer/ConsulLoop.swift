@@ -1,6 +1,7 @@
 package import Bytes
 package import ConsulProtocol
 package import HTTP
+import HTTPServing
 package import LogCommands
 package import Logging
 import MetricTypes
@@ -31,7 +32,7 @@ package final class ConsulLoop {
     /// Receives reports of slow and traced requests.
     let watch: RequestWatch
     var sampler: Sampler
-    var connections = ConnectionTable()
+    var connections: ConnectionTable
     /// Connections that are being refused, since there are too many.
     var refusedConnections = 0
     /// Of logins that bind nothing.
@@ -81,6 +82,7 @@ package final class ConsulLoop {
         sampler = Sampler(oneIn: services.requests.traceOneIn)
         status = port.status
         place = ServerPlace(node: settings.nodeName, host: settings.address)
+        connections = ConnectionTable(serving: ServingLoop(turns: port.turns))
         queries = BlockingQueries()
         self.apiExtension = apiExtension
         routes = RouteTable(Routes.all + apiExtension.routes)

@@ -1,3 +1,4 @@
+import Fairness
 import HTTP
 import Listeners
 package import NIOCore
@@ -21,6 +22,8 @@ package final class FrameTurns: ChannelDuplexHandler {
     private static let endHeadersFlag: UInt8 = 4
 
     private let loop: ServingLoop
+    /// Only for decoding: each request then takes the turn of its own client.
+    private let lane = Lane(share: .server)
     private var intake: ByteBuffer?
     private var frameBytesLeft = FrameTurns.prefaceBytes
     private var isPaused = false
@@ -40,11 +43,24 @@ package final class FrameTurns: ChannelDuplexHandler {
         return now - (keptSince ?? now)
     }
 
-    package func handlerRemoved(context: ChannelHandlerContext) { memory = nil }
+    package func handlerAdded(context: ChannelHandlerContext) {
+        lane.share = ShareID(of: context.remoteAddress?.ipAddress)
+    }
+
+    package func handlerRemoved(context: ChannelHandlerContext) {
+        memory = nil
+        lane.cancel()
+    }
 
     package func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        loop.turns.socketRead(of: lane)
         intake.append(unwrapInboundIn(data))
         if !isPaused { passFrames(context) }
+    }
+
+    package func channelReadComplete(context: ChannelHandlerContext) {
+        loop.turns.socketReadCompleted(of: lane)
+        context.fireChannelReadComplete()
     }
 
     package func read(context: ChannelHandlerContext) {
@@ -52,9 +68,12 @@ package final class FrameTurns: ChannelDuplexHandler {
     }
 
     private func passFrames(_ context: ChannelHandlerContext) {
-        var turn = Turn()
+        let turns = loop.turns
+        var turn = turns.begin(at: turns.now)
+        defer { turns.end(turn, of: lane, at: turns.now) }
         while intake != nil {
-            if turn.isOver(context) { return pause(context) }
+            guard turns.allowsByClock(&turn, of: lane) else { return pause(context) }
+            turns.spend(steps: ServingLimits.partSteps)
             guard beginFrame() else { return }
             guard countKeptBytes(context) else { return awaitMemory(context) }
             if let piece = nextPiece() { context.fireChannelRead(wrapInboundOut(piece)) }
@@ -96,7 +115,7 @@ package final class FrameTurns: ChannelDuplexHandler {
 
     private func pause(_ context: ChannelHandlerContext) {
         isPaused = true
-        loop.awaitTurn(on: context.eventLoop) { self.resume(context) }
+        loop.turns.wait(in: lane) { self.resume(context) }
     }
 
     private func awaitMemory(_ context: ChannelHandlerContext) {

@@ -1,4 +1,5 @@
 import Bytes
+package import Fairness
 package import HTTP
 import Listeners
 package import NIOCore
@@ -34,7 +35,11 @@ package final class HTTP1Connection: ChannelDuplexHandler, RemovableChannelHandl
     private var decoder: RequestDecoder
     private var writer = ResponseWriter()
     private var progress = WriteProgress()
-    private var turn = Turn()
+    /// The receiver may wait in it while it asks for nothing.
+    package let lane = Lane(share: .server)
+    /// Whether the request has done no more than send its head, which needs no turn.
+    private var isAfterHead = false
+    private var knowsShare = false
     private var requestShare: AddressBudget.Share?
     /// Of the response that is written next.
     private var responseShare: AddressBudget.Share?
@@ -87,14 +92,20 @@ package final class HTTP1Connection: ChannelDuplexHandler, RemovableChannelHandl
     private func deactivate() {
         guard context.take() != nil else { return }
         dropInput()
+        lane.cancel()
         (writer, responseShare) = (ResponseWriter(), nil)
         receiver.release()
     }
 
     package func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         guard state != .closing else { return }
+        loop.turns.socketRead(of: lane)
         decoder.append(unwrapInboundIn(data))
         resume()
+    }
+
+    package func channelReadComplete(context: ChannelHandlerContext) {
+        loop.turns.socketReadCompleted(of: lane)
     }
 
     package func read(context: ChannelHandlerContext) {
@@ -138,8 +149,9 @@ package final class HTTP1Connection: ChannelDuplexHandler, RemovableChannelHandl
     /// nothing, since that happens anyway.
     package func resume() {
         guard state != .delivering else { return }
-        turn = Turn()
-        continueTurn()
+        if state == .ready, let context { deliver(context) }
+        receiver.partsPaused()
+        if isReadHeld, let context { read(context: context) }
     }
 
     /// Not at once: the caller may have more connections to serve, or may be writing to this one.
@@ -150,17 +162,17 @@ package final class HTTP1Connection: ChannelDuplexHandler, RemovableChannelHandl
         isResumeScheduled = true
         context.eventLoop.assumeIsolated().execute { [self] in
             isResumeScheduled = false
-            continueTurn()
+            resume()
         }
     }
 
-    private func continueTurn() {
-        if state == .ready, let context {
-            state = .delivering
-            while state == .delivering { deliverNext(context) }
-        }
-        receiver.partsPaused()
-        if isReadHeld, let context { read(context: context) }
+    private func deliver(_ context: ChannelHandlerContext) {
+        state = .delivering
+        guard decoder.hasInput else { return awaitInput(receiver.demand) }
+        let turns = loop.turns
+        var turn = turns.begin(at: turns.now)
+        while state == .delivering { deliverNext(in: &turn, context) }
+        receiver.charge(steps: turns.end(turn, of: lane, at: turns.now))
     }
 
     /// A new request needs room for its response; the rest of one that has begun does not.
@@ -172,17 +184,21 @@ package final class HTTP1Connection: ChannelDuplexHandler, RemovableChannelHandl
         }
     }
 
-    private func deliverNext(_ context: ChannelHandlerContext) {
+    private func deliverNext(in turn: inout LoopTurns.Turn, _ context: ChannelHandlerContext) {
         let demand = receiver.demand
         guard decoder.hasInput else { return awaitInput(demand) }
         guard takesParts(demand) else { return state = .ready }
-        if turn.isOver(context) { return awaitTurn(context) }
+        if decoder.isWithinBody, !mayContinue(&turn, context) { return awaitTurn() }
         guard holdsMemory(for: demand, context) else { return awaitMemory(context) }
         guard let part = decoder.next() else { return awaitInput(demand) }
         switch part {
-        case .head: hasRequested = true
-        case .body: if demand == .pieces { dueSince = nil }
-        case .end: dueSince = nil
+        case .head: (hasRequested, isAfterHead) = (true, true)
+        case .body(let bytes):
+            if demand == .pieces { dueSince = nil }
+            loop.turns.spend(steps: ServingLimits.partSteps, bytes: bytes.readableBytes)
+        case .end:
+            dueSince = nil
+            loop.turns.spend(steps: ServingLimits.requestSteps)
         case .malformed: dropInput()
         }
         receiver.receive(part)
@@ -197,9 +213,29 @@ package final class HTTP1Connection: ChannelDuplexHandler, RemovableChannelHandl
         receiver.receive(.malformed(.head(.badRequest())))
     }
 
-    private func awaitTurn(_ context: ChannelHandlerContext) {
+    /// A head is decoded out of turn, since it tells whose turn its request takes.
+    private func mayContinue(_ turn: inout LoopTurns.Turn, _ context: ChannelHandlerContext) -> Bool
+    {
+        let turns = loop.turns
+        let isFirst = exchange(&isAfterHead, with: false)
+        if isFirst { knowsShare = false }
+        if turns.isSaturated { findShare(context) }
+        if isFirst ? turns.allowsByClock(&turn, of: lane) : turns.allows(&turn, of: lane) {
+            return true
+        }
+        findShare(context)
+        return false
+    }
+
+    private func findShare(_ context: ChannelHandlerContext) {
+        if exchange(&knowsShare, with: true) { return }
+        lane.share = receiver.shareOfRequest() ?? ShareID(of: context.remoteAddress?.ipAddress)
+    }
+
+    private func awaitTurn() {
+        guard state == .delivering else { return }
         state = .paused
-        loop.awaitTurn(on: context.eventLoop) { self.endPause() }
+        loop.turns.wait(in: lane) { self.endPause() }
     }
 
     private func endPause() {
@@ -307,6 +343,7 @@ package final class HTTP1Connection: ChannelDuplexHandler, RemovableChannelHandl
         }
         // The client has taken the piece before, which may have had the same size.
         if promise != nil { progress = WriteProgress() }
+        loop.turns.spend(steps: 0, bytes: bytes.readableBytes)
         var share = responseShare.take()
         guard bytes.readableBytes > ServingLimits.uncountedWriteBytesMax else {
             return context.writeAndFlush(wrapOutboundOut(bytes), promise: promise)

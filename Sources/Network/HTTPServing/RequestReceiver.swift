@@ -1,3 +1,4 @@
+package import Fairness
 package import HTTP
 package import NIOCore
 
@@ -9,6 +10,11 @@ package protocol RequestReceiver: AnyObject {
     /// - Returns: false if the connection must be closed without a response.
     func open(_ socket: HTTP1Connection, on channel: any Channel) -> Bool
     func receive(_ part: RequestPart)
+    /// Whose turn the request takes whose head it has got; nil: that of the socket's address. It is
+    /// asked only while the event loop is saturated.
+    func shareOfRequest() -> ShareID?
+    /// The last parts have taken so many steps of the event loop.
+    func charge(steps: Int)
     /// No part follows for now. What was sent waits for `HTTP1Connection.flush`.
     func partsPaused()
     func writabilityChanged(to isWritable: Bool)
@@ -17,6 +23,8 @@ package protocol RequestReceiver: AnyObject {
 }
 
 extension RequestReceiver {
+    package func shareOfRequest() -> ShareID? { nil }
+    package func charge(steps: Int) {}
     package func writabilityChanged(to isWritable: Bool) {}
 }
 

@@ -4,7 +4,7 @@
 ///
 /// Map: `HTTP1Connection` has a socket, and gives its `RequestReceiver` the parts that
 /// `RequestDecoder` finds; `ResponseWriter` gathers what is sent. `ServingLoop` is what the
-/// connections of an event loop share, such as their turns and the `BodyFormatter`. `FrameTurns`
+/// connections of an event loop share, such as its turns and the `BodyFormatter`. `FrameTurns`
 /// gives turns to a connection of HTTP/2. `HTTPProbes` tells probes from other requests.
 /// `ServingLimits` has the numbers.
 package enum ServingLimits {
@@ -28,12 +28,9 @@ package enum ServingLimits {
     /// Interval at which a connection outside a sweep checks its own progress.
     static let watchMilliseconds: Int64 = 1_000
 
-    /// How long a connection may go on with requests that it has sent ahead, and the pause in
-    /// which the loop then polls its sockets.
-    static let turnMicroseconds: Int64 = 2_000
-    static let pauseMicroseconds: Int64 = 50
-    /// Steps of a turn that read no clock: those of one request.
-    static let untimedStepsMax = 3
+    /// Steps of a head with its response, and of a piece of a body or a frame, without their bytes.
+    static let requestSteps = 1_000
+    static let partSteps = 50
 
     /// A longer body is indented and compressed on another thread.
     package static let formattedOnLoopBytesMax = 256 << 10

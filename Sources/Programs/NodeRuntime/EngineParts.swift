@@ -205,7 +205,8 @@ package struct EngineParts {
                 environment: storage.state.environment,
                 loops: loopInboxes,
                 limits: settings.replica,
-                history: history
+                history: history,
+                processorClock: threadMicroseconds
             )
         } catch { throw .state(FailureText.replica(error)) }
     }

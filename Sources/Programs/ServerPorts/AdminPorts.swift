@@ -2,6 +2,7 @@ package import Daemon
 import Foundation
 import Listeners
 package import Logging
+import NIOCore
 import NodeRuntime
 import Platform
 package import ProcessConfiguration
@@ -54,7 +55,7 @@ package final class AdminPorts: Service {
                 for: port.hasProbes ? .clientsAndProbes : .clients,
                 initializeCertified: nil
             ) {
-                try port.serve($0)
+                try port.serve($0, turns: loops.turns(on: $0.eventLoop))
             }
             try await listener.accept()
             return listener

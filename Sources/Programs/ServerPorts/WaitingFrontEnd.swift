@@ -59,7 +59,13 @@ package struct WaitingFrontEnd {
         do {
             let gate = ConsulFrontEnd.makeProbeGate()
             consul = try await bind(ports.consulEndpoints, loops, httpLimiter, gate) { channel in
-                try WaitingConsulConnection.configure(channel, settings, policy, services: services)
+                try WaitingConsulConnection.configure(
+                    channel,
+                    settings,
+                    policy,
+                    turns: loops.turns(on: channel.eventLoop),
+                    services: services
+                )
             }
         } catch {
             try await zooKeeper.close()

@@ -1,4 +1,5 @@
 import Bytes
+package import Fairness
 import HTTP
 import HTTPServing
 import Listeners
@@ -38,22 +39,22 @@ package final class AdminPort: Sendable {
     package var hasProbes: Bool { gate != nil }
 
     /// Adds the handlers to an accepted channel, on its loop.
-    package func serve(_ channel: any Channel) throws {
+    package func serve(_ channel: any Channel, turns: LoopTurns) throws {
         guard let gate else {
             guard connections.admit(channel) else { return channel.close(promise: nil) }
-            return try addHandler(to: channel)
+            return try addHandler(to: channel, turns: turns)
         }
         try gate.admit(
             channel,
             isWithinLimits: { connections.admit(channel) },
-            serve: { _ in try self.addHandler(to: channel) }
+            serve: { _ in try self.addHandler(to: channel, turns: turns) }
         )
     }
 
-    private func addHandler(to channel: any Channel) throws {
+    private func addHandler(to channel: any Channel, turns: LoopTurns) throws {
         let connection = AdminConnection(respond: respond)
         try channel.pipeline.syncOperations.addHandler(
-            HTTP1Connection(for: connection, on: ServingLoop(), keepsAllFields: true)
+            HTTP1Connection(for: connection, on: ServingLoop(turns: turns), keepsAllFields: true)
         )
     }
 }

@@ -1,5 +1,7 @@
+import Fairness
 import HistoryStore
 package import LMDB
+import Listeners
 import LogCommands
 import NIOCore
 package import NIOEmbedded
@@ -67,6 +69,7 @@ package final class VirtualReplica {
             outbox: outbox,
             sharedStatus: sharedStatus,
             clock: clock,
+            turns: LoopTurns(on: eventLoop, clock: clock.microseconds),
             limits: ReplicaLimits(),
             scheduleFlush: {}
         )
@@ -109,6 +112,7 @@ package final class VirtualReplica {
 
     /// Commits and delivers until nothing is left to do.
     package func settle() throws {
+        defer { port.turns.socketsPolled() }
         for _ in 0..<20 {
             eventLoop.run()
             port.flushOutgoing()

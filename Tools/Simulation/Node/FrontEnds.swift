@@ -1,4 +1,5 @@
 import ConsulServer
+import Fairness
 import HistoryStore
 import LMDB
 import LogCommands
@@ -51,6 +52,10 @@ final class FrontEnds {
             outbox: parts.outbox,
             sharedStatus: parts.sharedStatus,
             clock: clock,
+            turns: LoopTurns(clock: clock.microseconds) { [eventLoop] serve in
+                eventLoop.assumeIsolated().execute(serve)
+                wantsTurn()
+            },
             limits: run.settings.replica,
             scheduleFlush: wantsTurn
         )

@@ -5,6 +5,7 @@ import Bytes
 import ClusterOverview
 import ConsulAudit
 import ConsulProtocol
+import Fairness
 import HTTP
 import HTTPServing
 import IPAddresses
@@ -119,6 +120,15 @@ final class ClientConnection: RequestReceiver {
             local?.pump != nil || head?.isWaiting == true ? .nothingForLong : .nothing
         case .closing: .nothing
         }
+    }
+
+    /// An agent cannot tell a valid token from another without asking, and its clients often have
+    /// one address. A token that is made up gains turns here, and none at a server.
+    func shareOfRequest() -> ShareID? {
+        guard let head else { return nil }
+        let share = head.token.isEmpty ? ShareID(of: client.ip) : ShareID(of: head.token)
+        let request = ClientRequest(head: head, content: ByteBuffer(), isWhole: false)
+        return request.endpoint.flags.contains(.liveness) ? share.liveness : share
     }
 
     func partsPaused() { socket?.flush() }

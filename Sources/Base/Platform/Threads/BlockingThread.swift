@@ -107,8 +107,13 @@ public func sleepThread(nanoseconds: UInt64) {
 public func bootMilliseconds() -> Int64 { milliseconds(of: CLOCK_BOOTTIME) }
 
 /// The clock of `bootMilliseconds`, in microseconds.
-public func bootMicroseconds() -> Int64 {
-    let time = time(of: CLOCK_BOOTTIME)
+public func bootMicroseconds() -> Int64 { microseconds(of: CLOCK_BOOTTIME) }
+
+/// The processor time that the calling thread has used.
+public func threadMicroseconds() -> Int64 { microseconds(of: CLOCK_THREAD_CPUTIME_ID) }
+
+private func microseconds(of clock: clockid_t) -> Int64 {
+    let time = time(of: clock)
     return Int64(time.tv_sec) * 1_000_000 + Int64(time.tv_nsec) / 1_000
 }
 

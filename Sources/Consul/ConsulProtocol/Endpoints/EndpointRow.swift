@@ -131,6 +131,10 @@ package final class EndpointRow: Sendable {
         package static let errorsBeforeToken = Flags(rawValue: 1 << 12)
         /// Consul lacks it, so Roost's rules hold for its parameters. All below /v1/roost/ have it.
         package static let own = Flags(rawValue: 1 << 13)
+        /// A renewal, heartbeat or probe: it waits behind none of its client's other requests.
+        package static let liveness = Flags(rawValue: 1 << 14)
+        /// The rest of its path is a service's name.
+        package static let namesService = Flags(rawValue: 1 << 15)
 
         package static let stateRead: Flags = [.readOptions, .indexOnError]
         package static let catalogRead: Flags = [.stateRead, .refusesPeers]

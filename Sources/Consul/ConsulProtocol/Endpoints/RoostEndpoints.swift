@@ -5,7 +5,8 @@ enum RoostEndpoints {
 
     static let all: [EndpointRow] = [
         Row("/v1/roost/agents/alive", methods: .put, about: .catalog, rate: .exempt,
-            agents: .passed, audit: .read, caching: .never, body: .unused, flags: .local),
+            agents: .passed, audit: .read, caching: .never, body: .unused,
+            flags: [.local, .liveness]),
         Row("/v1/roost/agents/servers", methods: .get, about: .status, rate: .exempt,
             agents: .passed, audit: .path, caching: .byClient, body: .unused,
             flags: [.local, .stateless]),

@@ -3,13 +3,15 @@ import NIOCore
 
 /// The connections of an event loop.
 struct ConnectionTable {
-    var serving = ServingLoop()
+    var serving: ServingLoop
     /// HTTP/1 connections, and streams. Each knows its position.
     private(set) var all: [ConsulConnection] = []
     private(set) var streamCount = 0
     private var multiplexed: [ObjectIdentifier: HTTP2Handler] = [:]
     /// The body that a stream was last sent, until the turn ends.
     private var lastBody: (bytes: [UInt8], buffer: ByteBuffer)?
+
+    init(serving: ServingLoop) { self.serving = serving }
 
     var socketCount: Int { all.count - streamCount + multiplexed.count }
 

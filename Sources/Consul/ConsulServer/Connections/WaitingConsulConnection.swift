@@ -2,6 +2,7 @@ import AgentAPI
 import Bytes
 import ConsulAudit
 import ConsulProtocol
+package import Fairness
 import HTTP
 import HTTPServing
 import LogCommands
@@ -15,6 +16,7 @@ package enum WaitingConsulConnection {
         _ channel: any Channel,
         _ settings: ConsulSettings,
         _ policy: HTTPPortPolicy,
+        turns: LoopTurns,
         services: WaitingServices
     ) throws {
         var settings = settings
@@ -24,7 +26,7 @@ package enum WaitingConsulConnection {
         )
         let handler = WaitingHandler(settings, policy.ofPort(of: channel, settings), services)
         try channel.pipeline.syncOperations.addHandler(
-            HTTP1Connection(for: handler, on: ServingLoop())
+            HTTP1Connection(for: handler, on: ServingLoop(turns: turns))
         )
     }
 }

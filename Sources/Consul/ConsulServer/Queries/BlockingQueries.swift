@@ -1,6 +1,7 @@
 import Bytes
 import ConsulProtocol
 import DequeModule
+import Fairness
 import HTTP
 import HTTPServing
 import LongReads
@@ -46,6 +47,7 @@ final class BlockingQueries {
     /// Queries to evaluate when they are no longer throttled.
     private var postponed: Set<BlockingQueryID> = []
     private var backlog: Deque<BlockingQueryID> = []
+    private let lane = Lane(share: .server)
     private var awaitsTurn = false
     private var evaluator: Evaluator?
     private var tokens = TokenWatches()
@@ -271,7 +273,7 @@ final class BlockingQueries {
     private func scheduleTurn(on loop: ConsulLoop) {
         guard !awaitsTurn, !backlog.isEmpty else { return }
         awaitsTurn = true
-        loop.connections.serving.awaitTurn(on: loop.eventLoop) { [weak loop] in
+        loop.replica.turns.wait(in: lane) { [weak loop] in
             if let loop { loop.queries.takeTurn(on: loop) }
         }
     }

@@ -1,5 +1,7 @@
+package import Fairness
 import HistoryStore
 import LMDB
+import Listeners
 package import NIOCore
 package import NIOPosix
 package import Replica
@@ -16,6 +18,7 @@ package final class ClientLoops: Sendable {
         package let loop: any EventLoop
         let inbox: LoopInbox
         let replica: NIOLoopBoundBox<ReplicaHandle?>
+        let turns: NIOLoopBoundBox<LoopTurns?>
         let activity = LoopActivity()
     }
 
@@ -47,7 +50,8 @@ package final class ClientLoops: Sendable {
                     )
                 }
             }
-            return LoopContext(loop: loop, inbox: inbox, replica: replica)
+            let turns = NIOLoopBoundBox.makeEmptyBox(valueType: LoopTurns.self, eventLoop: loop)
+            return LoopContext(loop: loop, inbox: inbox, replica: replica, turns: turns)
         }
     }
 
@@ -71,6 +75,7 @@ package final class ClientLoops: Sendable {
                     outbox: outbox,
                     sharedStatus: sharedStatus,
                     clock: clock,
+                    turns: self.turns(on: context.loop),
                     limits: limits,
                     scheduleFlush: {
                         context.loop.execute { context.replica.value?.flushOutgoing() }
@@ -98,6 +103,16 @@ package final class ClientLoops: Sendable {
             if let replica = context.replica.value { return replica }
         }
         preconditionFailure("a connection on an event loop without a replica handle")
+    }
+
+    /// The turns of the loop that this is called on.
+    package func turns(on loop: any EventLoop) -> LoopTurns {
+        guard let box = contexts.first(where: { $0.loop === loop })?.turns else {
+            preconditionFailure("an event loop of another group")
+        }
+        let turns = box.value ?? LoopTurns(on: loop, clock: HostClock.microseconds)
+        box.value = turns
+        return turns
     }
 
     /// Has all loops refuse new requests.

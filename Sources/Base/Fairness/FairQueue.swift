@@ -1,0 +1,138 @@
+import DequeModule
+
+/// The place of a connection, or of a task of the server, in one `FairQueue`.
+public final class Lane {
+    /// A change counts from the next time that the lane waits.
+    public var share: ShareID
+    fileprivate var work: (() -> Void)?
+    fileprivate var isQueued = false
+    /// Steps that the lane has taken beyond its turns.
+    fileprivate var debt = 0
+    /// The pass of `LoopTurns` in which its socket was last read.
+    var readPass = -1
+    /// Steps since the lane last had nothing left to do.
+    var burstSteps = 0
+    var isLight = true
+
+    public init(share: ShareID) { self.share = share }
+
+    public var isWaiting: Bool { work != nil }
+
+    /// Drops the work that waits.
+    public func cancel() { work = nil }
+}
+
+/// Deficit round robin on two levels: between clients, and between the lanes of each. The cost of
+/// a turn is known only afterwards, so whoever exceeds one sits out the next ones.
+///
+/// In each round a client may also do one turn's worth of work ahead of the queue. Its owner lets
+/// quiet connections use that, so that they do not wait for the others of their own address.
+public final class FairQueue {
+    private final class Share {
+        var lanes = Deque<Lane>()
+        /// Steps of its present turn and beyond.
+        var debt = 0
+        /// Steps ahead of the queue that the rounds up to `round` have not made up for.
+        var overtakingSteps = 0
+        var round = 0
+        /// Nil unless the share is in `ring`.
+        var waitingSince: Int64?
+        var waitedMicroseconds: Int64 = 0
+    }
+
+    private let turnSteps: Int
+    private let clock: () -> Int64
+    private var shares: [ShareID: Share] = [:]
+    private var ring = Deque<Share>()
+    private(set) var round = 0
+    public private(set) var isEmpty = true
+
+    /// - Parameter clock: monotonic microseconds.
+    public init(turnSteps: Int, clock: @escaping () -> Int64) {
+        self.turnSteps = turnSteps
+        self.clock = clock
+    }
+
+    /// Has `work` done in the lane's next turn, in place of any that waits there.
+    public func append(_ lane: Lane, work: @escaping () -> Void) {
+        lane.work = work
+        if exchange(&lane.isQueued, with: true) { return }
+        let share = share(of: lane)
+        share.lanes.append(lane)
+        guard share.waitingSince == nil else { return }
+        share.waitingSince = clock()
+        ring.append(share)
+        isEmpty = false
+    }
+
+    /// Gives the next lane its turn.
+    /// - Parameter perform: calls the work, which may append lanes, and returns its steps.
+    public func serveNext(_ perform: (Lane, _ work: () -> Void) -> Int) {
+        while let first = ring.first, first.debt >= turnSteps {
+            first.debt -= turnSteps
+            ring.append(ring.removeFirst())
+        }
+        guard let share = ring.first else { return }
+        while let first = share.lanes.first, first.debt >= turnSteps {
+            first.debt -= turnSteps
+            share.lanes.append(share.lanes.removeFirst())
+        }
+        let lane = share.lanes.removeFirst()
+        lane.isQueued = false
+        if let work = lane.work.take() {
+            let steps = min(perform(lane, work), FairnessLimits.chargedStepsMax)
+            lane.debt = max(0, lane.debt + steps - turnSteps)
+            share.debt += steps
+        }
+        guard share.lanes.isEmpty, let since = share.waitingSince.take() else { return }
+        share.waitedMicroseconds += clock() - since
+        share.debt = max(0, share.debt - turnSteps)
+        ring.removeFirst()
+        isEmpty = ring.isEmpty
+    }
+
+    /// Whether no lane waits beside the one that has its turn.
+    var servesLastLane: Bool { ring.count == 1 && ring[0].lanes.isEmpty }
+
+    // MARK: Overtaking
+
+    public func beginRound() { round += 1 }
+
+    /// Whether the lane's client has so many steps left ahead of the queue.
+    public func mayOvertake(_ lane: Lane, steps: Int) -> Bool {
+        !lane.isWaiting && share(of: lane).overtakingSteps + steps <= turnSteps
+    }
+
+    public func overtook(_ lane: Lane, steps: Int) {
+        share(of: lane).overtakingSteps += min(steps, FairnessLimits.chargedStepsMax)
+    }
+
+    // MARK: Clients
+
+    /// Adds for how many microseconds each client has had a lane waiting since the last call.
+    public func takeWaits(into waits: inout [ShareID: Int64]) {
+        guard !shares.isEmpty else { return }
+        let now = clock()
+        for (id, share) in shares {
+            let waited = exchange(&share.waitedMicroseconds, with: 0)
+            let total = waited + now - (share.waitingSince ?? now)
+            if share.waitingSince != nil { share.waitingSince = now }
+            if total > 0 { waits[id] = max(waits[id] ?? 0, total) }
+        }
+        forgetIdleShares()
+    }
+
+    private func share(of lane: Lane) -> Share {
+        guard let share = shares[lane.share] else {
+            if shares.count > 2 * ring.count + FairnessLimits.idleSharesMax { forgetIdleShares() }
+            let share = Share()
+            (share.round, shares[lane.share]) = (round, share)
+            return share
+        }
+        let earned = (round - exchange(&share.round, with: round)) * turnSteps
+        share.overtakingSteps = max(0, share.overtakingSteps - earned)
+        return share
+    }
+
+    private func forgetIdleShares() { shares = shares.filter { $0.value.waitingSince != nil } }
+}

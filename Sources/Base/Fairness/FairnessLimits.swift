@@ -1,0 +1,38 @@
+/// Shares a server among its clients, and counts what each of them uses. The module is pure: its
+/// users give it a clock and a timer. It never refuses a request.
+///
+/// Map: a `Lane` is a connection's place in a `FairQueue`, where the lanes of one `ShareID` take
+/// one turn together. `LoopTurns` shares an event loop by such a queue. `LoadTable` counts by
+/// `LoadClient`, operation and subject, with `PathSamples` for the deeper parts of paths.
+///
+/// All work is measured in steps of about 5 ns.
+public enum FairnessLimits {
+    @inlinable public static var stepsPerMicrosecond: Int { 200 }
+    /// Bytes that are copied to or from a socket in one step.
+    @inlinable public static var bytesPerStep: Int { 16 }
+
+    /// The work of an event loop between two polls of its sockets, beyond which it is saturated.
+    public static let passSteps = 200_000
+    /// A client's turn in a saturated event loop.
+    static let turnSteps = 50_000
+    /// A connection whose last requests took less may begin its next ones ahead of the queue.
+    static let lightSteps = 20_000
+    /// It may go on for so many steps then.
+    static let overtakingSteps = 4_000
+    /// Counted steps after which a turn reads the clock, for the work that nobody has counted.
+    static let untimedSteps = 10_000
+    /// The pause in which a saturated event loop polls its sockets.
+    public static let pauseMicroseconds: Int64 = 20
+    /// The most that one turn is charged, since the process may have been stopped within it.
+    static let chargedStepsMax = 20_000_000
+    /// Clients that a queue remembers beside those that wait in it.
+    static let idleSharesMax = 4_096
+
+    /// Rows of an event loop's table in one interval. Further subjects are counted together for
+    /// each client, and beyond twice as many rows further clients too.
+    public static let rowsMax = 4_096
+    /// Paths that a row keeps as samples.
+    public static let samplesMax = 16
+    /// A longer path or name is cut.
+    public static let nameBytesMax = 160
+}

@@ -1,0 +1,49 @@
+public import IPAddresses
+
+/// Names the lanes that take one turn together. It holds only within this process.
+public struct ShareID: Hashable, Sendable {
+    let hash: Int
+
+    /// The server's own work, such as that for all blocking queries of an event loop.
+    public static let server = ShareID(of: "server")
+
+    public init(of value: some Hashable) { hash = value.hashValue }
+
+    /// A second share of the same client, for its pings, renewals, heartbeats and probes. So those
+    /// wait behind none of its other requests, and a flood of them still takes turns.
+    public var liveness: ShareID { ShareID(of: ~hash) }
+}
+
+/// Who has made a request.
+public final class LoadClient: Sendable {
+    public enum Identity: Hashable, Sendable {
+        /// The accessor of a token other than the anonymous or the default one.
+        case token(accessor: String)
+        /// SCHEME:NAME, from ZooKeeper's authentication or a certificate.
+        case user(String)
+    }
+
+    public struct Name: Hashable, Sendable {
+        public var identity: Identity?
+        /// Nil: a Unix socket.
+        public var address: IPAddress?
+        /// The agent that has passed the request on, and has told `address`.
+        public var agent: IPAddress?
+
+        public init(identity: Identity? = nil, address: IPAddress?, agent: IPAddress? = nil) {
+            (self.identity, self.address, self.agent) = (identity, address, agent)
+        }
+    }
+
+    public let name: Name
+    public let share: ShareID
+    let hash: UInt64
+
+    /// - Parameter share: by default that of its identity, or else of its address.
+    public init(_ name: Name, share: ShareID? = nil) {
+        let own = ShareID(of: name)
+        self.name = name
+        self.share = share ?? name.identity.map { ShareID(of: $0) } ?? own
+        hash = UInt64(truncatingIfNeeded: own.hash &* 31 &+ self.share.hash)
+    }
+}

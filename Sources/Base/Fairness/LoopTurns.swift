@@ -1,0 +1,163 @@
+/// The one queue of turns of an event loop, and its budget of steps. Use it on that loop only.
+///
+/// A pass is the work between two polls of the sockets. While passes stay within their budget,
+/// all work is done as it arrives. Beyond it the loop is saturated, and lanes take turns.
+///
+///     var turn = turns.begin(at: turns.now)
+///     while hasWork, turns.allows(&turn, of: lane) { turns.spend(steps: workOnce()) }
+///     if hasWork { turns.wait(in: lane) { … the same again … } }
+///     turns.end(turn, of: lane, at: turns.now)
+///
+/// A turn costs its counted steps or its time, whichever is more. So work that nobody counts is
+/// charged too, and a simulation without time takes turns all the same.
+public final class LoopTurns {
+    /// A lane's work without a pause. Those of other lanes may lie within it.
+    public struct Turn {
+        fileprivate let began: Int64
+        fileprivate let stepsBefore: Int
+        fileprivate let chargedBefore: Int
+        /// Values of `steps`: where it ends (0: not decided), and where it next reads the clock.
+        fileprivate var end = 0
+        @usableFromInline var nextLook = 0
+        fileprivate var isOvertaking = false
+    }
+
+    /// All steps so far.
+    public private(set) var steps = 0
+    /// Those that ended turns were charged.
+    private var chargedSteps = 0
+    private var passEnd: Int
+    private let passSteps: Int
+    private let queue: FairQueue
+    private let clock: () -> Int64
+    private let afterPoll: (@escaping () -> Void) -> Void
+    private var awaitsPoll = false
+    /// The lane that the queue is serving, and the end of its turn.
+    private var served: (lane: ObjectIdentifier, end: Int)?
+
+    /// - Parameters:
+    ///   - clock: monotonic microseconds.
+    ///   - afterPoll: calls the function once the event loop has served its sockets.
+    public init(
+        passSteps: Int = FairnessLimits.passSteps,
+        clock: @escaping () -> Int64,
+        afterPoll: @escaping (@escaping () -> Void) -> Void
+    ) {
+        (self.passSteps, passEnd) = (passSteps, passSteps)
+        self.clock = clock
+        self.afterPoll = afterPoll
+        queue = FairQueue(turnSteps: FairnessLimits.turnSteps, clock: clock)
+    }
+
+    public var now: Int64 { clock() }
+
+    public var isSaturated: Bool { steps >= passEnd || !queue.isEmpty }
+
+    /// - Parameter bytes: that were copied.
+    public func spend(steps count: Int, bytes: Int = 0) {
+        steps &+= count &+ bytes / FairnessLimits.bytesPerStep
+    }
+
+    /// The steps since the sockets were last polled, for work that has no lane to wait in.
+    public func stepsOfPass() -> Int {
+        if steps >= passEnd { awaitPoll() }
+        return steps - passEnd + passSteps
+    }
+
+    // MARK: Turns
+
+    public func begin(at time: Int64) -> Turn {
+        Turn(began: time, stepsBefore: steps, chargedBefore: chargedSteps)
+    }
+
+    /// Whether the lane may do its next piece of work. If not, it should `wait`.
+    @inlinable
+    public func allows(_ turn: inout Turn, of lane: Lane) -> Bool {
+        steps < turn.nextLook || allowsByClock(&turn, of: lane)
+    }
+
+    /// As `allows`, after work whose steps are not counted.
+    public func allowsByClock(_ turn: inout Turn, of lane: Lane) -> Bool {
+        if turn.end > 0 {
+            addTime(of: turn, until: clock())
+        } else if !isSaturated {
+            turn.end = passEnd
+        } else if let served, served.lane == ObjectIdentifier(lane) {
+            // Whatever came before in this turn, the lane gets one piece of work done.
+            turn.end = max(served.end, steps + 1)
+        } else if lane.isLight, queue.mayOvertake(lane, steps: 1) {
+            (turn.end, turn.isOvertaking) = (steps + FairnessLimits.overtakingSteps, true)
+        }
+        turn.nextLook = min(turn.end, steps &+ FairnessLimits.untimedSteps)
+        return steps < turn.end
+    }
+
+    /// - Returns: the steps of the turn, without those of the turns within it.
+    @discardableResult
+    public func end(_ turn: Turn, of lane: Lane, at time: Int64) -> Int {
+        addTime(of: turn, until: time)
+        let own = steps &- turn.stepsBefore &- (chargedSteps &- turn.chargedBefore)
+        chargedSteps &+= own
+        guard turn.end > 0 else { return own }
+        if turn.isOvertaking { queue.overtook(lane, steps: own) }
+        lane.burstSteps &+= own
+        lane.isLight = lane.burstSteps < FairnessLimits.lightSteps
+        if !lane.isWaiting { lane.burstSteps = 0 }
+        return own
+    }
+
+    private func addTime(of turn: Turn, until time: Int64) {
+        let elapsed = Int(time &- turn.began) &* FairnessLimits.stepsPerMicrosecond
+        steps = max(steps, turn.stepsBefore &+ elapsed)
+    }
+
+    /// Calls `resume` in the lane's next turn, in place of a function that waits there.
+    public func wait(in lane: Lane, resume: @escaping () -> Void) {
+        queue.append(lane, work: resume)
+        awaitPoll()
+    }
+
+    /// See `FairQueue.takeWaits`.
+    public func takeWaits(into waits: inout [ShareID: Int64]) { queue.takeWaits(into: &waits) }
+
+    // MARK: Passes
+
+    /// Bytes have come from the lane's socket. If that was read to its end in this pass, the loop
+    /// has polled since: so an unsaturated loop needs no timer to find its passes.
+    public func socketRead(of lane: Lane) {
+        if lane.readPass == queue.round { socketsPolled() }
+    }
+
+    public func socketReadCompleted(of lane: Lane) { lane.readPass = queue.round }
+
+    public func socketsPolled() {
+        if queue.isEmpty { beginPass() }
+    }
+
+    private func beginPass() {
+        passEnd = steps &+ passSteps
+        queue.beginRound()
+    }
+
+    private func awaitPoll() {
+        if !exchange(&awaitsPoll, with: true) { afterPoll { self.servePass() } }
+    }
+
+    private func servePass() {
+        beginPass()
+        while !queue.isEmpty, steps < passEnd {
+            queue.serveNext { lane, resume in
+                let turn = begin(at: clock())
+                let end = queue.servesLastLane ? passEnd : steps + FairnessLimits.turnSteps
+                served = (ObjectIdentifier(lane), end)
+                resume()
+                served = nil
+                spend(steps: FairnessLimits.stepsPerMicrosecond)
+                addTime(of: turn, until: clock())
+                return steps - turn.stepsBefore
+            }
+        }
+        awaitsPoll = false
+        if !queue.isEmpty { awaitPoll() }
+    }
+}

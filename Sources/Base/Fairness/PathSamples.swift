@@ -1,0 +1,43 @@
+/// Some of a row's requests, of which each had the same chance to be chosen. They are all of them
+/// as long as there are no more than `FairnessLimits.samplesMax`.
+public struct PathSamples: Sendable {
+    public struct Sample: Equatable, Sendable {
+        /// The whole path or name, or its first `FairnessLimits.nameBytesMax` bytes.
+        public var path: [UInt8]
+        public var source: LoadSource
+        /// The bytes and steps that were known when the request was counted.
+        public var bytes: Int
+        public var steps: Int
+    }
+
+    public private(set) var all: [Sample] = []
+    /// Requests until the next sample.
+    var countdown = 0
+    private var requestCount = 0
+
+    /// Reservoir sampling. The gap to the next sample is drawn here, so that the requests within
+    /// it need no random number.
+    mutating func add(_ sample: Sample, random: UInt64) {
+        let capacity = FairnessLimits.samplesMax
+        if all.count < capacity {
+            all.append(sample)
+        } else {
+            all[Int(random >> 48) % capacity] = sample
+        }
+        requestCount += 1
+        guard requestCount >= capacity else { return }
+        countdown = Int(random >> 16 & 0xffff_ffff) % (2 * requestCount / capacity)
+        requestCount += countdown
+    }
+}
+
+/// The connection of a request.
+public struct LoadSource: Hashable, Sendable {
+    /// The client's port; 0: none.
+    public var port: UInt16
+    /// ZooKeeper's session; 0: none.
+    public var session: Int64
+
+    @inlinable
+    public init(port: UInt16, session: Int64 = 0) { (self.port, self.session) = (port, session) }
+}
