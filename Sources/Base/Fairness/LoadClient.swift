@@ -47,3 +47,20 @@ public final class LoadClient: Sendable {
         hash = UInt64(truncatingIfNeeded: own.hash &* 31 &+ self.share.hash)
     }
 }
+
+/// What one connection, or one request of an agent, holds at present.
+public struct LoadHolding: Sendable {
+    public let client: LoadClient
+    /// ZooKeeper's session; 0: none.
+    public let session: Int64
+    public let connections: Int
+    /// Watches, blocking queries and change streams.
+    public let watches: Int
+
+    public init(client: LoadClient, session: Int64 = 0, connections: Int, watches: Int) {
+        self.client = client
+        self.session = session
+        self.connections = connections
+        self.watches = watches
+    }
+}

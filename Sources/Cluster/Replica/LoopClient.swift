@@ -1,3 +1,4 @@
+package import Fairness
 package import Watches
 
 /// A client's connection, as the replica sees it. All methods are called on the connection's loop.
@@ -5,6 +6,9 @@ package import Watches
 /// `completed`, `watchFired` and `sessionEnded` may only record what happened: no reading of the
 /// state, no proposals. Both are allowed in `flush`.
 package protocol LoopClient: AnyObject {
+    /// Nil for the server's own tasks.
+    var holding: LoadHolding? { get }
+
     /// The result of a proposal or a barrier.
     func completed(tag: UInt32, _ completion: Completion)
     /// The command that is completed next has taken so much more to apply than its size tells.
@@ -24,6 +28,8 @@ package protocol LoopClient: AnyObject {
 }
 
 extension LoopClient {
+    package var holding: LoadHolding? { nil }
+
     package func applied(extraSteps: Int) {}
     package func turnEnded() {}
     package func stateRestored() {}

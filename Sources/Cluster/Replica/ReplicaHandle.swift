@@ -163,6 +163,10 @@ package final class ReplicaHandle {
         endSession(of: slots.removeHolder(of: session, otherThan: slot), .moved)
     }
 
+    package func forEachHolder(_ body: (LoadHolding) -> Void) {
+        for client in slots.clients { if let holding = client.holding { body(holding) } }
+    }
+
     /// Requests a `flush` of the connection after the current batch.
     package func wantsFlush(_ slot: ClientSlot) { slots.requestFlush(slot) }
 

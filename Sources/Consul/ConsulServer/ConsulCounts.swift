@@ -1,5 +1,6 @@
 import AgentAPI
 import ConsulProtocol
+import Fairness
 import Logging
 package import MetricTypes
 import Replica
@@ -134,6 +135,7 @@ struct RequestTiming {
     var index: UInt64 = 0
     /// The connection's position in the loop's table when it was answered.
     var connection = 0
+    var loadPlace = LoadTable.Place()
 
     mutating func record(_ request: Request) {
         row = request.endpoint.index
@@ -162,7 +164,7 @@ extension ConsulLoop {
         guard !unmeasured.isEmpty else { return }
         let time = replica.clock.microseconds()
         for timing in unmeasured {
-            counts.measure(timing, at: time)
+            count(timing, at: time)
             guard watch.isSlow(time - timing.began), timing.kind.isTold else { continue }
             watch.deliver(trace(of: timing).report(timing, at: time, on: self))
         }
@@ -172,10 +174,17 @@ extension ConsulLoop {
 
     /// Measures a request that was answered at `time` (microseconds).
     func measure(_ timing: RequestTiming, _ trace: RequestTraceInfo, at time: Int64) {
-        counts.measure(timing, at: time)
+        count(timing, at: time)
         if isMonitored { logAnswered(timing, at: time) }
         let isSlow = watch.isSlow(time - timing.began) && timing.kind.isTold
         if isSlow || timing.isTraced { watch.deliver(trace.report(timing, at: time, on: self)) }
+    }
+
+    private func count(_ timing: RequestTiming, at time: Int64) {
+        counts.measure(timing, at: time)
+        guard timing.kind.isTold else { return }
+        let waited = LoadCounts(waitedMicroseconds: Int(max(0, time - timing.began)))
+        replica.load.add(waited, at: timing.loadPlace)
     }
 
     /// Cheaper than asking the logger for its level.
@@ -194,7 +203,7 @@ extension ConsulLoop {
     /// Empty if the connection has closed or is at a later request.
     private func trace(of timing: RequestTiming) -> RequestTraceInfo {
         guard connections.all.indices.contains(timing.connection) else { return RequestTraceInfo() }
-        return connections.all[timing.connection].trace(of: timing) ?? RequestTraceInfo()
+        return connections.all[timing.connection].record.trace(of: timing) ?? RequestTraceInfo()
     }
 
     /// - Parameter beginsInterval: whether to reset the values that are kept per interval.

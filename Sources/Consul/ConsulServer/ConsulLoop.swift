@@ -31,6 +31,8 @@ package final class ConsulLoop {
     private var hasModeChanged = false
     /// Receives reports of slow and traced requests.
     let watch: RequestWatch
+    /// Of the request that is being handled.
+    var notes = RequestNotes()
     var sampler: Sampler
     var connections: ConnectionTable
     /// Connections that are being refused, since there are too many.

@@ -2,7 +2,9 @@ import AdminProtocol
 import AgentAPI
 import Bytes
 import ConsulProtocol
+import Fairness
 import HTTP
+import Listeners
 import LogCommands
 import NIOCore
 import NIOEmbedded
@@ -88,6 +90,7 @@ import VirtualReplica
             channel,
             settings,
             HTTPPortPolicy(),
+            turns: LoopTurns(on: channel.eventLoop),
             services: services
         )
         let address = try SocketAddress(ipAddress: "127.0.0.1", port: 1)

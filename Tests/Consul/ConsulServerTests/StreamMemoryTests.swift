@@ -19,6 +19,7 @@ struct StreamMemoryTests {
     init() throws {
         node = try TestNode()
         node.loop.connections.serving = ServingLoop(
+            turns: node.loop.connections.serving.turns,
             requestMemory: budget,
             responseMemory: budget,
             readMemory: AddressBudget(totalMax: .max, addressMax: 100_000, uncountedMax: 3_000)

@@ -1,3 +1,4 @@
+import Fairness
 import HTTP
 import Listeners
 import NIOCore
@@ -15,7 +16,11 @@ struct FairnessTests {
     private let half = String(repeating: "x", count: 500)
 
     private func connect(from host: String) throws -> TestPort {
-        let loop = ServingLoop(requestMemory: budget, responseMemory: budget)
+        let loop = ServingLoop(
+            turns: LoopTurns(on: eventLoop),
+            requestMemory: budget,
+            responseMemory: budget
+        )
         return try TestPort(on: loop, eventLoop: eventLoop, from: host)
     }
 
@@ -103,14 +108,16 @@ struct FairnessTests {
 
     @Test func `the frames of one read are decoded in turns`() throws {
         let frames = DearFrames()
-        let handlers: [any ChannelHandler] = [FrameTurns(on: ServingLoop()), frames]
+        let handlers: [any ChannelHandler] = [
+            FrameTurns(on: ServingLoop(turns: LoopTurns(on: eventLoop))), frames,
+        ]
         let channel = EmbeddedChannel(handlers: handlers, loop: eventLoop)
         channel.connect(to: try SocketAddress(ipAddress: "10.0.0.1", port: 1), promise: nil)
         var bytes = ByteBuffer(repeating: 0, count: 24)
         for _ in 0..<50 { bytes.writeBytes([0, 0, 1, 0, 0, 0, 0, 0, 1, 7]) }
         frames.work = { eventLoop.advanceTime(by: .seconds(1)) }
         try channel.writeInbound(bytes)
-        #expect(frames.sizes == [24, 10, 10, 10])
+        #expect(frames.sizes == [24])
         frames.work = {}
         eventLoop.advanceTime(by: .seconds(1))
         #expect(frames.sizes.count == 51)

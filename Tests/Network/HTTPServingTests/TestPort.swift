@@ -1,5 +1,7 @@
+import Fairness
 import HTTP
 import HTTPServing
+import Listeners
 import NIOCore
 import NIOEmbedded
 
@@ -19,10 +21,11 @@ final class TestPort: RequestReceiver {
     private(set) var isMalformed = false
 
     init(
-        on loop: ServingLoop = ServingLoop(),
+        on loop: ServingLoop? = nil,
         eventLoop: EmbeddedEventLoop = EmbeddedEventLoop(),
         from host: String = "10.0.0.1"
     ) throws {
+        let loop = loop ?? ServingLoop(turns: LoopTurns(on: eventLoop))
         channel = EmbeddedChannel(loop: eventLoop)
         try channel.pipeline.syncOperations.addHandler(HTTP1Connection(for: self, on: loop))
         let address = try SocketAddress(ipAddress: host, port: 1)

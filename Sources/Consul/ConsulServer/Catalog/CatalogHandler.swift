@@ -2,6 +2,7 @@ import Bytes
 import CatalogCosts
 import ConsulACL
 import ConsulProtocol
+import Fairness
 import GoFormats
 import HTTP
 import JSON

@@ -54,7 +54,14 @@ struct ConnectionPhase {
     var isDeferred: Bool { if case .deferred = state { true } else { false } }
     var isExporting: Bool { if case .export = state { true } else { false } }
 
+    /// Whether `resume` goes on with a read.
+    var hasPassed: Bool { if case .passed = state { true } else { false } }
+
     // MARK: Receiving
+
+    var incoming: IncomingRequest? {
+        if case .receiving(let request, _) = state { request } else { nil }
+    }
 
     var demand: Demand {
         switch state {

@@ -1,6 +1,8 @@
 import Audit
+import Bytes
 import ConsulAudit
 import ConsulProtocol
+import Fairness
 import HTTP
 import HTTPServing
 import LogCommands
@@ -12,9 +14,9 @@ import Watches
 /// A client that has one request in work at a time: a connection of HTTP/1, or a stream of HTTP/2.
 ///
 /// `ConnectionPhase` decides what an event means, and this class does it; its `Transport` brings
-/// requests and takes responses. Completions of the replica come by `completed` and are handled in
-/// `flush`; a blocking query is answered by `BlockingQueries`. Other requests that take time have
-/// a type each: see `RequestInWork`.
+/// requests and takes responses, and its `RequestRecord` tells of them. Completions of the replica
+/// come by `completed` and are handled in `flush`. A read is a `PendingQuery`; other requests that
+/// take time have a type each: see `RequestInWork`.
 final class ConsulConnection: LoopClient, RequestReceiver {
     /// Strong: at shutdown the server releases the loop before its connections are closed.
     let loop: ConsulLoop
@@ -29,9 +31,7 @@ final class ConsulConnection: LoopClient, RequestReceiver {
     private let policy: HTTPPortPolicy
     /// Of the request in work.
     var options = ResponseOptions()
-    var timing = RequestTiming()
-    private var trace = RequestTraceInfo()
-    private(set) var audit: RequestAudit?
+    var record = RequestRecord()
     var work = RequestInWork.none
     /// Whether a snapshot of the state is open.
     private var isReading = false
@@ -62,7 +62,7 @@ final class ConsulConnection: LoopClient, RequestReceiver {
     /// The client has gone.
     func release() {
         guard let slot = slot.take() else { return }
-        audit.take()?.finish(status: nil, index: timing.index)
+        record.abandon(by: client, on: loop)
         endReading()
         loop.queries.remove(self, on: loop)
         if case .stream(let source) = work { source.close() }
@@ -88,6 +88,46 @@ final class ConsulConnection: LoopClient, RequestReceiver {
         loop.replica.end()
     }
 
+    // MARK: Turns
+
+    /// Whose turns the request in work takes.
+    var share: ShareID { record.load.share(or: client) }
+
+    var holding: LoadHolding? {
+        LoadHolding(
+            client: record.load.client(or: client),
+            connections: transport.isStream ? 0 : 1,
+            watches: phase.demand == .nothingForLong ? 1 : 0
+        )
+    }
+
+    func shareOfRequest() -> ShareID? {
+        guard var request = phase.incoming?.request else { return share }
+        policy.name(&request, from: client)
+        var notes = RequestNotes()
+        if loop.settings.tokens.isEnabled, !request.sentSecret.bytes.isEmpty, loop.beginReading() {
+            // An error shows when the request is handled.
+            notes.accessor = try? Authorizer.resolve(secret: request.sentSecret, on: loop)?.sender
+            loop.replica.end()
+        }
+        record.load.identify(request, by: notes)
+        return share
+    }
+
+    /// Counts work that was done for the request.
+    func charge(steps: Int) { record.load.charge(steps: steps, in: loop.replica.load) }
+
+    /// Calls `body` if it is this client's turn, and else `retry` when it is.
+    func inTurn(orLater retry: @escaping () -> Void, _ body: () -> Void) {
+        guard let lane = transport.lane else { return }
+        let turns = loop.replica.turns
+        if turns.isSaturated, let share = shareOfRequest() { lane.share = share }
+        var turn = turns.begin(at: turns.now)
+        guard turns.allows(&turn, of: lane) else { return turns.wait(in: lane, resume: retry) }
+        body()
+        charge(steps: turns.end(turn, of: lane, at: turns.now))
+    }
+
     // MARK: Requests
 
     var demand: Demand {
@@ -97,13 +137,7 @@ final class ConsulConnection: LoopClient, RequestReceiver {
 
     func partsPaused() {
         endReading()
-        guard case .socket(let socket) = transport, socket.hasOutput, let slot else { return }
-        loop.replica.hasResponded(slot)
-    }
-
-    private func writeAtTurnEnd() {
-        guard case .socket(let socket) = transport, socket.hasOutput, let slot else { return }
-        loop.replica.wantsTurnEnd(slot)
+        if transport.hasOutput, let slot { loop.replica.hasResponded(slot) }
     }
 
     func receive(_ part: RequestPart) {
@@ -111,7 +145,9 @@ final class ConsulConnection: LoopClient, RequestReceiver {
         case .head(let head): if phase.isIdle { begin(head) }
         case .body(let bytes) where upload != nil: upload?.append(bytes)
         case .end where upload != nil: upload?.end()
-        case .body(let bytes): if let refusal = phase.append(bytes) { refuse(refusal) }
+        case .body(let bytes):
+            record.load.counts.receivedBytes += bytes.readableBytes
+            if let refusal = phase.append(bytes) { refuse(refusal) }
         case .end: if let request = phase.endRequest() { dispatch(request) }
         case .malformed(let reason): refuse(reason)
         }
@@ -123,16 +159,14 @@ final class ConsulConnection: LoopClient, RequestReceiver {
             send(refusal)
             return close(whileSending: true)
         }
-        loop.counts.requests += 1
-        timing = RequestTiming(began: loop.replica.clock.microseconds())
-        if loop.watch.isTracing { trace.begin(head, &timing, on: loop) }
+        record.begin(head, on: loop)
         switch IncomingRequest.begin(head, routes: loop.routes, limits: loop.limits) {
         case .proceed(let request):
             if let response = responseBeforeBody(to: request, head: head) {
                 if request.wantsContinue { return refuse(response) }
                 request.respond(with: response)
             }
-            phase.begin(request, at: timing.began / 1_000)
+            phase.begin(request, at: record.timing.began / 1_000)
             options = request.options
             if request.hasSnapshot { return beginUpload(of: request) }
             if request.wantsContinue { sendContinue() }
@@ -180,8 +214,7 @@ final class ConsulConnection: LoopClient, RequestReceiver {
     /// Responds as Go's server does where no handler is reached, and closes.
     private func refuse(_ error: RequestHeadError) {
         phase.close()
-        guard case .socket(let socket) = transport else { return send(error.response) }
-        socket.refuse(error, headers: policy.responseHeaders)
+        transport.refuse(error, with: portFields)
     }
 
     /// Responds and closes without reading the rest of the request.
@@ -196,56 +229,65 @@ final class ConsulConnection: LoopClient, RequestReceiver {
     private func dispatch(_ incoming: IncomingRequest) {
         guard beginReading() else { return respond(.text(500, "state is not readable")) }
         guard var request = incoming.request else { return respond(incoming.response) }
-        guard loop.knowsProtection(for: request.endpoint) else { return hold(incoming) }
+        guard loop.knowsProtection(for: request.endpoint) else {
+            return HeldRequest(incoming).start(on: self)
+        }
         request.skipsACLs = !loop.settings.tokens.isEnabled
         request.body = incoming.body
         if incoming.hasLongBody { request.longBody = LongBody() }
         let refusal = policy.admit(&request, from: client, on: loop)
-        timing.record(request)
-        if loop.watch.isOn { trace.record(request, isLocal: client.isLocal) }
-        if let log = loop.services.audit {
-            audit = .begin(request, from: client.name, log: log, on: loop)
-        }
-        if let refusal { return respond(refusal) }
-        if let refusal = loop.services.rates.refusal(of: request, on: loop) {
+        record.describe(request, from: client, on: loop)
+        if let refusal = refusal ?? loop.services.rates.refusal(of: request, on: loop) {
+            record.load.identify(request, by: RequestNotes())
             return respond(refusal)
         }
-        perform(Dispatch.step(request, on: loop))
+        handle(request)
+    }
+
+    private func handle(_ request: Request) {
+        loop.notes = RequestNotes()
+        let action = Dispatch.step(request, on: loop)
+        record.load.identify(request, by: loop.notes)
+        perform(action)
     }
 
     private func perform(_ action: HandlerAction) {
         switch action {
         case .respond(let response):
-            timing.kind = .read
+            record.timing.kind = .read
             respond(response)
         case .propose(let payloads, let kind):
             guard let slot else { return }
-            timing.kind = .write
-            audit?.isSubmitted = true
             let tag = phase.awaitCommands(payloads.count, kind)
-            for payload in payloads { loop.replica.propose(payload, from: slot, tag: tag) }
+            for (offset, payload) in payloads.enumerated() {
+                record.submitted(commandBytes: payload.count)
+                let sender = WriteSender(share, offset == 0 ? .alone : .continuing)
+                loop.replica.propose(payload, from: slot, tag: tag, sender: sender)
+            }
         case .ask(let query, let options):
-            if case .stream(let stream) = transport, !stream.hold(query.filter) { return }
+            guard transport.hold(query.filter) else { return }
             loop.counts.queries += 1
-            timing.kind = .read
+            record.timing.kind = .read
             let wait = loop.wait(for: options.consistency)
-            if case .nothing = wait { return evaluate(query, options) }
+            if case .nothing = wait {
+                return PendingQuery(query: query, options: options).start(on: self)
+            }
             awaitBarrier(wait, .query(query, options))
         case .survey(let survey, let read): PendingSurvey(read).start(survey, on: self)
         case .overview: callService(.json) { $0.overview($1) }
         case .wait(let request, let consistency):
-            timing.kind = .read
+            record.timing.kind = .read
             awaitBarrier(loop.wait(for: consistency), .request(request, consistency))
         case .verify(let request, let verification):
             PendingLogin(request).start(verification, on: self)
-        case .decode(let request): decodeLongBody(of: request)
+        case .decode(let request): LongBody.startDecoding(of: request, on: self)
         case .operate(let request, let form):
-            audit?.isSubmitted = true
+            record.audit?.isSubmitted = true
             callService(.json) { services, reply in
                 services.operate(request) { reply(form.applied(to: $0)) }
             }
         case .keyring(let call):
-            audit?.isSubmitted = call.isChange
+            record.audit?.isSubmitted = call.isChange
             callService(call.content) { $0.keyring(call, $1) }
         case .export(let isStale): SnapshotStreamer(for: self).start(isStale: isStale)
         case .restore(let header): upload?.start(as: header)
@@ -274,72 +316,11 @@ final class ConsulConnection: LoopClient, RequestReceiver {
         }
     }
 
-    private func evaluate(_ query: StateQuery, _ options: ReadOptions) {
-        if options.index == 0 { return respondWithoutBlocking(to: query, options) }
-        let result = loop.queries.evaluateUnlessThrottled(query, on: loop)
-        if let result, result.index > options.index || result.response.head.status >= 500 {
-            return respond(result.response, to: query, options)
-        }
-        let jitterMax = UInt64(max(1, options.waitMilliseconds / loop.limits.waitJitterDivisor))
-        timing.kind = .waiting
-        if !timing.isTraced { trace = RequestTraceInfo() }
-        let isWaiting = loop.queries.wait(
-            self,
-            for: query,
-            above: options.index,
-            milliseconds: options.waitMilliseconds + Int64(loop.random() % jitterMax),
-            latest: result,
-            on: loop
-        )
-        guard isWaiting else {
-            guard let result else { return respondWithoutBlocking(to: query, options) }
-            return respond(result.response, to: query, options)
-        }
-        if case .stream(let stream) = transport {
-            stream.block(query, options, sharing: loop.queries.filter(of: self))
-        }
-        phase.block()
-    }
-
-    private func respondWithoutBlocking(to query: StateQuery, _ options: ReadOptions) {
-        if let result = loop.evaluator.attempt(query, on: loop) {
-            return respond(result.response, to: query, options)
-        }
-        phase.deferResponse()
-        loop.evaluator.evaluateLater(query, for: [self], on: loop) { shared, client in
-            guard client.awaitsRoom(forBytes: shared.response.body.count) else {
-                return client.end(with: shared.response)
-            }
-            client.phase.postpone(.atOnce(query, options))
-        }
-    }
-
-    /// The query is evaluated again later if too many responses are unread.
-    private func respond(_ response: Response, to query: StateQuery, _ options: ReadOptions) {
-        guard awaitsRoom(forBytes: response.body.count) else { return respond(response) }
-        phase.postpone(.atOnce(query, options))
-    }
-
-    /// If so, `flush` is called when there is room.
-    private func awaitsRoom(forBytes bytes: Int) -> Bool {
-        switch transport {
-        case .stream(let stream): stream.awaitsRoom(forBytes: bytes)
-        case .socket(let socket) where bytes > ServingLimits.uncountedWriteBytesMax:
-            socket.awaitsRoom(forBytes: bytes) { self.flush() }
-        case .socket, .closed: false
-        }
-    }
-
-    /// The trace info of a request, unless the connection is at a later one.
-    func trace(of timing: RequestTiming) -> RequestTraceInfo? {
-        self.timing.began == timing.began ? trace : nil
-    }
-
     // MARK: Responses
 
     /// - Parameter time: when the response was there, in microseconds; nil: in this burst.
     func respond(_ response: Response, at time: Int64? = nil) {
-        finishAudit(with: response)
+        record.finishAudit(with: response)
         var response = response
         if options.changesBody(of: response) {
             guard let formatted = format(response) else { return phase.deferResponse() }
@@ -350,9 +331,7 @@ final class ConsulConnection: LoopClient, RequestReceiver {
         if loop.isRetiring || isCutShort { options.connection = .close }
         options.apply(to: &response)
         if response.head.status >= 500 { loop.counts.errors += 1 }
-        timing.connection = position
-        let end = time ?? (timing.isTraced ? loop.replica.clock.microseconds() : nil)
-        if let end { loop.measure(timing, trace, at: end) } else { loop.unmeasured.append(timing) }
+        finishRecord(of: response, at: time)
         send(response)
         if response.head.connection == .close { close(whileSending: isCutShort) }
     }
@@ -368,41 +347,29 @@ final class ConsulConnection: LoopClient, RequestReceiver {
         ) { [weak self] in if self?.phase.isClosing == false { self?.end(with: $0) } }
     }
 
-    func finishAudit(with response: Response) {
-        audit.take()?.finish(
-            status: response.head.status,
-            response: response.body,
-            index: timing.index
-        )
-    }
-
-    /// Counts the request as a read that ends now, though its response goes on.
-    func finishMeasuring() {
-        timing.kind = .read
-        loop.measure(timing, trace, at: loop.replica.clock.microseconds())
-        trace = RequestTraceInfo()
+    private func finishRecord(of response: Response, at time: Int64?) {
+        record.timing.connection = position
+        record.finish(sentBytes: response.body.count, at: time, to: client, on: loop)
     }
 
     /// Responds to the blocking query, whose result was there at `time` (microseconds).
     func unblock(_ shared: SharedResponse, at time: Int64) {
         guard phase.unblock() else { return }
-        if case .stream(let stream) = transport, let read = stream.blockedRead.take(),
-            stream.awaitsRoom(forBytes: shared.response.body.count)
-        {
-            if case .query(let query, _) = read, !stream.hold(query.filter) { return }
+        if let read = transport.postponedRead(resultBytes: shared.response.body.count) {
+            if case .query(let query, _) = read, !transport.hold(query.filter) { return }
             return phase.postpone(read)
         }
         // The shared bytes lack the headers of the port.
-        if case .socket(let socket) = transport, options.acceptsPlain,
-            policy.responseHeaders.isEmpty, !loop.isRetiring
+        if !transport.isStream, options.acceptsPlain, policy.responseHeaders.isEmpty,
+            !loop.isRetiring
         {
-            finishAudit(with: shared.response)
-            loop.measure(timing, trace, at: time)
-            socket.send(encoded: shared.plain)
+            record.finishAudit(with: shared.response)
+            finishRecord(of: shared.response, at: time)
+            transport.send(encoded: shared.plain)
         } else {
             respond(shared.response, at: time)
         }
-        writeAtTurnEnd()
+        if transport.hasOutput, let slot { loop.replica.wantsTurnEnd(slot) }
     }
 
     /// Ends the request in work with a response that does not come from the replica.
@@ -411,8 +378,12 @@ final class ConsulConnection: LoopClient, RequestReceiver {
         flush()
     }
 
+    private var portFields: PortFields {
+        ResponseEncoder.fields(of: loop, headers: policy.responseHeaders)
+    }
+
     func send(_ response: Response) {
-        let port = ResponseEncoder.fields(of: loop, headers: policy.responseHeaders)
+        let port = portFields
         guard let refusal = ResponseEncoder.refusal(of: response, on: loop) else {
             return transport.send(response, with: port)
         }
@@ -426,7 +397,7 @@ final class ConsulConnection: LoopClient, RequestReceiver {
     func close(whileSending: Bool = false) {
         phase.close()
         if case .upload = work { work = .none }
-        if case .socket(let socket) = transport { socket.close(whileSending: whileSending) }
+        transport.close(whileSending: whileSending)
     }
 
     // MARK: Restores
@@ -448,9 +419,11 @@ final class ConsulConnection: LoopClient, RequestReceiver {
         guard let slot else { return }
         let action = phase.completed(tag: tag, completion, at: loop.replica.deliveredAt)
         if case .ignore = action { return }
-        if case .applied(let index, _) = completion { timing.index = index }
+        if case .applied(let index, _) = completion { record.timing.index = index }
         if case .resume = action { loop.replica.wantsFlush(slot) }
     }
+
+    func applied(extraSteps: Int) { charge(steps: extraSteps) }
 
     func watchFired(_ event: ZnodeWatchEvent) {}
 
@@ -458,17 +431,22 @@ final class ConsulConnection: LoopClient, RequestReceiver {
 
     /// Continues the request in work, then handles those that were sent ahead.
     func flush() {
+        if phase.hasPassed { inTurn(orLater: flush, resume) } else { resume() }
+        transport.resume()
+        if transport.isStream || !transport.isOpen { endReading() }
+    }
+
+    private func resume() {
         switch phase.resume() {
         case .none: break
         case .respond(let response, let time): respond(response, at: time)
         case .read(let read, let ledTerm): resume(read, ledTerm)
         }
-        if case .socket(let socket) = transport { socket.resume() } else { endReading() }
     }
 
     private func resume(_ read: PendingRead, _ ledTerm: UInt64?) {
         if read.consistency == .consistent {
-            let waited = loop.replica.deliveredAt - timing.began
+            let waited = loop.replica.deliveredAt - record.timing.began
             loop.counts.consistentTimes.add(UInt64(max(0, waited)))
         }
         guard beginReading() else { return respond(.text(500, "state is not readable")) }
@@ -478,13 +456,14 @@ final class ConsulConnection: LoopClient, RequestReceiver {
         }
         switch read {
         case .held(let incoming): dispatch(incoming)
-        case .query(let query, let options): evaluate(query, options)
-        case .decoded(let request): perform(Dispatch.step(request, on: loop))
+        case .query(let query, let options):
+            PendingQuery(query: query, options: options).start(on: self)
+        case .decoded(let request): handle(request)
         case .continued(let next): perform(next(loop))
         case .request(var request, _):
             request.hasWaited = true
-            audit?.identify(request, on: loop)
-            perform(Dispatch.step(request, on: loop))
+            record.audit?.identify(request, on: loop)
+            handle(request)
         }
     }
 
@@ -502,7 +481,7 @@ final class ConsulConnection: LoopClient, RequestReceiver {
         case .none: break
         case .close: return drop(.notSending)
         case .leaderTimedOut:
-            timing = RequestTiming()
+            record.timing = RequestTiming()
             return end(with: .text(500, "rpc error: leader timed out"))
         }
         if case .stream(let source) = work, source.awaitsEvents { return }
@@ -525,8 +504,7 @@ final class ConsulConnection: LoopClient, RequestReceiver {
     /// Closes a connection that is idle; otherwise it closes after its response.
     func retire() {
         if case .stream(let source) = work { source.end(because: "the server is shutting down") }
-        guard case .socket(let socket) = transport else { return }
-        if phase.isIdle, !socket.hasInput { close() }
+        if phase.isIdle, transport.isAtRest { close() }
     }
 
     /// Ends without a response, or within one.

@@ -1,3 +1,4 @@
+package import Fairness
 package import HTTP
 import LogCommands
 import LongReads
@@ -9,7 +10,7 @@ package struct DeferredResponse {
 
     init(on connection: ConsulConnection) {
         self.connection = connection
-        connection.timing.kind = .read
+        connection.record.timing.kind = .read
         // Compressing it at once would hold the loop for longer than any step of making it.
         connection.options.acceptsGzip = false
         connection.phase.deferResponse()
@@ -17,6 +18,11 @@ package struct DeferredResponse {
 
     /// False once the client has gone.
     package var isWanted: Bool { !connection.phase.isClosing }
+
+    /// Whose turns the work for this response takes.
+    package var share: ShareID { connection.share }
+
+    package func charge(steps: Int) { connection.charge(steps: steps) }
 
     /// Call it once, while `isWanted`.
     package func send(_ response: Response) { connection.end(with: response) }
@@ -28,8 +34,9 @@ package struct DeferredResponse {
         then next: @escaping (Value, ConsulLoop) -> HandlerAction
     ) {
         let (reads, client) = (connection.loop.evaluator.reads, connection.client.address.ip)
-        let read = LongRead(of: reads, for: client, body: body) { [weak connection] result, _ in
+        let read = LongRead(of: reads, for: client, body: body) { [weak connection] result, steps in
             guard let connection, !connection.phase.isClosing else { return }
+            connection.charge(steps: steps)
             switch result {
             case .failure(let error): connection.end(with: Response(error))
             case .success(let value):

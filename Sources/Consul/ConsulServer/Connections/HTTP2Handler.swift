@@ -1,5 +1,6 @@
 import ConsulProtocol
 import DequeModule
+import Fairness
 import HTTP
 import HTTPServing
 import Multiplexing
@@ -113,10 +114,10 @@ final class HTTP2Handler: ChannelInboundHandler, LoopClient {
         case .headers(let head):
             // Otherwise they are trailers.
             if frame.streamID > lastStream { open(frame.streamID, head) }
-            if head.endStream { endRequest(of: frame.streamID) }
+            if head.endStream { streams[frame.streamID]?.endRequest() }
         case .data(let data):
             receive(data, on: frame.streamID)
-            if data.endStream { endRequest(of: frame.streamID) }
+            if data.endStream { streams[frame.streamID]?.endRequest() }
         case .goAway:
             state = .draining
             awaitTurnEnd()
@@ -186,13 +187,6 @@ final class HTTP2Handler: ChannelInboundHandler, LoopClient {
         stream.acknowledge(bytes: bytes.readableBytes + (data.paddingBytes.map { $0 + 1 } ?? 0))
     }
 
-    private func endRequest(of id: HTTP2StreamID) {
-        guard let stream = streams[id] else { return }
-        stream.isRequestComplete = true
-        stream.request.receive(.end)
-        stream.request.endReading()
-    }
-
     private func remove(_ id: HTTP2StreamID) {
         guard let stream = streams.removeValue(forKey: id) else { return }
         budget.remove(stream.held)
@@ -225,8 +219,9 @@ final class HTTP2Handler: ChannelInboundHandler, LoopClient {
         for _ in 0..<postponed.count {
             guard budget.hasRoom(), let id = postponed.popFirst() else { break }
             streams[id]?.request.flush()
-            // A worker's read takes its room only when it ends.
-            if streams[id]?.request.phase.isDeferred == true { break }
+            // A read that waits for a worker or for its turn takes its room only when it ends.
+            guard let stream = streams[id] else { continue }
+            if stream.request.phase.isDeferred || stream.lane.isWaiting { break }
         }
         loop.connections.endTurn()
         guard let context else { return }
@@ -250,6 +245,8 @@ final class HTTP2Handler: ChannelInboundHandler, LoopClient {
         if case .windowUpdate = frame.payload { return !stream.isRequestComplete }
         return true
     }
+
+    var holding: LoadHolding? { LoadHolding(client: client.loadClient, connections: 1, watches: 0) }
 
     func completed(tag: UInt32, _ completion: Completion) {}
 

@@ -1,4 +1,5 @@
 import ConsulProtocol
+import Fairness
 import HTTP
 import HTTPServing
 import Multiplexing
@@ -10,6 +11,7 @@ import NIOHTTP2
 final class HTTP2Stream {
     let id: HTTP2StreamID
     let request: ConsulConnection
+    let lane = Lane(share: .server)
     /// Keeps this stream until the stream has closed.
     private let handler: HTTP2Handler
     /// What this stream has added to the handler's `StreamBudget`.
@@ -50,6 +52,15 @@ final class HTTP2Stream {
         else { return }
         handler.send(.windowUpdate(windowSizeIncrement: unacknowledgedBytes), on: id)
         unacknowledgedBytes = 0
+    }
+
+    /// The request is whole, and is handled in its client's turn.
+    func endRequest() {
+        isRequestComplete = true
+        request.inTurn(orLater: { [self] in endRequest() }) {
+            request.receive(.end)
+            request.endReading()
+        }
     }
 
     // MARK: Filters
@@ -142,6 +153,7 @@ final class HTTP2Stream {
     /// The stream or its connection has closed.
     func release() {
         state = .reset
+        lane.cancel()
         request.release()
     }
 }

@@ -110,18 +110,24 @@ package final class HTTPPortPolicy: Sendable {
         return response
     }
 
+    /// Adds to a request where it comes from.
+    func name(_ request: inout Request, from origin: HTTPClientOrigin) {
+        request.certificate = origin.certificate
+        request.client = origin.address
+        guard let peerProof else { return }
+        request.peerProof = peerProof
+        request.isFromAdmittedAgent = rules.takesForAgent(peerProof)
+    }
+
     /// Adds to a request what the port knows of its client, and decides by the `PortRules`.
     /// - Returns: nil if it is admitted.
     func admit(_ request: inout Request, from origin: HTTPClientOrigin, on loop: ConsulLoop)
         -> Response?
     {
-        request.certificate = origin.certificate
-        request.client = origin.address
+        name(&request, from: origin)
         let subject = origin.certificate?.subject
         let isGuarded = PortRules.guards(request.endpoint)
         guard isOfPeerPort || isGuarded || !writers.isEmpty else { return nil }
-        request.peerProof = peerProof
-        request.isFromAdmittedAgent = peerProof.map(rules.takesForAgent) ?? false
         var client = client(from: origin, isAgent: request.isFromAgent, loop.settings)
         client.isEncrypted = isSecure || request.hasShownCredential
         if isGuarded {

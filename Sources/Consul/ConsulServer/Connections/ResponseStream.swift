@@ -1,4 +1,5 @@
 import ConsulProtocol
+package import Fairness
 package import HTTP
 import HTTPServing
 package import NIOCore
@@ -35,6 +36,11 @@ package struct ResponseStream {
     package var isOpen: Bool { connection.transport.isOpen }
     package var isVersion10: Bool { connection.options.isVersion10 }
 
+    /// Whose turns the work for this response takes.
+    package var share: ShareID { connection.share }
+
+    package func charge(steps: Int) { connection.charge(steps: steps) }
+
     func start(_ source: any StreamSource) {
         if loop.isRetiring { return refuse(with: OutcomeResponse.respond(Refusal.stopping)) }
         guard isOpen else { return }
@@ -47,8 +53,8 @@ package struct ResponseStream {
     /// The request is measured and audited up to here.
     package func begin(with head: ResponseHead) {
         let response = Response(head: head, followingBytes: 0)
-        connection.finishAudit(with: response)
-        connection.finishMeasuring()
+        connection.record.finishAudit(with: response)
+        connection.record.finishBeforeStream(to: connection.client, on: loop)
         connection.phase.beginStream()
         connection.transport.limitUnsentBytes(to: loop.limits.changePieceBytesMax)
         connection.send(response)
@@ -56,6 +62,8 @@ package struct ResponseStream {
     }
 
     package func send(events: ByteBuffer, written: EventLoopPromise<Void>) {
+        let counts = LoadCounts(sentBytes: events.readableBytes, notifications: 1)
+        connection.record.sent(counts, to: connection.client, on: loop)
         connection.transport.send(piece: framed(events, isLast: false), promise: written)
     }
 

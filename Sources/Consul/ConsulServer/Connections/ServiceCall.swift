@@ -34,7 +34,7 @@ final class ServiceCall {
         let time = connection.loop.replica.clock.microseconds()
         guard connection.phase.completed(tag: tag, response, at: time) else { return }
         // Not measured: the time is that of other threads.
-        connection.timing = RequestTiming()
+        connection.record.timing = RequestTiming()
         connection.flush()
     }
 }

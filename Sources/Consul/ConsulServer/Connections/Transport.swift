@@ -1,3 +1,5 @@
+import ConsulProtocol
+import Fairness
 import HTTP
 import HTTPServing
 import Multiplexing
@@ -12,6 +14,73 @@ enum Transport {
 
     var isOpen: Bool { if case .closed = self { false } else { true } }
     var isStream: Bool { if case .stream = self { true } else { false } }
+
+    /// Whether responses wait for `flush`.
+    var hasOutput: Bool { if case .socket(let socket) = self { socket.hasOutput } else { false } }
+
+    /// Whether it stays open between requests, and has no bytes of the next one.
+    var isAtRest: Bool { if case .socket(let socket) = self { !socket.hasInput } else { false } }
+
+    /// Its place among the turns of the event loop.
+    var lane: Lane? {
+        switch self {
+        case .socket(let socket): socket.lane
+        case .stream(let stream): stream.lane
+        case .closed: nil
+        }
+    }
+
+    // MARK: Requests
+
+    /// Goes on with the requests that were sent ahead.
+    func resume() {
+        if case .socket(let socket) = self { socket.resume() }
+    }
+
+    /// See `HTTP2Stream.hold`.
+    func hold(_ filter: QueryFilter?) -> Bool {
+        if case .stream(let stream) = self { stream.hold(filter) } else { true }
+    }
+
+    /// See `HTTP2Stream.block`.
+    func block(
+        _ query: StateQuery,
+        _ options: ReadOptions,
+        sharing filter: @autoclosure () -> QueryFilter?
+    ) {
+        if case .stream(let stream) = self { stream.block(query, options, sharing: filter()) }
+    }
+
+    // MARK: Responses
+
+    /// Whether such a response must be made again later; the connection gets `flush` then.
+    func awaitsRoom(forBytes bytes: Int, of connection: ConsulConnection) -> Bool {
+        switch self {
+        case .stream(let stream): stream.awaitsRoom(forBytes: bytes)
+        case .socket(let socket) where bytes > ServingLimits.uncountedWriteBytesMax:
+            socket.awaitsRoom(forBytes: bytes) { connection.flush() }
+        case .socket, .closed: false
+        }
+    }
+
+    /// The blocking query, if it must be evaluated again since its result finds no room.
+    func postponedRead(resultBytes bytes: Int) -> PendingRead? {
+        guard case .stream(let stream) = self, let read = stream.blockedRead.take() else {
+            return nil
+        }
+        return stream.awaitsRoom(forBytes: bytes) ? read : nil
+    }
+
+    /// Sends a response in the form of HTTP/1, which is not for a stream.
+    func send(encoded bytes: ByteBuffer) {
+        if case .socket(let socket) = self { socket.send(encoded: bytes) }
+    }
+
+    /// Responds as Go's server does where no handler is reached, and closes.
+    func refuse(_ error: RequestHeadError, with port: PortFields) {
+        guard case .socket(let socket) = self else { return send(error.response, with: port) }
+        socket.refuse(error, headers: port.headers)
+    }
 
     func send(_ response: Response, with port: PortFields) {
         switch self {
@@ -50,6 +119,13 @@ enum Transport {
         case .stream(let stream): stream.channel?.limitUnsentBytes(to: byteCount)
         case .closed: break
         }
+    }
+
+    // MARK: Ending
+
+    /// Closes after the last response is sent; a stream ends with its response anyway.
+    func close(whileSending: Bool) {
+        if case .socket(let socket) = self { socket.close(whileSending: whileSending) }
     }
 
     /// Ends without a response, or within one.

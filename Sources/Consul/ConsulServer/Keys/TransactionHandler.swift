@@ -2,6 +2,7 @@ import Bytes
 import CatalogCosts
 import ConsulACL
 import ConsulProtocol
+import Fairness
 import GoFormats
 import HTTP
 import JSON
@@ -24,6 +25,11 @@ enum TransactionHandler {
             errorPrefix: "Failed to parse body",
             with: TransactionBody.init(json:)
         )
+        switch body.operations.first {
+        case .key(let first): loop.notes.subject = (.key, first.key)
+        case .service(_, _, let first, _): loop.notes.subject = (.service, first.name)
+        case .node, .check, nil: break
+        }
         var input = Input(body: body)
         if body.isReadOnly {
             input.options = try QueryRequest.decodeOptions(request, on: loop)

@@ -10,23 +10,28 @@ extension ConsulLoop {
     }
 }
 
-extension ConsulConnection {
-    /// Tries again soon: a server that has just started usually learns the cluster's protection
-    /// within milliseconds.
-    func hold(_ incoming: IncomingRequest) {
-        let waited = (loop.replica.clock.microseconds() - timing.began) / 1_000
+/// A request that is tried again soon: a server that has just started usually learns the cluster's
+/// protection within milliseconds.
+struct HeldRequest {
+    private let incoming: IncomingRequest
+
+    init(_ incoming: IncomingRequest) { self.incoming = incoming }
+
+    func start(on connection: ConsulConnection) {
+        let loop = connection.loop
+        let waited = (loop.replica.clock.microseconds() - connection.record.timing.began) / 1_000
         guard waited < ConsulLimits.protectionHoldMilliseconds, !loop.isRetiring else {
             let text =
                 loop.status.knowsLeader
                 ? "rpc error: \(ProtectionKnowledge.lack)" : "No cluster leader"
-            return respond(.text(500, text))
+            return connection.respond(.text(500, text))
         }
-        phase.deferResponse()
+        connection.phase.deferResponse()
         let pause = TimeAmount.milliseconds(ConsulLimits.protectionPollMilliseconds)
-        loop.eventLoop.assumeIsolated().scheduleTask(in: pause) { [weak self] in
-            guard let self, !phase.isClosing else { return }
-            phase.postpone(.held(incoming))
-            flush()
+        loop.eventLoop.assumeIsolated().scheduleTask(in: pause) { [weak connection] in
+            guard let connection, !connection.phase.isClosing else { return }
+            connection.phase.postpone(.held(incoming))
+            connection.flush()
         }
     }
 }

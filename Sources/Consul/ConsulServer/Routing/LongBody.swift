@@ -58,12 +58,13 @@ extension Request {
     }
 }
 
-extension ConsulConnection {
-    func decodeLongBody(of request: Request) {
+extension LongBody {
+    static func startDecoding(of request: Request, on connection: ConsulConnection) {
+        let loop = connection.loop
         guard let longBody = request.longBody, let decode = longBody.decode else {
             preconditionFailure("only a body that awaits decoding is decoded")
         }
-        let rule = audit == nil ? nil : request.endpoint.row.audit
+        let rule = connection.record.audit == nil ? nil : request.endpoint.row.audit
         let body = request.body ?? ByteBuffer()
         let job = loop.services.workers.submit(
             for: request.client.ip,
@@ -71,19 +72,19 @@ extension ConsulConnection {
             work: { _ in
                 (decode(), rule.map { AuditedBody(by: $0) { Array(body.readableBytesView) } })
             },
-            finish: { [weak self] decoded, audited in
-                guard let self, !phase.isClosing else { return }
+            finish: { [weak connection] decoded, audited in
+                guard let connection, !connection.phase.isClosing else { return }
                 longBody.decoded = decoded
-                if let audit, let audited {
+                if let audit = connection.record.audit, let audited {
                     audit.body = audited
                     loop.apiExtension.annotate(audit, request, loop)
                 }
-                phase.postpone(.decoded(request))
-                flush()
+                connection.phase.postpone(.decoded(request))
+                connection.flush()
             }
         )
-        guard let job else { return respond(.text(429, WorkerPool.refusalText)) }
-        work = .decoding(job)
-        phase.deferResponse()
+        guard let job else { return connection.respond(.text(429, WorkerPool.refusalText)) }
+        connection.work = .decoding(job)
+        connection.phase.deferResponse()
     }
 }

@@ -69,7 +69,7 @@ final class SnapshotReceiver {
         guard let upload, !isWriting else { return }
         if isComplete, held.isEmpty {
             self.upload = nil
-            connection?.audit?.isSubmitted = true
+            connection?.record.audit?.isSubmitted = true
             upload.restore(header, loop.reply(to: self) { $0.restored($1) })
         } else if isComplete || held.count >= ConsulLimits.uploadPieceBytes {
             isWriting = true
@@ -105,7 +105,7 @@ final class SnapshotReceiver {
     /// - Parameter index: of the restore; 0: it has failed.
     private func finish(with response: Response, index: UInt64) {
         // Not measured: the time is the client's, and that of other threads.
-        connection?.timing = RequestTiming(index: index)
+        connection?.record.timing = RequestTiming(index: index)
         connection?.end(with: response)
     }
 }

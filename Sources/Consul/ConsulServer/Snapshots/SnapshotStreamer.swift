@@ -1,3 +1,4 @@
+import Fairness
 import HTTP
 import Logging
 import NIOCore
@@ -31,7 +32,7 @@ final class SnapshotStreamer {
             return connection.end(with: SnapshotHandler.failure(response))
         }
         var head = SnapshotHandler.respond(exported, loop)
-        connection.finishAudit(with: head)
+        connection.record.finishAudit(with: head)
         connection.options.apply(to: &head)
         connection.send(head)
         connection.transport.flush()
@@ -51,6 +52,11 @@ final class SnapshotStreamer {
             guard let connection else { return }
             let written = loop.eventLoop.makePromise(of: Void.self)
             written.futureResult.assumeIsolated().whenSuccess { self.sendNextPiece(of: exported) }
+            connection.record.sent(
+                LoadCounts(sentBytes: piece.count),
+                to: connection.client,
+                on: connection.loop
+            )
             connection.transport.send(piece: ByteBuffer(bytes: piece), promise: written)
         case .success(nil): finish()
         case .failure(let error):

@@ -20,7 +20,7 @@ final class PendingSurvey {
         (survey.acceptsGzip, survey.isIndented) = (options.acceptsGzip, options.isIndented)
         (connection.options.acceptsGzip, connection.options.isIndented) = (false, false)
         loop.counts.queries += 1
-        connection.timing.kind = blocks ? .waiting : .read
+        connection.record.timing.kind = blocks ? .waiting : .read
         // Only a client that blocks is given up when it closes its side.
         if blocks { connection.phase.block() } else { connection.phase.deferResponse() }
         let waiter = SurveyQueue.Waiter(

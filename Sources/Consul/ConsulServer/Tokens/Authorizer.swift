@@ -33,6 +33,9 @@ package struct Authorizer: Equatable {
     /// would learn that there are any (Server.maskResultsFilteredByACLs).
     var reportsFiltering: Bool { accessor != nil && accessor != TokenDefinition.anonymous }
 
+    /// The accessor that tells this client from others; nil if it has shown no token of its own.
+    var sender: ByteString? { !isDefault && reportsFiltering ? accessor : nil }
+
     /// Looks the request's token up in the open snapshot; nil if it does not exist or has expired.
     static func resolve(_ request: Request, on loop: ConsulLoop) throws(StateError) -> Authorizer? {
         let began = loop.replica.clock.microseconds()
@@ -45,6 +48,7 @@ package struct Authorizer: Equatable {
             return recovery(request, on: loop)
         }
         found.isDefault = sent.bytes.isEmpty
+        loop.notes.accessor = found.sender
         if found.rights.allowsByDefault, request.ignoresDefaultPolicy {
             found.rights = Rights(found.rights.rules, allowsByDefault: false)
         }

@@ -1,0 +1,58 @@
+import ConsulProtocol
+import HTTP
+
+/// A read whose barrier is passed: it is answered at once, by a worker, or after a change.
+struct PendingQuery {
+    let query: StateQuery
+    let options: ReadOptions
+
+    /// A snapshot must be open.
+    func start(on connection: ConsulConnection) {
+        if options.index == 0 { return respondWithoutBlocking(on: connection) }
+        let loop = connection.loop
+        let result = loop.queries.evaluateUnlessThrottled(query, on: loop)
+        if let result, result.index > options.index || result.response.head.status >= 500 {
+            return respond(result.response, on: connection)
+        }
+        let jitterMax = UInt64(max(1, options.waitMilliseconds / loop.limits.waitJitterDivisor))
+        connection.record.blocked()
+        let isWaiting = loop.queries.wait(
+            connection,
+            for: query,
+            above: options.index,
+            milliseconds: options.waitMilliseconds + Int64(loop.random() % jitterMax),
+            latest: result,
+            on: loop
+        )
+        guard isWaiting else {
+            guard let result else { return respondWithoutBlocking(on: connection) }
+            return respond(result.response, on: connection)
+        }
+        connection.transport.block(query, options, sharing: loop.queries.filter(of: connection))
+        connection.phase.block()
+    }
+
+    private func respondWithoutBlocking(on connection: ConsulConnection) {
+        let loop = connection.loop
+        if let result = loop.evaluator.attempt(query, on: loop) {
+            return respond(result.response, on: connection)
+        }
+        connection.phase.deferResponse()
+        loop.evaluator.evaluateLater(query, for: [connection], on: loop) { shared, client in
+            if !postpones(shared.response, on: client) { client.end(with: shared.response) }
+        }
+    }
+
+    private func respond(_ response: Response, on connection: ConsulConnection) {
+        if !postpones(response, on: connection) { connection.respond(response) }
+    }
+
+    /// The query is evaluated again later if too many responses are unread.
+    private func postpones(_ response: Response, on connection: ConsulConnection) -> Bool {
+        guard connection.transport.awaitsRoom(forBytes: response.body.count, of: connection) else {
+            return false
+        }
+        connection.phase.postpone(.atOnce(query, options))
+        return true
+    }
+}

@@ -1,0 +1,109 @@
+import Bytes
+import ConsulProtocol
+import Fairness
+import HTTP
+import IPAddresses
+import LogCommands
+import Replica
+
+/// What handlers find out about the request that they are given, for `RequestLoad`.
+struct RequestNotes {
+    /// Of the token that the client has sent.
+    var accessor: ByteString?
+    /// The first key or service that its body names.
+    var subject: (space: LoadOperation.Space, name: ByteString)?
+}
+
+/// Who has made a connection's present request, and what it has cost. A request is counted when it
+/// ends, also if its client has left.
+struct RequestLoad {
+    /// Nil before the first request.
+    private var known: (client: LoadClient, accessor: ByteString?)?
+    private var port: UInt16 = 0
+    private var isLiveness = false
+    private var operation = LoadOperation(.http, code: -1, space: .none)
+    private var subject: [UInt8] = []
+    /// What is not counted yet.
+    var counts = LoadCounts()
+    private var place = LoadTable.Place()
+
+    func client(or origin: HTTPClientOrigin) -> LoadClient { known?.client ?? origin.loadClient }
+
+    func share(or origin: HTTPClientOrigin) -> ShareID {
+        let share = known?.client.share ?? origin.loadClient.share
+        return isLiveness ? share.liveness : share
+    }
+
+    mutating func begin(_ head: RequestHead) {
+        counts.requests = 1
+        counts.receivedBytes += head.target.count
+        (operation, isLiveness) = (LoadOperation(.http, code: -1, space: .none), false)
+    }
+
+    /// Takes the operation and the subject from the request's head.
+    /// - Parameter method: as in `RequestTiming`.
+    mutating func describe(_ request: Request, method: UInt8) {
+        let endpoint = request.endpoint
+        operation.code = Int16(endpoint.index * 8 + min(7, Int(method)))
+        if endpoint.subject == .keys || endpoint.flags.contains(.namesService) {
+            operation.space = endpoint.subject == .keys ? .key : .service
+            subject = request.suffix
+        } else if endpoint.subject == .znodes {
+            operation.space = .znode
+            subject = Array(request.parameters.first("path").utf8)
+        }
+    }
+
+    /// Only an agent that the peer port admits may name its client.
+    mutating func identify(_ request: Request, by notes: RequestNotes) {
+        if let named = notes.subject {
+            (operation.space, subject) = (named.space, named.name.bytes)
+        }
+        isLiveness = request.endpoint.flags.contains(.liveness)
+        var (address, agent) = (request.client, IPAddress?.none)
+        if request.isFromAdmittedAgent, let named = request.namedClient {
+            (address, agent) = (ClientField.client(in: named), request.client.ip)
+        }
+        port = address.port
+        if let known, known.accessor == notes.accessor, known.client.name.address == address.ip,
+            known.client.name.agent == agent
+        {
+            return
+        }
+        let identity =
+            notes.accessor.map { LoadClient.Identity.token(accessor: $0.text) }
+            ?? (request.isFromAgent ? nil : request.certificate?.identity)
+        let name = LoadClient.Name(identity: identity, address: address.ip, agent: agent)
+        known = (LoadClient(name), notes.accessor)
+    }
+
+    /// Work after the response belongs to the request that it has ended.
+    mutating func charge(steps: Int, in table: LoadTable) {
+        if counts.requests == 0, table.add(LoadCounts(steps: steps), at: place) { return }
+        counts.steps += steps
+    }
+
+    /// - Returns: the request's row.
+    @discardableResult
+    mutating func count(from origin: HTTPClientOrigin, in table: LoadTable) -> LoadTable.Place {
+        place = table.count(
+            exchange(&counts, with: LoadCounts()),
+            of: client(or: origin),
+            from: LoadSource(port: port),
+            operation: operation,
+            subject: subject.rawSpan.extracting(first: operation.space == .none ? 0 : .max)
+        )
+        if subject.count > FairnessLimits.nameBytesMax { subject = [] }
+        return place
+    }
+}
+
+extension HTTPClientOrigin {
+    var loadClient: LoadClient {
+        LoadClient(LoadClient.Name(identity: certificate?.identity, address: address.ip))
+    }
+}
+
+extension ClientCertificate {
+    fileprivate var identity: LoadClient.Identity { .user("x509:\(subject)") }
+}
