@@ -43,7 +43,7 @@ public final class LoadTable {
     public func count(
         _ counts: LoadCounts,
         of client: LoadClient,
-        from source: LoadSource,
+        from source: @autoclosure () -> LoadSource,
         operation: LoadOperation,
         subject: RawSpan
     ) -> Place {
@@ -51,7 +51,7 @@ public final class LoadTable {
         rows[row].counts.add(counts)
         if takesSample(row) {
             let bytes = counts.receivedBytes + counts.sentBytes
-            sample(subject, from: source, bytes: bytes, steps: counts.steps, in: row)
+            sample(subject, from: source(), bytes: bytes, steps: counts.steps, in: row)
         }
         var place = Place()
         (place.interval, place.row) = (interval, UInt16(truncatingIfNeeded: row))

@@ -1,8 +1,10 @@
 import Audit
 import Bytes
+import Fairness
 import LMDB
 import LogCommands
 import Logging
+import MetricTypes
 import NIOCore
 import Replica
 import StateMachine
@@ -13,7 +15,8 @@ import ZooKeeperProtocol
 
 /// One client's connection: passes events of the channel and the replica to its parts, and performs
 /// the actions that they return. `SessionState` decides when it reads, sends and closes,
-/// `RequestPipeline` in which order responses leave. Only this file changes them.
+/// `RequestPipeline` in which order responses leave. `FrameReader` finds requests, and
+/// `RequestDispatcher` has them handled.
 ///
 /// Frames are parsed in place. A request that changes something goes to the log; one that reads is
 /// answered at once if no earlier request is in work, and otherwise stays unparsed, with all that
@@ -23,71 +26,36 @@ final class ZooKeeperConnection {
     let replica: ReplicaHandle
     let frontEnd: ZooKeeperFrontEnd
     private(set) var context: ChannelHandlerContext?
-    private(set) var slot = ClientSlot(rawValue: .max)
     private(set) var state = SessionState()
-    private(set) var session = ClientSession()
-    var authentication: ClientAuthentication { didSet { access = nil } }
-    /// For the open snapshot; made at the first list that is not open.
-    var access: AccessCheck?
-    /// Of the rules that `authentication` has.
-    private var rulesGeneration: Int
-    /// Whether the client has read `KeeperFeatures`, as ClickHouse does first.
-    var expectsKeeper = false
-    private(set) var pipeline: RequestPipeline
-    private(set) var statistics: ConnectionStatistics
     private(set) var input = InputBuffer()
-    private var output = ClientOutput()
+    let client: ZooKeeperClient
+    let meter: RequestMeter
+    let output: ClientOutput
+    let writes: ZnodeWrites
+    private let frames: FrameReader
+    private let dispatcher: RequestDispatcher
+    private let lane = Lane(share: .server)
+    private var turn: LoopTurns.Turn
     private var isResumeScheduled = false
-    /// Work of this turn that the requests' bytes do not account for.
-    var steps = 0
-    private let stepsMax: Int
-    private var awaitsTurn = false
-    /// What is left of the setWatches that is the first unparsed frame.
-    var unrestored: SetWatchesRecord?
-    /// For the getAllChildrenNumber that is the first unparsed frame.
-    var longCount: LongCount?
-    /// For the multi that is the first unparsed frame.
-    var longMulti: LongMulti?
     /// Formats the response to a four-letter word.
     var reportJob: WorkerJob?
-    /// For the commands in the log, and all of the first unparsed frame.
-    private var requestMemory: ReservedMemory
-    private var frameBytes = 0
-    /// Since when that frame is being received; nil: there is none, or it waits.
-    private var frameBegan: Int64?
-    /// For a long response, until the channel has room again.
-    private var responseMemory: ReservedMemory
-    var lacksResponseMemory = false
-    var watchMemory: ReservedMemory
-    /// The slot of a closed connection, until its watches are removed.
-    private var closedSlot: ClientSlot?
 
     /// - Parameter subject: of the client's verified certificate.
     init(loop: ZooKeeperLoop, frontEnd: ZooKeeperFrontEnd, subject: String?) {
-        rulesGeneration = loop.settings.authentication.generation
-        authentication = ClientAuthentication(
-            rules: loop.settings.authentication.rules,
-            subject: subject
-        )
         self.loop = loop
         replica = loop.replica
         self.frontEnd = frontEnd
-        stepsMax = loop.limits.stepsPerTurnMax
-        requestMemory = ReservedMemory(of: loop.settings.requestMemory)
-        responseMemory = ReservedMemory(of: loop.settings.responseMemory)
-        watchMemory = ReservedMemory(of: loop.settings.watchMemory)
-        pipeline = RequestPipeline(
-            countMax: loop.limits.outstandingRequestsMax,
-            bytesMax: loop.limits.outstandingBytesMax
-        )
-        statistics = ConnectionStatistics(
-            establishedMilliseconds: loop.replica.clock.wall(),
-            connectedAt: loop.now
-        )
+        client = ZooKeeperClient(on: loop, subject: subject)
+        meter = RequestMeter(of: client)
+        output = ClientOutput(of: client)
+        writes = ZnodeWrites(of: client, meter: meter, output: output)
+        frames = FrameReader(of: client, writes: writes)
+        dispatcher = RequestDispatcher(of: client, meter: meter, output: output, writes: writes)
+        turn = loop.turns.begin(at: 0)
     }
 
     var limits: ZooKeeperLimits { loop.settings.limits }
-    private var isAttached: Bool { slot.rawValue != .max }
+    private var isAttached: Bool { client.slot.rawValue != .max }
 
     // MARK: Channel
 
@@ -95,8 +63,8 @@ final class ZooKeeperConnection {
 
     func opened() {
         guard !isAttached else { return }
-        slot = replica.attach(self)
-        session.connected(from: ClientAddress(context?.remoteAddress))
+        client.slot = replica.attach(self)
+        client.connected(from: context?.remoteAddress)
         loop.add(self)
     }
 
@@ -112,25 +80,18 @@ final class ZooKeeperConnection {
 
     private func release() {
         guard isAttached else { return }
-        replica.unbind(session: session.id, from: slot)
+        let slot = exchange(&client.slot, with: ClientSlot(rawValue: .max))
+        replica.unbind(session: client.session.id, from: slot)
         replica.beginDetaching(slot)
-        closedSlot = exchange(&slot, with: ClientSlot(rawValue: .max))
-        removeWatches()
+        lane.cancel()
+        dispatcher.watches.removeAll(of: slot, in: Lane(share: client.share))
         loop.remove(self)
         input.removeAll()
-        if loop.audit != nil { for request in pipeline.pending { auditWrite(request, nil) } }
-        pipeline.removeAll()
-        requestMemory.shrink(to: 0)
-        responseMemory.shrink(to: 0)
-        (reportJob, longCount, longMulti) = (nil, nil, nil)
-    }
-
-    private func removeWatches() {
-        guard let slot = closedSlot else { return }
-        let watchesMax = max(1, stepsMax / ZooKeeperLimits.stepsPerWatch)
-        guard replica.continueDetaching(slot, watchesMax: watchesMax) else { return awaitTurn() }
-        closedSlot = nil
-        watchMemory.shrink(to: 0)
+        writes.removeAll()
+        frames.release()
+        output.release()
+        dispatcher.stop()
+        reportJob = nil
     }
 
     func readRequested() {
@@ -139,6 +100,7 @@ final class ZooKeeperConnection {
 
     func received(_ buffer: inout ByteBuffer) {
         loop.traffic.bytesReceived += UInt64(buffer.readableBytes)
+        loop.turns.socketRead(of: lane)
         withSnapshot {
             input.prepend(to: &buffer)
             parse(&buffer, isNew: true)
@@ -146,8 +108,9 @@ final class ZooKeeperConnection {
     }
 
     func readCompleted() {
-        guard isAttached, unsentBytes > 0 || state.closesWhenSent else { return }
-        replica.hasResponded(slot)
+        loop.turns.socketReadCompleted(of: lane)
+        guard isAttached, output.unsentBytes > 0 || state.closesWhenSent else { return }
+        replica.hasResponded(client.slot)
     }
 
     func writabilityChanged(isWritable: Bool) {
@@ -194,35 +157,21 @@ final class ZooKeeperConnection {
         send()
     }
 
-    /// Whether the connection may work on. If not, it is queued behind the others that did much.
-    func hasTurn() -> Bool {
-        if steps < stepsMax { return true }
-        awaitTurn()
+    /// Whether the connection may work on. If not, it goes on in its next turn.
+    @inline(__always)
+    func hasTurn(isPing: Bool) -> Bool {
+        lane.share = isPing ? client.share.liveness : client.share
+        if loop.turns.allows(&turn, of: lane) { return true }
+        if !lane.isWaiting { loop.turns.wait(in: lane, resume: resumeIfStalled) }
         return false
     }
 
-    private func awaitTurn() {
-        if !exchange(&awaitsTurn, with: true) { loop.awaitTurn(self) }
-    }
-
-    func takeTurn() {
-        (steps, awaitsTurn) = (0, false)
-        removeWatches()
-        resumeIfStalled()
-    }
-
-    /// Reserves memory for all of a frame at once: connections that held parts could wait for each
-    /// other.
-    func reserve(frameBytes bytes: Int) -> Bool {
-        if requestMemory.grow(to: pipeline.commandBytes + bytes, for: context?.remoteAddress) {
-            return true
-        }
-        resumeSoon()
-        return false
-    }
-
-    func reserve(responseBytes bytes: Int) -> Bool {
-        responseMemory.grow(to: bytes, for: context?.remoteAddress)
+    /// No more requests are read from a client that does not take its responses.
+    func handle(frame: RawSpan) -> FrameResult {
+        if state.phase == .greeting { return Handshake(connection: self).connect(frame) }
+        if output.unsentBytes >= limits.unsentBytesMax, let context { output.send(by: context) }
+        guard isAttached, output.isWritable else { return .wait }
+        return dispatcher.handle(frame, on: self)
     }
 
     /// Parses what has waited. A snapshot must be open.
@@ -235,180 +184,135 @@ final class ZooKeeperConnection {
         followRules()
         let now = loop.microseconds
         input.willParse(at: now, isNew: isNew, hasWaited: state.willParse())
-        let result = handleFrames(buffer.readableBytesSpan)
-        let hasProgress = result.consumed > 0
-        access = nil
-        if steps < stepsMax { steps = 0 }
-        frameBytes = result.reservedBytes
-        requestMemory.shrink(to: pipeline.commandBytes + frameBytes)
-        if hasProgress || result.mustWait { frameBegan = nil }
-        if frameBytes > 0, !result.mustWait { frameBegan = frameBegan ?? now / 1_000 }
-        if loop.unmeasuredReads > 0 {
-            measureReads(buffer.readableBytesSpan.extracting(first: result.consumed))
+        meter.arrivedAt = input.arrivedAt
+        turn = loop.turns.begin(at: now)
+        let consumed = frames.read(buffer.readableBytesSpan, at: now, on: self)
+        client.snapshotEnded()
+        let end = loop.microseconds
+        if meter.unmeasuredReads > 0 {
+            meter.measureReads(buffer.readableBytesSpan.extracting(first: consumed), at: end)
         }
-        buffer.moveReaderIndex(forwardBy: result.consumed)
-        state.parsed(mustWait: result.mustWait)
+        if isNew { loop.turns.spend(steps: ZooKeeperLimits.stepsPerSocketRead) }
+        meter.turnEnded(steps: loop.turns.end(turn, of: lane, at: end), at: end)
+        buffer.moveReaderIndex(forwardBy: consumed)
+        state.parsed(mustWait: frames.mustWait)
         // A ping that waits behind a write is a sign of life, too.
-        if isNew || hasProgress, state.phase == .open { touch(at: now / 1_000) }
+        if isNew || consumed > 0, state.phase == .open { client.touch(at: now / 1_000) }
         let action = input.keep(
             buffer,
             isStalled: state.isStalled,
-            hasProgress: hasProgress,
-            bytesMax: result.lacksMemory ? 0 : limits.unparsedBytesMax
+            hasProgress: consumed > 0,
+            bytesMax: frames.lacksMemory ? 0 : limits.unparsedBytesMax
         )
         if case .read = action { context?.read() }
-    }
-
-    private func touch(at time: Int64) {
-        if case .renew = session.touch(at: time, interval: limits.touchMilliseconds) {
-            replica.touch(session.id)
-        }
     }
 
     // MARK: Session
 
     /// A client that new rules take an identity from loses its connection, and so its watches.
     private func followRules() {
-        let generation = loop.settings.authentication.generation
-        if generation == rulesGeneration { return }
-        rulesGeneration = generation
-        if !authentication.adopt(loop.settings.authentication.rules) { revoke() }
+        if !client.followRules() { revoke() }
     }
 
     private func revoke() {
         guard !state.isEnding else { return }
-        auditAuthentication("reload", code: .authFailed)
-        closeWhenSent(.authentication, ["error": "the rules of authentication have changed"])
+        client.audit.authentication("reload", code: .authFailed)
+        closeWhenSent(.authentication, ["error": "the rules of client.authentication have changed"])
     }
 
     func connect(_ request: ConnectRequest) {
-        let action = session.connect(request, loop.settings, loop.sessionIDs)
+        let action = client.session.connect(request, loop.settings, loop.sessionIDs)
         state.connectRequested()
-        countReceived()
+        meter.countReceived()
         switch action {
-        case .submit(let command): submit(command, xid: 0, .createSession)
+        case .submit(let command):
+            writes.submit(command, xid: 0, .createSession)
+            let counts = LoadCounts(requests: 1, writes: 1, receivedBytes: command.count)
+            meter.countRequest(counts, opcode: .createSession, path: RawSpan())
         case .refuse:
-            auditAuthentication("attachSession", code: .sessionExpired)
+            client.audit.authentication("attachSession", code: .sessionExpired)
             refuseSession()
             loop.deliverSoon()
         }
     }
 
     func beginReadOnlySession(_ request: ConnectRequest, resumes: Bool) {
-        let isOpen = session.beginReadOnly(
+        let isOpen = client.session.beginReadOnly(
             request,
             resumes: resumes,
             loop.settings,
             loop.sessionIDs
         )
         state.connectRequested()
-        countReceived()
-        if isOpen { return attachSession(timeoutMilliseconds: session.timeoutMilliseconds) }
-        auditAuthentication("attachSession", code: .sessionExpired)
-        write(session.refused())
+        meter.countReceived()
+        if isOpen { return attachSession(timeoutMilliseconds: client.session.timeoutMilliseconds) }
+        client.audit.authentication("attachSession", code: .sessionExpired)
+        write(client.session.refused())
         closeWhenSent(.unknownSession)
     }
 
     func attachSession(timeoutMilliseconds: Int32) {
         guard case .reply = state.sessionAttached(hasUnparsed: !input.isEmpty) else { return }
-        replica.bind(session: session.id, connection: session.header.connection, to: slot)
-        statistics.sessionAttached()
-        write(session.attached(timeoutMilliseconds: timeoutMilliseconds))
+        replica.bind(
+            session: client.session.id,
+            connection: client.session.header.connection,
+            to: client.slot
+        )
+        meter.sessionAttached()
+        write(client.session.attached(timeoutMilliseconds: timeoutMilliseconds))
     }
 
     /// The session is unknown, or the password is wrong; the client takes it for expired.
     /// The session's holder loses its connection, as in the real server; the session stays.
     func refuseSession() {
         recordCloseReason(.unknownSession)
-        replica.dropHolder(of: session.id, otherThan: slot)
-        frontEnd.dropHolder(of: session.id, otherThan: loop)
-        write(session.refused())
+        replica.dropHolder(of: client.session.id, otherThan: client.slot)
+        frontEnd.dropHolder(of: client.session.id, otherThan: loop)
+        write(client.session.refused())
         closeWhenSent()
     }
 
     /// A four-letter word came in place of a connect request.
     func reportRequested() {
         state.reportRequested()
-        countReceived()
+        meter.countReceived()
     }
 
     // MARK: Output
 
-    /// What was written and not handed to the channel.
-    var unsentBytes: Int { output.replies.count }
-
-    /// Has `body` write replies or events. It must not call what writes or sends by itself.
-    @discardableResult
-    func write<Result>(_ body: (inout ReplyBuffer) -> Result) -> Result {
-        if !output.replies.isLent { output.replies.lend(loop.takeBuffer()) }
-        return body(&output.replies)
-    }
-
     private func write(_ reply: ConnectReply) {
-        let before = unsentBytes
-        write { out in out.connect(reply) }
-        countSent(unsentBytes - before)
+        let before = output.unsentBytes
+        output.write { out in out.connect(reply) }
+        meter.countSent(output.unsentBytes - before)
     }
 
     private func write(_ event: ZnodeWatchEvent) {
         followRules()
-        guard authentication.isAdmitted else { return revoke() }
-        let before = unsentBytes
-        write { out in
+        guard client.authentication.isAdmitted else { return revoke() }
+        let before = output.unsentBytes
+        output.write { out in
             let zxid = Int64(bitPattern: event.zxid)
             out.event(kind: event.kind.rawValue, path: event.path.bytes.rawSpan, zxid: zxid)
         }
-        let bytes = unsentBytes - before
-        loop.traffic.eventBytesSent &+= UInt64(bytes)
-        switch event.kind {
-        case .created: loop.usage.createdEvents &+= 1
-        case .deleted: loop.usage.deletedEvents &+= 1
-        case .dataChanged: loop.usage.changedEvents &+= 1
-        case .childrenChanged: loop.usage.childEvents &+= 1
-        }
-        countSent(bytes)
+        meter.countSent(event, bytes: output.unsentBytes - before)
     }
 
     /// Hands what was written to the channel, and closes it if this was the last.
     func send() {
         guard let context else { return }
-        switch state.willSend(hasRequests: !pipeline.isEmpty) {
+        switch state.willSend(hasRequests: !writes.pipeline.isEmpty) {
         case .ignore: return
         case .send:
-            sendReplies()
+            output.send(by: context)
             checkBacklog()
         case .sendLast:
-            let written = context.writeAndFlush(NIOAny(output.replies.drain()))
+            let written = output.sendLast(by: context)
             written.assumeIsolated().whenComplete { _ in self.close() }
         }
     }
 
-    private func sendReplies() {
-        guard let context, unsentBytes > 0 else { return }
-        var bytes = output.takeReplies()
-        context.writeAndFlush(NIOAny(bytes), promise: nil)
-        loop.giveBack(&bytes)
-    }
-
-    /// No more requests are read from a client that does not take its responses.
-    func hasRoomForResponses() -> Bool {
-        if unsentBytes >= limits.unsentBytesMax { sendReplies() }
-        return context != nil && output.isWritable
-    }
-
-    /// Drops a client that takes nothing of what was sent, or that events pile up for.
     private func checkBacklog() {
-        if output.isWritable {
-            if responseMemory.isCounted { responseMemory.shrink(to: unsentBytes) }
-            return output.channelHasRoom()
-        }
-        guard let channel = context?.channel else { return }
-        // A channel without the option is a test's, which holds nothing back.
-        let unsent = try? channel.syncOptions?.getOption(.bufferedWritableBytes)
-        if let unsent { responseMemory.shrink(to: unsent + unsentBytes) }
-        if case .close = output.check(unsentBytes: unsent, at: loop.now, limits) {
-            drop(.notReading)
-        }
+        if case .close = output.checkBacklog(of: context?.channel) { drop(.notReading) }
     }
 
     // MARK: Closing
@@ -416,12 +320,16 @@ final class ZooKeeperConnection {
     /// Called regularly by the loop.
     func sweep(at time: Int64) {
         followRules()
-        if isAttached, watchMemory.isCounted { releaseUnusedWatchMemory() }
+        if isAttached { dispatcher.watches.releaseUnusedMemory() }
+        // The pings of a client that is held back may lie unread behind its requests.
+        let isHeldBack =
+            lane.isWaiting || frames.lacksMemory || replica.holdsWrites(of: client.slot)
+        if isHeldBack, state.phase == .open { client.touch(at: time) }
         if state.phase == .closing { send() }
-        if let frameBegan, time - frameBegan >= limits.frameMilliseconds {
+        if frames.isFrameLate(at: time) {
             return close(.slowRequest)
         }
-        let age = time - statistics.connectedAt
+        let age = time - meter.statistics.connectedAt
         switch state.sweep(age: age, timeout: limits.sessionlessMilliseconds) {
         case .checkBacklog: checkBacklog()
         case .expire:
@@ -430,6 +338,16 @@ final class ZooKeeperConnection {
         case .wait: return
         }
     }
+
+    /// Ends a read-only session when its client is silent, or can get a real session.
+    func sweepReadOnlySession(at time: Int64, isNodeReadOnly: Bool) {
+        guard client.session.isReadOnly else { return }
+        if !isNodeReadOnly { return close(.readOnlyEnded) }
+        if client.session.hasTimedOut(at: time - limits.touchMilliseconds) { close(.sessionEnded) }
+    }
+
+    /// Whether it stays open while the node is read-only.
+    var needsNoLeader: Bool { client.session.isReadOnly || client.session.id == .none }
 
     /// Finishes what is in work, then closes.
     func retire() {
@@ -458,41 +376,99 @@ final class ZooKeeperConnection {
     func recordCloseReason(_ reason: CloseReason, _ facts: Logger.Metadata = [:]) {
         guard case .log = state.closeReasonFound() else { return }
         var facts = facts
-        if session.id != .none { facts["session"] = "\(session.id)" }
-        let client = session.header.client
-        loop.recordClose(reason, from: "\(client.host):\(client.port)", facts)
+        if client.session.id != .none { facts["session"] = "\(client.session.id)" }
+        let address = client.session.header.client
+        loop.recordClose(reason, from: "\(address.host):\(address.port)", facts)
     }
 }
 
 // MARK: - Requests in the log
 
 extension ZooKeeperConnection: LoopClient {
-    /// - Returns: the tag for the request's proposal or barrier.
-    @inline(__always)
-    func append(_ request: consuming RequestPipeline.Request, path: RawSpan = RawSpan()) -> UInt32 {
-        pipeline.append(request, path: path)
+    var holding: LoadHolding? {
+        LoadHolding(
+            client: client.load,
+            session: client.session.id.value,
+            connections: 1,
+            watches: replica.watches.load(of: client.slot).paths
+        )
+    }
+
+    func applied(extraSteps: Int) {
+        if let request = writes.pipeline.first {
+            meter.add(LoadCounts(steps: extraSteps), to: request)
+        }
     }
 
     func completed(tag: UInt32, _ completion: Completion) {
-        replica.wantsFlush(slot)
+        replica.wantsFlush(client.slot)
         complete(tag, completion.seen(at: replica.deliveredIndex))
     }
 
     private func complete(_ tag: UInt32, _ completion: Completion) {
-        guard case .respond(let request) = pipeline.completed(tag, completion) else { return }
+        guard case .respond(let request) = writes.pipeline.completed(tag, completion) else {
+            return
+        }
         respond(to: request, completion)
-        while let next = pipeline.nextCompleted() { respond(to: next.request, next.completion) }
+        while let next = writes.pipeline.nextCompleted() {
+            respond(to: next.request, next.completion)
+        }
+    }
+
+    private func respond(to request: RequestPipeline.Request, _ completion: Completion) {
+        if case .reconfig(let pending) = request.detail, case .barrier(let index) = completion {
+            return respond(to: request, pending.completion(at: index))
+        }
+        if loop.watch.isOn { meter.report(request, completion, paths: writes.pipeline.paths) }
+        client.audit.write(request, completion)
+        guard state.acceptsResponses else { return }
+        let before = output.unsentBytes
+        let zxid: Int64?
+        let action: ResponseAction
+        switch completion {
+        case .applied(let index, let outcome):
+            let index = Int64(bitPattern: index)
+            zxid = index
+            if case .znode(.sessionAttached) = outcome { loop.usage.resumedSessions += 1 }
+            action = output.write { out in out.respond(to: request, outcome, zxid: index) }
+        case .barrier(let index):
+            // Not lower than what the client has seen already.
+            let index = max(Int64(bitPattern: index), meter.statistics.lastZxid)
+            zxid = index
+            action = output.write { out in out.respond(toSync: request, zxid: index) }
+        case .refused(let refusal):
+            let index = Int64(bitPattern: replica.deliveredIndex)
+            zxid = nil
+            action = output.write { out in out.respond(to: request, refusal, zxid: index) }
+        }
+        perform(action)
+        let bytes = output.unsentBytes - before
+        guard bytes > 0 else { return }
+        meter.recordReply(zxid: zxid, at: replica.deliveredAt / 1_000)
+        meter.measure(request, sentBytes: bytes)
+        // A connect reply has been counted.
+        if request.opcode != .createSession { meter.countSent(bytes) }
+    }
+
+    private func perform(_ action: ResponseAction) {
+        switch action {
+        case .none: return
+        case .attachSession(let timeout): attachSession(timeoutMilliseconds: timeout)
+        case .refuseSession: refuseSession()
+        case .closeWhenSent(let reason): closeWhenSent(reason)
+        case .drop: drop(.failed)
+        }
     }
 
     func watchFired(_ event: ZnodeWatchEvent) {
-        replica.wantsFlush(slot)
-        if case .send = pipeline.watchFired(event) { write(event) }
+        replica.wantsFlush(client.slot)
+        if case .send = writes.pipeline.watchFired(event) { write(event) }
     }
 
     func sessionEnded(_ reason: SessionEnd) {
         guard state.acceptsResponses else { return }
-        replica.wantsFlush(slot)
-        if case .end = pipeline.sessionEnded(reason) { endSession(reason) }
+        replica.wantsFlush(client.slot)
+        if case .end = writes.pipeline.sessionEnded(reason) { endSession(reason) }
     }
 
     private func endSession(_ reason: SessionEnd) {
@@ -503,55 +479,18 @@ extension ZooKeeperConnection: LoopClient {
     }
 
     func flush() {
-        for item in pipeline.takeDeferred() {
+        for item in writes.pipeline.takeDeferred() {
             switch item {
-            case .event(let event): if mayRead(event.acl) { write(event) }
+            case .event(let event): if client.mayRead(event.acl) { write(event) }
             case .completion(let tag, let completion): complete(tag, completion)
             case .sessionEnd(let reason): endSession(reason)
             }
         }
-        access = nil
-        requestMemory.shrink(to: pipeline.commandBytes + frameBytes)
+        client.snapshotEnded()
+        frames.releaseUnusedMemory()
         if !state.isEnding, state.isStalled { resume() }
-        if isAttached { replica.wantsTurnEnd(slot) }
+        if isAttached { replica.wantsTurnEnd(client.slot) }
     }
 
     func turnEnded() { send() }
-}
-
-// MARK: - Counting
-
-extension ZooKeeperConnection {
-    private func countReceived() {
-        loop.traffic.packetsReceived += 1
-        statistics.countReceived()
-    }
-
-    func countReceived(_ opcode: Opcode?, xid: Int32) {
-        loop.traffic.packetsReceived += 1
-        statistics.countReceived(opcode, xid: xid)
-    }
-
-    func countSent(_ bytes: Int) {
-        loop.traffic.sent(replyBytes: bytes)
-        statistics.countSent()
-    }
-
-    /// An event in front of a response, which counts the bytes of both.
-    func countEventSent() {
-        loop.traffic.packetsSent += 1
-        statistics.countSent()
-    }
-
-    /// - Parameters:
-    ///   - zxid: nil: the reply is an error that no entry of the log has caused.
-    ///   - time: in milliseconds.
-    func recordReply(zxid: Int64?, at time: Int64) { statistics.recordReply(zxid: zxid, at: time) }
-
-    func recordLatency(_ milliseconds: UInt32, times count: UInt64 = 1) {
-        loop.traffic.latency.add(milliseconds, times: count)
-        statistics.recordLatency(milliseconds, times: count)
-    }
-
-    func resetStatistics() { statistics.reset() }
 }

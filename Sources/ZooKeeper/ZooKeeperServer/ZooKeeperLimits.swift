@@ -21,20 +21,21 @@ package struct ZooKeeperLimits: Sendable {
     /// Maximum response to a multiRead; a larger one is a marshalling error. The real server's
     /// limit is 2 GiB, its clients' is jute.maxbuffer: 1 or 4 MiB by default.
     package var multiReadBytesMax = 32 << 20
-    /// Work of a connection after which it waits for its next turn; a step is about as much as
-    /// reading a row.
-    package var stepsPerTurnMax = 50_000
     /// A longer multi is decoded by a worker: a megabyte of small steps takes 20 ms.
     package var multiBytesOnLoopMax = 128 << 10
-    /// A multiRead sees one snapshot, and so has one turn. It begins no read after so many steps.
+    /// A multiRead sees one snapshot, and so has one turn. It begins no read after so many rows.
     package var multiReadStepsMax = 500_000
-    /// Of a shown entry of a list; of a watch that is restored or removed; of an audited line or
-    /// an authentication.
-    static let stepsPerItem = 10
-    static let stepsPerWatch = 100
-    static let stepsPerLine = 100
-    /// Between two turns, in which the event loop serves its sockets.
-    static let turnPauseMicroseconds: Int64 = 50
+    /// The steps of `LoopTurns`: of reading from a socket and writing to it; of a request without
+    /// its bytes; of a row of the state; of a shown entry of an access list; of a watch that is
+    /// restored, fired or removed; of an audited line or an authentication.
+    static let stepsPerSocketRead = 1_000
+    static let stepsPerRequest = 50
+    static let stepsPerRow = 10
+    static let stepsPerItem = 50
+    static let stepsPerWatch = 200
+    static let stepsPerLine = 500
+    /// Watches of a closed connection that are removed at once.
+    static let removedWatchesMax = 64
     /// Lines of the audit log for the failed operations of one multi or multiRead.
     static let auditedFailuresMax = 1_000
     /// For a frame to arrive once memory is reserved for it.

@@ -1,5 +1,5 @@
 import Audit
-import DequeModule
+import Fairness
 import LogCommands
 import Logging
 import LongReads
@@ -13,6 +13,7 @@ import ZooKeeperProtocol
 /// State shared by the connections of one event loop; used only on that loop.
 final class ZooKeeperLoop {
     let replica: ReplicaHandle
+    let turns: LoopTurns
     let eventLoop: any EventLoop
     let settings: ZooKeeperSettings
     let sessionIDs: SessionIDGenerator
@@ -28,15 +29,10 @@ final class ZooKeeperLoop {
     var times = RequestTimes()
     /// Connections that the server closed; `srst` does not reset it.
     var closings = Closings()
-    /// Reads handled in the current parse; they are measured together.
-    var unmeasuredReads: UInt64 = 0
     private(set) var connections: [ObjectIdentifier: ZooKeeperConnection] = [:]
     /// Whether the node is about to stop and accepts no more requests.
     private(set) var isRetiring = false
     private var buffers: [ByteBuffer] = []
-    /// Connections that have used up a turn.
-    private var turns = Deque<ZooKeeperConnection>()
-    private var isTurnDue = false
     private var startIndex: UInt64 = 0
     private var leaderlessSince: Int64?
     private var hasKnownLeader = false
@@ -53,6 +49,7 @@ final class ZooKeeperLoop {
         logger: Logger
     ) {
         self.replica = replica
+        turns = replica.turns
         self.eventLoop = eventLoop
         self.settings = settings
         self.sessionIDs = sessionIDs
@@ -123,7 +120,7 @@ final class ZooKeeperLoop {
 
     /// Sorted, so that simulations are reproducible.
     private var connectionsInOrder: [ZooKeeperConnection] {
-        connections.values.sorted { $0.slot.rawValue < $1.slot.rawValue }
+        connections.values.sorted { $0.client.slot.rawValue < $1.client.slot.rawValue }
     }
 
     func remove(_ connection: ZooKeeperConnection) {
@@ -223,25 +220,6 @@ final class ZooKeeperLoop {
     func retire() {
         isRetiring = true
         for connection in connectionsInOrder { connection.retire() }
-    }
-
-    // MARK: Turns
-
-    func awaitTurn(_ connection: ZooKeeperConnection) {
-        turns.append(connection)
-        if !exchange(&isTurnDue, with: true) { scheduleTurn() }
-    }
-
-    /// An event loop looks at its sockets only when no task is due, so each turn is a timer, which
-    /// is set after the work before it.
-    private func scheduleTurn() {
-        let tasks = eventLoop.assumeIsolated()
-        tasks.execute {
-            tasks.scheduleTask(in: .microseconds(ZooKeeperLimits.turnPauseMicroseconds)) {
-                self.turns.popFirst()?.takeTurn()
-                if self.turns.isEmpty { self.isTurnDue = false } else { self.scheduleTurn() }
-            }
-        }
     }
 
     // MARK: Send buffers

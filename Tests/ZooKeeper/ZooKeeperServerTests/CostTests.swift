@@ -1,4 +1,5 @@
 import Bytes
+import Fairness
 import Listeners
 import LogCommands
 import LongReads
@@ -57,24 +58,29 @@ import ZooKeeperServer
         #expect(try client.ask(login, setACL(list)).map(\.header.error) == [0, Int32(error)])
     }
 
+    /// More watches than one pass of the event loop sets or removes.
+    private static let manyPaths =
+        (0..<2 * FairnessLimits.passSteps / ZooKeeperLimits.stepsPerWatch).map { "/w\($0)" }
+
     @Test func `dear reads take turns, and others are served between them`() throws {
-        let node = try TestNode { ($0.limits.stepsPerTurnMax, $0.audit) = (2, nil) }
+        let node = try TestNode { $0.audit = nil }
         let (greedy, other) = (try node.open(), try node.open())
-        let counts = (1...3).flatMap {
+        let counts = (1...2_000).flatMap {
             Ask.frame($0, .getAllChildrenNumber) { $0.juteText("/zookeeper") }
         }
-        #expect(try greedy.ask(counts).map(\.header.xid) == [1])
+        let first = try greedy.ask(counts).map(\.header.xid)
+        #expect((1..<2_000).contains(first.count))
         #expect(try other.ask(Ask.read(1, .getData, "/")).count == 1)
         try node.replica.advance(milliseconds: 1)
-        #expect(try greedy.frames().map(\.header.xid) == [2, 3])
+        #expect(try first + greedy.frames().map(\.header.xid) == Array(1...2_000))
     }
 
     @Test func `watches are set again in turns, and miss no change between them`() throws {
-        let node = try TestNode { ($0.limits.stepsPerTurnMax, $0.audit) = (1, nil) }
+        let node = try TestNode { $0.audit = nil }
         let (watcher, writer) = (try node.open(), try node.open())
         let request = Ask.frame(-8, .setWatches) { out in
             out.integer(Int64(0))
-            for list in [[], ["/a", "/b"], []] {
+            for list in [[], ["/a"] + Self.manyPaths + ["/b"], []] {
                 out.integer(Int32(list.count))
                 for path in list { out.juteText(path) }
             }
@@ -103,14 +109,14 @@ import ZooKeeperServer
 
     @Test func `a closed connection's watches go in turns, and reach no later one`() throws {
         let budget = AddressBudget(totalMax: .max, addressMax: .max)
-        let node = try TestNode { ($0.limits.stepsPerTurnMax, $0.watchMemory) = (10, budget) }
+        let node = try TestNode { $0.watchMemory = budget }
         let (watcher, paths) = (try node.open(), ["/a", "/b", "/c", "/d"])
-        try watcher.send(paths.flatMap { Ask.read(1, .exists, $0, watch: true) })
+        try watcher.send((paths + Self.manyPaths).flatMap { Ask.read(1, .exists, $0, watch: true) })
         try node.replica.advance(milliseconds: 1)
         var watchCount: Int { node.replica.port.watches.count }
-        #expect(watchCount == 4)
+        #expect(watchCount == 4 + Self.manyPaths.count)
         watcher.channel.close(promise: nil)
-        #expect(watchCount == 3 && budget.total > 0)
+        #expect((1..<Self.manyPaths.count).contains(watchCount) && budget.total > 0)
         let later = try node.open()
         try later.send(paths.flatMap { Ask.create(1, $0) })
         try node.replica.advance(milliseconds: 1)

@@ -121,6 +121,7 @@ enum CatalogHandler {
     ) throws(StateError) -> HandlerAction {
         let command = Self.command(of: body, on: loop)
         let node = command.node
+        if let service = command.service { loop.notes.subject = (.service, service.name) }
         if let claim = NodeClaim(of: request, to: node.name) {
             guard claim.id == node.id else {
                 return .respond(.text(400, "?node-id= differs from the body's ID"))

@@ -1,28 +1,59 @@
+import Listeners
 import NIOCore
 
 /// What a client is sent: what is being written, and what its channel has not sent yet.
-struct ClientOutput {
+final class ClientOutput {
+    private let client: ZooKeeperClient
     /// Replies and events that are not handed to the channel yet.
-    var replies = ReplyBuffer()
+    private var replies = ReplyBuffer()
     /// As the channel last reported; asking it for each request costs more.
     var isWritable = true
     private var backlog = Backlog()
+    /// For a long response, until the channel has room again.
+    private var memory: ReservedMemory
 
-    mutating func takeReplies() -> ByteBuffer {
-        let bytes = replies.drain()
-        backlog.add(bytes.readableBytes, isFull: !isWritable)
-        return bytes
+    init(of client: ZooKeeperClient) {
+        self.client = client
+        memory = ReservedMemory(of: client.loop.settings.responseMemory)
     }
 
-    mutating func channelHasRoom() { backlog.clear() }
+    /// What was written and not handed to the channel.
+    var unsentBytes: Int { replies.count }
 
-    /// Called now and then while the channel is full.
-    /// - Parameter unsentBytes: what the channel still has; nil: it does not say.
-    mutating func check(
-        unsentBytes: Int?,
-        at now: Int64,
-        _ limits: ZooKeeperLimits
-    ) -> Backlog.Action {
-        backlog.check(unsentBytes: unsentBytes, at: now, limits)
+    /// Has `body` write replies or events. It must not call what writes or sends by itself.
+    @discardableResult
+    func write<Result>(_ body: (inout ReplyBuffer) -> Result) -> Result {
+        if !replies.isLent { replies.lend(client.loop.takeBuffer()) }
+        return body(&replies)
+    }
+
+    func reserve(bytes: Int) -> Bool { memory.grow(to: bytes, for: client.address) }
+
+    func release() { memory.shrink(to: 0) }
+
+    func send(by context: ChannelHandlerContext) {
+        guard unsentBytes > 0 else { return }
+        var bytes = replies.drain()
+        backlog.add(bytes.readableBytes, isFull: !isWritable)
+        context.writeAndFlush(NIOAny(bytes), promise: nil)
+        client.loop.giveBack(&bytes)
+    }
+
+    func sendLast(by context: ChannelHandlerContext) -> EventLoopFuture<Void> {
+        context.writeAndFlush(NIOAny(replies.drain()))
+    }
+
+    /// Finds a client that takes nothing of what was sent, or that events pile up for.
+    func checkBacklog(of channel: @autoclosure () -> (any Channel)?) -> Backlog.Action {
+        if isWritable {
+            if memory.isCounted { memory.shrink(to: unsentBytes) }
+            backlog.clear()
+            return .wait
+        }
+        guard let channel = channel() else { return .wait }
+        // A channel without the option is a test's, which holds nothing back.
+        let unsent = try? channel.syncOptions?.getOption(.bufferedWritableBytes)
+        if let unsent { memory.shrink(to: unsent + unsentBytes) }
+        return backlog.check(unsentBytes: unsent, at: client.loop.now, client.loop.limits)
     }
 }

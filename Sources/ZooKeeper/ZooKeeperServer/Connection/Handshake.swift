@@ -1,10 +1,16 @@
 import Bytes
+import LogCommands
 import Logging
 import Replica
+import StateMachine
 import ZooKeeperProtocol
 
 /// The connect request, which creates a session or comes back to one.
-extension ZooKeeperConnection {
+struct Handshake {
+    let connection: ZooKeeperConnection
+
+    private var loop: ZooKeeperLoop { connection.loop }
+
     func connect(_ frame: RawSpan) -> FrameResult {
         let request: ConnectRequest
         do throws(JuteError) { request = try ConnectRequest(frame) } catch {
@@ -17,22 +23,44 @@ extension ZooKeeperConnection {
         guard request.lastZxidSeen <= loop.snapshotZxid else {
             let seen = String(UInt64(bitPattern: request.lastZxidSeen), radix: 16)
             let own = String(loop.snapshotZxid, radix: 16)
-            recordCloseReason(.newerZxid, ["seen": "0x\(seen)", "zxid": "0x\(own)"])
+            connection.recordCloseReason(.newerZxid, ["seen": "0x\(seen)", "zxid": "0x\(own)"])
             return .close(.newerZxid)
         }
         if isReadOnly { return connectReadOnly(request) }
-        if request.session == 0, !replica.status.isReady { return awaitReadiness() }
-        connect(request)
+        if request.session == 0, !loop.replica.status.isReady { return awaitReadiness() }
+        connection.connect(request)
         return .handled
     }
 
     /// Scripts take a new session for readiness. The client waits for as long as an election or a
     /// promotion takes, which is less than its library would pause before another attempt.
     private func awaitReadiness() -> FrameResult {
-        guard loop.now - statistics.connectedAt < limits.leaderlessMilliseconds else {
-            return .close(replica.status.knowsLeader ? .notServing : .noLeader)
+        guard
+            loop.now - connection.meter.statistics.connectedAt < loop.limits.leaderlessMilliseconds
+        else {
+            return .close(loop.replica.status.knowsLeader ? .notServing : .noLeader)
         }
-        resumeSoon()
-        return .wait
+        return .retry
+    }
+
+    /// A node without a leader serves reads to clients that allow it. New sessions are in no log,
+    /// and end with their connections.
+    ///
+    /// A session with ephemeral znodes is turned away, as by ZooKeeper 3.9: its client would
+    /// believe that it holds its locks while the majority expires them.
+    private func connectReadOnly(_ request: ConnectRequest) -> FrameResult {
+        let id = SessionID(request.session)
+        var (isOwn, hasEphemerals) = (false, false)
+        let isRead = loop.readOrLog { view throws(StateError) -> Bool in
+            isOwn = try view.zooKeeperSession(id)?.password == request.password
+            if isOwn {
+                try view.forEachEphemeral(of: id, prefix: RawSpan()) { _ in hasEphemerals = true }
+            }
+            return true
+        }
+        guard isRead != nil else { return .close(.failed) }
+        if hasEphemerals { return .close(.noLeader) }
+        connection.beginReadOnlySession(request, resumes: isOwn)
+        return .handled
     }
 }

@@ -1,4 +1,5 @@
 import DequeModule
+import Fairness
 import LogCommands
 import Replica
 import Watches
@@ -22,6 +23,7 @@ struct RequestPipeline {
         /// The command, if the audit log or a report may need it.
         var payload: [UInt8]?
         var isTraced = false
+        var loadPlace = LoadTable.Place()
 
         enum Detail {
             case none
@@ -63,6 +65,7 @@ struct RequestPipeline {
 
     var isEmpty: Bool { requests.isEmpty }
     var count: Int { requests.count }
+    var first: Request? { requests.first }
     var pending: [Request] { Array(requests) }
 
     // MARK: Requests
@@ -86,6 +89,12 @@ struct RequestPipeline {
         commandBytes += request.commandBytes
         requests.append(request)
         return tag
+    }
+
+    /// Tells the newest request where it was counted.
+    @inline(__always)
+    mutating func counted(at place: LoadTable.Place) {
+        if !requests.isEmpty { requests[requests.count - 1].loadPlace = place }
     }
 
     /// The channel is gone; nothing more is delivered.

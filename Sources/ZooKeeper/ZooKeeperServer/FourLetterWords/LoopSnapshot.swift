@@ -25,15 +25,15 @@ struct LoopSnapshot: Sendable {
         times = loop.times
         closings = loop.closings.counts
         connectionCount = loop.connections.count
-        outstandingCount = loop.connections.values.reduce(0) { $0 + $1.pipeline.count }
+        outstandingCount = loop.connections.values.reduce(0) { $0 + $1.writes.pipeline.count }
         watchCount = loop.replica.watches.reportedCount
         if source == .connections || source == .sessions {
-            connections = loop.connections.values.map(\.report)
+            connections = loop.connections.values.map(ConnectionReport.init)
         }
         guard source == .watches else { return }
         watches = loop.replica.watches.listing
         for connection in loop.connections.values {
-            sessions[connection.slot] = connection.session.id
+            sessions[connection.client.slot] = connection.client.session.id
         }
     }
 }
@@ -54,13 +54,15 @@ extension ServerFacts {
     }
 }
 
-extension ZooKeeperConnection {
-    var report: ConnectionReport {
+extension ConnectionReport {
+    fileprivate init(of connection: ZooKeeperConnection) {
+        let (state, session) = (connection.state, connection.client.session)
+        let (statistics, limits) = (connection.meter.statistics, connection.loop.limits)
         let isOpen = state.phase == .open
-        var report = ConnectionReport(
+        self.init(
             address: "\(session.header.client.host):\(session.header.client.port)",
-            isReading: state.phase != .reporting && !input.isPaused,
-            queued: pipeline.count,
+            isReading: state.phase != .reporting && !connection.input.isPaused,
+            queued: connection.writes.pipeline.count,
             received: statistics.received,
             sent: statistics.sent,
             session: isOpen ? session.id : .none,
@@ -74,7 +76,6 @@ extension ZooKeeperConnection {
             lastLatency: statistics.lastLatency,
             latency: statistics.latency
         )
-        report.localPort = context?.channel.localAddress?.port ?? 0
-        return report
+        localPort = connection.context?.channel.localAddress?.port ?? 0
     }
 }

@@ -39,7 +39,7 @@ extension ZooKeeperLoop {
     fileprivate func reset(for source: FourLetterWord.Source) {
         if source == .serverReset { traffic = TrafficCounts() }
         guard source == .connectionReset else { return }
-        for connection in connections.values { connection.resetStatistics() }
+        for connection in connections.values { connection.meter.resetStatistics() }
     }
 }
 

@@ -1,7 +1,6 @@
 import Audit
 import Bytes
 import LogCommands
-import NIOCore
 import Replica
 package import StateMachine
 import ZnodeAccess
@@ -34,10 +33,10 @@ package struct ReconfigSettings: Sendable {
 /// Holds the leader's response to a reconfig until the request's turn has come.
 final class PendingReconfig {
     /// Nil: it is not known whether the reconfig takes effect.
-    fileprivate(set) var result: ReconfigurationResult?
+    var result: ReconfigurationResult?
     private let record: ReconfigRecord
 
-    fileprivate init(_ record: ReconfigRecord) { self.record = record }
+    init(_ record: ReconfigRecord) { self.record = record }
 
     func describe(in event: inout AuditEvent) {
         event.object = Ensemble.path
@@ -53,50 +52,6 @@ final class PendingReconfig {
         case .failed(let error)?: .applied(index: index, .znode(.failed(error)))
         case .done(_, let stat)?: .applied(index: index, .znode(.stat(stat)))
         }
-    }
-}
-
-extension ZooKeeperConnection {
-    /// The leader decides and proposes it. A barrier follows, so that this node shows the new
-    /// /zookeeper/config, and has fired its watches, before the response leaves.
-    func reconfigure(_ xid: Int32, _ body: RawSpan) throws(JuteError) -> FrameResult {
-        var reader = JuteReader(body)
-        let record = try ReconfigRecord(&reader)
-        guard let settings = loop.settings.reconfig else {
-            return refuse(xid, .reconfig, .reconfigDisabled)
-        }
-        guard body.byteCount <= Reconfiguration.textBytesMax else {
-            return refuse(xid, .reconfig, .badArguments)
-        }
-        guard pipeline.isEmpty else { return .wait }
-        var request = Reconfiguration(
-            joining: record.joining,
-            leaving: record.leaving,
-            members: record.members
-        )
-        (request.version, request.votersMin) = (record.configurationID, settings.votersMin)
-        request.header = session.header
-        request.identities = settings.identities(of: authentication.identities)
-        let pending = PendingReconfig(record)
-        let tag = append(
-            RequestPipeline.Request(
-                xid: xid,
-                opcode: .reconfig,
-                startMicroseconds: input.arrivedAt,
-                detail: .reconfig(pending)
-            )
-        )
-        let bound = NIOLoopBound((connection: self, pending: pending), eventLoop: loop.eventLoop)
-        settings.reconfigure(request) { result in
-            bound.eventLoop.execute {
-                let (connection, pending) = bound.value
-                // A closed connection has no requests.
-                guard !connection.pipeline.isEmpty else { return }
-                pending.result = result
-                connection.replica.barrier(from: connection.slot, tag: tag)
-            }
-        }
-        return .handled
     }
 }
 

@@ -4,54 +4,6 @@ import MetricTypes
 import Replica
 import ZooKeeperProtocol
 
-/// Responses to requests that went through the log.
-extension ZooKeeperConnection {
-    func respond(to request: RequestPipeline.Request, _ completion: Completion) {
-        if case .reconfig(let pending) = request.detail, case .barrier(let index) = completion {
-            return respond(to: request, pending.completion(at: index))
-        }
-        if loop.watch.isOn { report(request, completion) }
-        auditWrite(request, completion)
-        guard state.acceptsResponses else { return }
-        let before = unsentBytes
-        let zxid: Int64?
-        let action: ResponseAction
-        switch completion {
-        case .applied(let index, let outcome):
-            let index = Int64(bitPattern: index)
-            zxid = index
-            if case .znode(.sessionAttached) = outcome { loop.usage.resumedSessions += 1 }
-            action = write { out in out.respond(to: request, outcome, zxid: index) }
-        case .barrier(let index):
-            // Not lower than what the client has seen already.
-            let index = max(Int64(bitPattern: index), statistics.lastZxid)
-            zxid = index
-            action = write { out in out.respond(toSync: request, zxid: index) }
-        case .refused(let refusal):
-            let index = Int64(bitPattern: replica.deliveredIndex)
-            zxid = nil
-            action = write { out in out.respond(to: request, refusal, zxid: index) }
-        }
-        perform(action)
-        let bytes = unsentBytes - before
-        guard bytes > 0 else { return }
-        recordReply(zxid: zxid, at: replica.deliveredAt / 1_000)
-        measure(request)
-        // A connect reply has been counted.
-        if request.opcode != .createSession { countSent(bytes) }
-    }
-
-    private func perform(_ action: ResponseAction) {
-        switch action {
-        case .none: return
-        case .attachSession(let timeout): attachSession(timeoutMilliseconds: timeout)
-        case .refuseSession: refuseSession()
-        case .closeWhenSent(let reason): closeWhenSent(reason)
-        case .drop: drop(.failed)
-        }
-    }
-}
-
 /// What the connection does after it was given a response to write.
 enum ResponseAction {
     /// The response is written.

@@ -1,4 +1,5 @@
 import Bytes
+import Fairness
 import LogCommands
 import Replica
 import StateMachine
@@ -7,7 +8,20 @@ import ZnodeAccess
 import ZooKeeperProtocol
 
 /// Reads of znodes, straight from the map into the send buffer.
-extension ZooKeeperConnection {
+final class ZnodeReads {
+    private let client: ZooKeeperClient
+    private let loop: ZooKeeperLoop
+    private let watches: ClientWatches
+    /// Whether the client has read `KeeperFeatures`, as ClickHouse does first.
+    private var expectsKeeper = false
+    private var lacksResponseMemory = false
+
+    init(of client: ZooKeeperClient, watches: ClientWatches) {
+        self.client = client
+        loop = client.loop
+        self.watches = watches
+    }
+
     private static let rootPath = Array("/".utf8)
 
     func getData(_ xid: Int32, _ body: RawSpan, _ out: inout ReplyBuffer) throws(JuteError) {
@@ -16,9 +30,14 @@ extension ZooKeeperConnection {
         let features = KeeperFeatures.data(at: record.path)
         if let data = features, announcesFeatures {
             expectsKeeper = true
-            auditRead(.getData, path: record.path, code: .ok)
-            if record.watch { watch(.data, record.path) }
-            return out.data(header(xid), data.rawSpan, isNull: false, Stat(dataLength: data.count))
+            client.audit.read(.getData, path: record.path, code: .ok)
+            if record.watch { watches.watch(.data, record.path) }
+            return out.data(
+                client.header(xid),
+                data.rawSpan,
+                isNull: false,
+                Stat(dataLength: data.count)
+            )
         }
         let found = read(xid, .getData, record.path, &out) {
             view,
@@ -27,7 +46,7 @@ extension ZooKeeperConnection {
             out throws(StateError) in
             try writeData(of: znode, in: view, header, &out)
         }
-        if found == .ok, record.watch { watch(.data, record.path) }
+        if found == .ok, record.watch { watches.watch(.data, record.path) }
         // They are stored, as in a copy of Keeper's tree.
         if found == .ok, features != nil, loop.level >= .four { expectsKeeper = true }
     }
@@ -48,7 +67,7 @@ extension ZooKeeperConnection {
         let record = try PathWatchRecord(&reader)
         // Only this read is refused for a NUL by the real server; the others find no znode.
         guard record.path.firstOffset(of: 0) == nil else {
-            return out.plain(header(xid, .badArguments))
+            return out.plain(client.header(xid, .badArguments))
         }
         let found = read(xid, .exists, record.path, &out) {
             _,
@@ -57,7 +76,7 @@ extension ZooKeeperConnection {
             out throws(StateError) in
             out.stat(header, znode.stat)
         }
-        if found == .ok || found == .noNode, record.watch { watch(.data, record.path) }
+        if found == .ok || found == .noNode, record.watch { watches.watch(.data, record.path) }
     }
 
     func getChildren(
@@ -79,7 +98,7 @@ extension ZooKeeperConnection {
             if opcode != .getChildren { out.stat(znode.stat) }
             out.end(mark)
         }
-        if found == .ok, record.watch { watch(.child, record.path) }
+        if found == .ok, record.watch { watches.watch(.child, record.path) }
     }
 
     /// Password hashes are shown only to clients that may change the ACL.
@@ -92,8 +111,8 @@ extension ZooKeeperConnection {
             header,
             out throws(StateError) in
             var entries = try view.aclEntries(znode.acl)
-            steps += entries.count * ZooKeeperLimits.stepsPerItem
-            if try !allows(.admin, by: znode.acl, in: view) {
+            loop.turns.spend(steps: entries.count * ZooKeeperLimits.stepsPerItem)
+            if try !client.allows(.admin, by: znode.acl, in: view) {
                 entries = entries.map(\.masked)
             }
             let mark = out.begin(header)
@@ -106,14 +125,14 @@ extension ZooKeeperConnection {
     func getEphemerals(_ xid: Int32, _ body: RawSpan, _ out: inout ReplyBuffer) throws(JuteError) {
         var reader = JuteReader(body)
         let prefix = try reader.textOrEmpty()
-        let mark = out.begin(header(xid))
+        let mark = out.begin(client.header(xid))
         let place = out.reserveCount()
         var count: Int32 = 0
         do throws(StateError) {
-            try replica.read { view throws(StateError) in
+            try loop.replica.read { view throws(StateError) in
                 let wanted = Self.trimmed(prefix)
-                try view.forEachEphemeral(of: session.id, prefix: RawSpan()) { path in
-                    steps += 1
+                try view.forEachEphemeral(of: client.session.id, prefix: RawSpan()) { path in
+                    client.spend(rows: 1)
                     guard path.hasPrefix(wanted) else { return }
                     out.juteBytes(path)
                     count += 1
@@ -124,7 +143,7 @@ extension ZooKeeperConnection {
         }
         out.fill(place, count)
         out.end(mark)
-        auditRead(.getEphemerals, path: prefix, code: .ok)
+        client.audit.read(.getEphemerals, path: prefix, code: .ok)
     }
 
     /// A prefix that is blank but for a slash means all, as Java's `trim` has it.
@@ -141,38 +160,44 @@ extension ZooKeeperConnection {
     func multiRead(
         _ xid: Int32,
         _ body: RawSpan,
-        _ out: inout ReplyBuffer
+        _ out: inout ReplyBuffer,
+        of output: ClientOutput
     ) throws(JuteError) -> FrameResult {
-        if lacksResponseMemory, !reserveForMultiRead() { return .wait }
+        if lacksResponseMemory, !reserveForMultiRead(in: output) { return .retry }
         var reader = JuteReader(body)
         let before = out.count
-        let mark = out.begin(header(xid))
-        var (ownSteps, failureCount) = (0, 0)
+        let mark = out.begin(client.header(xid))
+        var (rowCount, failureCount) = (0, 0)
         do throws(JuteError) {
             while true {
                 let step = try MultiHeader(&reader)
                 if step.isDone { break }
                 let record = try PathWatchRecord(&reader)
                 guard let opcode = Opcode(rawValue: step.opcode), isReadStep(opcode),
-                    ownSteps <= limits.multiReadStepsMax
+                    rowCount <= loop.limits.multiReadStepsMax
                 else { throw .badCount(offset: 0, count: step.opcode) }
                 let filter = opcode == .filteredList ? try ChildFilter(&reader) : .all
-                let stepsBefore = steps
+                let rowsBefore = client.rowCount
                 let code = readStep(opcode, record.path, filter: filter, &out)
-                ownSteps += steps - stepsBefore
-                auditStep(opcode, path: record.path, code: code, failureCount: &failureCount)
+                rowCount += client.rowCount - rowsBefore
+                client.audit.step(
+                    opcode,
+                    path: record.path,
+                    code: code,
+                    failureCount: &failureCount
+                )
                 let bytes = out.count - before
-                guard bytes <= limits.multiReadBytesMax else {
+                guard bytes <= loop.limits.multiReadBytesMax else {
                     throw .badCount(offset: 0, count: Int32(clamping: bytes))
                 }
-                if bytes > limits.unsentBytesMax, !reserveForMultiRead() {
+                if bytes > loop.limits.unsentBytesMax, !reserveForMultiRead(in: output) {
                     out.abandon(mark)
-                    return .wait
+                    return .retry
                 }
             }
         } catch {
             // No socket slows down a client whose responses are dropped.
-            steps += out.count - before
+            loop.turns.spend(steps: 0, bytes: out.count - before)
             out.abandon(mark)
             throw error
         }
@@ -182,9 +207,8 @@ extension ZooKeeperConnection {
     }
 
     /// Without room the request is tried again, and then reads nothing until there is some.
-    private func reserveForMultiRead() -> Bool {
-        lacksResponseMemory = !reserve(responseBytes: limits.multiReadBytesMax)
-        if lacksResponseMemory { resumeSoon() }
+    private func reserveForMultiRead(in output: ClientOutput) -> Bool {
+        lacksResponseMemory = !output.reserve(bytes: loop.limits.multiReadBytesMax)
         return !lacksResponseMemory
     }
 
@@ -241,13 +265,13 @@ extension ZooKeeperConnection {
             borrowing StateView, borrowing ZnodeView, ReplyHeader, inout ReplyBuffer
         ) throws(StateError) -> Void
     ) -> ErrorCode {
-        let header = header(xid)
+        let header = client.header(xid)
         let (start, before) = (out.mark, out.count)
         let code = inspect(path, for: opcode, &out) { view, znode, out throws(StateError) in
             try write(view, znode, header, &out)
         }
         loop.usage.reads.add(bytes: path.byteCount + out.count - before)
-        auditRead(opcode, path: path, code: code)
+        client.audit.read(opcode, path: path, code: code)
         if code != .ok {
             out.abandon(start)
             out.plain(ReplyHeader(xid: xid, zxid: header.zxid, error: code.rawValue))
@@ -264,7 +288,7 @@ extension ZooKeeperConnection {
         ) throws(StateError) -> Void
     ) -> ErrorCode {
         do throws(StateError) {
-            return try replica.read { view throws(StateError) in
+            return try loop.replica.read { view throws(StateError) in
                 try Self.orRoot(path) { path throws(StateError) in
                     guard let znode = try view.znode(path) else { return .noNode }
                     guard try isAllowed(opcode, znode.acl, view) else { return .noAuth }
@@ -284,7 +308,7 @@ extension ZooKeeperConnection {
         _ view: borrowing StateView
     ) throws(StateError) -> Bool {
         if acl.isWorldReadable { return true }
-        return try allows(opcode.row.needs.permissions, by: acl, in: view)
+        return try client.allows(opcode.row.needs.permissions, by: acl, in: view)
     }
 
     /// The empty path is also the root.
@@ -329,13 +353,13 @@ extension ZooKeeperConnection {
         _ out: inout ReplyBuffer
     ) throws(StateError) {
         guard filter == .all, parent.childCount >= ChildLists.childCountMin else {
-            steps += Int(parent.childCount)
+            client.spend(rows: Int(parent.childCount))
             return try readChildren(of: path, filter: filter, in: view, &out)
         }
         let lists = loop.childLists
-        let version = ChildLists.Version(of: parent, stateGeneration: replica.stateGeneration)
+        let version = ChildLists.Version(of: parent, stateGeneration: loop.replica.stateGeneration)
         if let list = lists.list(of: path, version) { return out.raw(list.rawSpan) }
-        steps += Int(parent.childCount)
+        client.spend(rows: Int(parent.childCount))
         let (start, before) = (out.mark, out.count)
         try readChildren(of: path, filter: .all, in: view, &out)
         guard lists.admits(byteCount: out.count - before) else { return }

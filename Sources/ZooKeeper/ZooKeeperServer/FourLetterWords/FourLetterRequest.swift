@@ -1,5 +1,6 @@
 import Audit
 import Bytes
+import Fairness
 import LogCommands
 import NIOCore
 import Replica
@@ -7,22 +8,28 @@ import Workers
 import ZooKeeperProtocol
 
 /// Four-letter words, which monitors and operators send in place of a first frame.
-extension ZooKeeperConnection {
+struct FourLetterRequest {
+    let connection: ZooKeeperConnection
+
+    private var client: ZooKeeperClient { connection.client }
+    private var loop: ZooKeeperLoop { connection.loop }
+
     /// - Returns: how many bytes the word took; nil: it is a frame's length.
-    func fourLetterWord(_ length: Int32, in span: RawSpan) -> Int? {
+    func handle(_ length: Int32, in span: RawSpan) -> Int? {
         let code = UInt32(bitPattern: length)
         if code == FourLetterWord.telnetClose {
-            closeWhenSent()
+            connection.closeWhenSent()
             return 4
         }
         guard let word = FourLetterWord(code: code) else { return nil }
         let isListed = loop.settings.fourLetterWords.contains(word)
         let end = 4 + (isListed ? word.row.bodyBytes : 0)
         guard span.byteCount >= end else { return 0 }
-        reportRequested()
+        connection.reportRequested()
+        connection.meter.countRequest(LoadCounts(requests: 1), opcode: nil, path: RawSpan())
         let isServed = word.row.source == .process || loop.isServing(at: loop.now)
         let result: AuditEvent.Result = isListed ? (isServed ? .ok : .failed) : .denied
-        loop.audit?.record(word, from: session.header.client, result: result)
+        loop.audit?.record(word, from: client.session.header.client, result: result)
         if result == .ok {
             var reader = SpanReader(span.extracting(4..<end))
             handle(word, (try? reader.integer(as: Int64.self)) ?? 0)
@@ -34,30 +41,32 @@ extension ZooKeeperConnection {
 
     private func handle(_ word: FourLetterWord, _ mask: Int64) {
         if let text = ownText(word, mask) { return respond(text) }
-        let future = frontEnd.snapshots(of: word.row.source, on: loop.eventLoop)
+        let future = connection.frontEnd.snapshots(of: word.row.source, on: loop.eventLoop)
         future.assumeIsolated().whenComplete { result in
-            guard case .success(let snapshots) = result else { return self.close() }
+            guard case .success(let snapshots) = result else { return connection.close() }
             self.respond(to: word, snapshots)
         }
     }
 
     private func respond(to word: FourLetterWord, _ snapshots: [LoopSnapshot]) {
-        guard state.phase == .reporting,
-            let facts = loop.facts(for: word, from: snapshots, of: frontEnd)
-        else { return close() }
+        guard connection.state.phase == .reporting,
+            let facts = loop.facts(for: word, from: snapshots, of: connection.frontEnd)
+        else { return connection.close() }
         let text: @Sendable () -> String = { facts.addingWatches(of: snapshots).text(of: word) }
         let count =
             facts.connections.count + (word.row.source == .watches ? facts.report.watchCount : 0)
             + facts.dump.ephemerals.reduce(facts.dump.sessions.count) { $0 + $1.paths.count }
-        guard count > limits.reportedItemsMax else { return send(report: text()) }
-        reportJob = loop.settings.workers.submit(
-            for: session.header.client.ip,
+        guard count > loop.limits.reportedItemsMax else { return send(report: text()) }
+        connection.reportJob = loop.settings.workers.submit(
+            for: client.session.header.client.ip,
             lane: .long,
             on: loop.eventLoop,
             work: { _ in text() },
-            finish: { [weak self] in self?.send(report: $0) }
+            finish: { [weak connection] text in
+                connection.map { Self(connection: $0).send(report: text) }
+            }
         )
-        if reportJob == nil { send(report: Self.busyText) }
+        if connection.reportJob == nil { send(report: Self.busyText) }
     }
 
     private static let busyText = WorkerPool.refusalText + "\n"
@@ -65,15 +74,16 @@ extension ZooKeeperConnection {
     private func send(report text: String) {
         let bytes = text.utf8.count
         respond(
-            bytes <= limits.unsentBytesMax || reserve(responseBytes: bytes) ? text : Self.busyText
+            bytes <= loop.limits.unsentBytesMax || connection.output.reserve(bytes: bytes)
+                ? text : Self.busyText
         )
-        send()
+        connection.send()
     }
 
     private func respond(_ text: String) {
-        write { out in out.text(text) }
+        connection.output.write { out in out.text(text) }
         loop.traffic.packetsSent += 1
-        closeWhenSent()
+        connection.closeWhenSent()
     }
 
     /// Nil for a word that needs the other loops.
@@ -82,12 +92,12 @@ extension ZooKeeperConnection {
         case .ruok: return "imok"
         case .isro: return loop.isReadOnly ? "ro" : "rw"
         case .envi: return loop.settings.process.environmentText
-        case .dirs: return frontEnd.probes.usage().directoriesText
-        case .gtmk: return "\(frontEnd.traceMask)"
+        case .dirs: return connection.frontEnd.probes.usage().directoriesText
+        case .gtmk: return "\(connection.frontEnd.traceMask)"
         case .stmk:
-            frontEnd.traceMask = mask
+            connection.frontEnd.traceMask = mask
             return "\(mask)"
-        case .conf: return loop.configurationReport(of: frontEnd).text
+        case .conf: return loop.configurationReport(of: connection.frontEnd).text
         case .srvr, .stat, .mntr, .hash, .cons, .dump, .wchs, .wchc, .wchp, .crst, .srst: return nil
         }
     }

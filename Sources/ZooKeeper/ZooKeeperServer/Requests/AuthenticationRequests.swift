@@ -1,4 +1,5 @@
 import Bytes
+import Fairness
 import LogCommands
 import Logging
 import NIOCore
@@ -7,7 +8,12 @@ import ZnodeAccess
 import ZooKeeperProtocol
 
 /// The requests by which a client proves its identities, and asks for them.
-extension ZooKeeperConnection {
+struct AuthenticationRequests {
+    let connection: ZooKeeperConnection
+
+    private var client: ZooKeeperClient { connection.client }
+    private var loop: ZooKeeperLoop { client.loop }
+
     func authenticate(_ xid: Int32, _ body: RawSpan, _ out: inout ReplyBuffer) -> FrameResult {
         var reader = JuteReader(body)
         let scheme: ByteString
@@ -19,8 +25,8 @@ extension ZooKeeperConnection {
         } catch {
             return .close(.malformed)
         }
-        steps += ZooKeeperLimits.stepsPerLine
-        let isProved = authentication.authenticate(
+        loop.turns.spend(steps: ZooKeeperLimits.stepsPerLine)
+        let isProved = client.authentication.authenticate(
             scheme: scheme,
             secret: secret,
             superDigest: loop.settings.superDigest
@@ -28,7 +34,7 @@ extension ZooKeeperConnection {
         // With the xid that was sent, which clients choose as -4.
         let code = isProved ? ErrorCode.ok : .authFailed
         out.plain(ReplyHeader(xid: xid, zxid: 0, error: code.rawValue))
-        auditAuthentication(
+        client.audit.authentication(
             "auth",
             code: code,
             details: ["scheme": Identity.knownScheme(scheme) ?? "?"]
@@ -39,14 +45,16 @@ extension ZooKeeperConnection {
     }
 
     func sasl(_ xid: Int32, _ body: RawSpan, _ out: inout ReplyBuffer) -> FrameResult {
-        if authentication.isLent { return .wait }
+        if client.authentication.isLent { return .wait }
         var reader = JuteReader(body)
         guard let token = try? reader.copiedBuffer() else { return .close(.malformed) }
-        if let step = authentication.lend(token: token) { return takeOffLoop(step) }
-        steps += ZooKeeperLimits.stepsPerLine
-        let knownCount = authentication.names.count
-        let result = authentication.sasl(token: token, random: loop.sessionIDs.randomWord)
-        if authentication.names.count > knownCount { auditAuthentication("sasl", code: .ok) }
+        if let step = client.authentication.lend(token: token) { return takeOffLoop(step) }
+        loop.turns.spend(steps: ZooKeeperLimits.stepsPerLine)
+        let knownCount = client.authentication.names.count
+        let result = client.authentication.sasl(token: token, random: loop.sessionIDs.randomWord)
+        if client.authentication.names.count > knownCount {
+            client.audit.authentication("sasl", code: .ok)
+        }
         switch result {
         case .reply(let reply?):
             let mark = out.begin(ReplyHeader(xid: xid, zxid: 0))
@@ -54,11 +62,15 @@ extension ZooKeeperConnection {
             out.end(mark)
         case .reply(nil): out.number(ReplyHeader(xid: xid, zxid: 0), -1)
         case .failed(let code, let reason):
-            auditAuthentication("sasl", code: code ?? .authFailed, details: ["reason": reason])
+            client.audit.authentication(
+                "sasl",
+                code: code ?? .authFailed,
+                details: ["reason": reason]
+            )
             loop.traffic.authenticationsFailed += 1
             out.number(ReplyHeader(xid: xid, zxid: 0, error: (code ?? .ok).rawValue), -1)
             guard code != nil else { break }
-            recordCloseReason(.authentication, ["error": "\(reason)"])
+            connection.recordCloseReason(.authentication, ["error": "\(reason)"])
             return .close(.authentication)
         }
         return .handled
@@ -66,37 +78,41 @@ extension ZooKeeperConnection {
 
     /// The frame waits, and is handled again when the step is taken.
     private func takeOffLoop(_ step: LentStep) -> FrameResult {
-        guard let eventLoop = context?.eventLoop else { return .wait }
-        let bound = NIOLoopBound(self, eventLoop: eventLoop)
+        let bound = NIOLoopBound(connection, eventLoop: loop.eventLoop)
         let isQueued = TicketQueue.shared.run {
             let taken = step.taken()
             bound.eventLoop.execute {
                 let connection = bound.value
                 guard connection.context != nil, !connection.state.isEnding else { return }
-                connection.authentication.takeBack(taken)
-                connection.replica.wantsFlush(connection.slot)
+                connection.client.authentication.takeBack(taken)
+                connection.replica.wantsFlush(connection.client.slot)
                 connection.loop.deliverSoon()
             }
         }
         if isQueued { return .wait }
-        recordCloseReason(.authentication, ["error": "too many Kerberos tickets wait"])
+        connection.recordCloseReason(.authentication, ["error": "too many Kerberos tickets wait"])
         return .close(.authentication)
     }
 
     /// The response to any other request of a client that lacks a required identity.
     func refuseUnauthenticated(_ xid: Int32, opcode: Opcode?) -> FrameResult {
         let code = ErrorCode.sessionClosedRequireSASL
-        auditAuthentication(opcode.map { "\($0)" } ?? "?", code: code)
-        write { out in out.plain(ReplyHeader(xid: xid, zxid: 0, error: code.rawValue)) }
+        client.audit.authentication(opcode.map { "\($0)" } ?? "?", code: code)
+        connection.output.write { out in
+            out.plain(ReplyHeader(xid: xid, zxid: 0, error: code.rawValue))
+        }
         loop.traffic.authenticationsFailed += 1
-        recordCloseReason(.authentication, ["error": "the client has no required identity"])
+        connection.recordCloseReason(
+            .authentication,
+            ["error": "the client has no required identity"]
+        )
         return .close(.authentication)
     }
 
     /// Schemes and user names, the address last.
     func whoAmI(_ xid: Int32, _ out: inout ReplyBuffer) {
-        let mark = out.begin(header(xid))
-        let known = authentication.identities.identities
+        let mark = out.begin(client.header(xid))
+        let known = client.authentication.identities.identities
         out.integer(Int32(truncatingIfNeeded: known.count + 1))
         for identity in known {
             out.juteBytes(identity.scheme.bytes.rawSpan)
@@ -105,7 +121,7 @@ extension ZooKeeperConnection {
             out.juteBytes(name.rawSpan)
         }
         out.juteBytes(Array("ip".utf8).rawSpan)
-        out.juteBytes(Array(session.header.client.host.utf8).rawSpan)
+        out.juteBytes(Array(client.session.header.client.host.utf8).rawSpan)
         out.end(mark)
     }
 }

@@ -1,13 +1,18 @@
 import Audit
 import Bytes
+import Fairness
 import LogCommands
 import Replica
 import ZnodeAccess
 import ZooKeeperProtocol
 
 /// What the audit log says of requests. It gets no data, password or digest.
-extension ZooKeeperConnection {
-    func auditRead(_ opcode: Opcode, path: RawSpan, code: ErrorCode) {
+struct ClientAudit {
+    let client: ZooKeeperClient
+
+    private var loop: ZooKeeperLoop { client.loop }
+
+    func read(_ opcode: Opcode, path: RawSpan, code: ErrorCode) {
         guard let log = loop.audit, log.wants(.init(code), by: opcode.row.audit) else { return }
         var event = auditEvent("\(opcode)", code: code)
         event.object = ByteString(copying: path).text
@@ -16,7 +21,7 @@ extension ZooKeeperConnection {
 
     /// One read of a multiRead.
     /// - Parameter failureCount: the lines that the request has got for failures.
-    func auditStep(_ opcode: Opcode, path: RawSpan, code: ErrorCode, failureCount: inout Int) {
+    func step(_ opcode: Opcode, path: RawSpan, code: ErrorCode, failureCount: inout Int) {
         guard let log = loop.audit, log.wants(.init(code), by: opcode.row.audit) else { return }
         if code != .ok {
             guard failureCount < ZooKeeperLimits.auditedFailuresMax else { return }
@@ -29,13 +34,13 @@ extension ZooKeeperConnection {
     }
 
     /// A write that this node refuses without the log.
-    func auditRefusal(_ opcode: Opcode, code: ErrorCode) {
+    func refusal(_ opcode: Opcode, code: ErrorCode) {
         guard let log = loop.audit, log.wants(.init(code), by: opcode.row.audit) else { return }
         log.record(auditEvent("\(opcode)", code: code))
     }
 
     /// An attempt to prove an identity or to take over a session, or a request without either.
-    func auditAuthentication(
+    func authentication(
         _ operation: String,
         code: ErrorCode,
         details: [String: String] = [:]
@@ -48,7 +53,7 @@ extension ZooKeeperConnection {
     }
 
     /// - Parameter completion: nil: the connection has closed before it came.
-    func auditWrite(_ request: RequestPipeline.Request, _ completion: Completion?) {
+    func write(_ request: RequestPipeline.Request, _ completion: Completion?) {
         guard let log = loop.audit, log.wants(.ok, by: request.opcode.row.audit) else { return }
         var event = auditEvent("\(request.opcode)", code: .ok)
         var outcome: ZnodeOutcome?
@@ -109,15 +114,15 @@ extension ZooKeeperConnection {
     }
 
     private func auditEvent(_ operation: String, code: ErrorCode) -> AuditEvent {
-        steps += ZooKeeperLimits.stepsPerLine
+        loop.turns.spend(steps: ZooKeeperLimits.stepsPerLine)
         var event = AuditEvent(
             .zookeeper,
-            client: session.header.client.endpoint,
+            client: client.session.header.client.endpoint,
             operation: operation,
             result: AuditEvent.Result(code)
         )
-        event.identities = authentication.names
-        if session.id != .none { event.session = "\(session.id)" }
+        event.identities = client.authentication.names
+        if client.session.id != .none { event.session = "\(client.session.id)" }
         if code != .ok { event.error = "\(code)" }
         return event
     }

@@ -1,35 +1,65 @@
 import Bytes
+import Fairness
 import LogCommands
-import Logging
-import NIOCore
 import Replica
 import StateMachine
 import Watches
 import ZooKeeperProtocol
 
 /// Watches: set by a read or alone, checked, removed, and set again after a reconnection.
-extension ZooKeeperConnection {
+final class ClientWatches {
+    private let client: ZooKeeperClient
+    private let meter: RequestMeter
+    private var memory: ReservedMemory
+    /// What is left of the setWatches that is the first unparsed frame.
+    private var unrestored: SetWatchesRecord?
+    /// Whether a watch was not set since there are too many; the connection must close then.
+    private(set) var isExceeded = false
+
+    init(of client: ZooKeeperClient, meter: RequestMeter) {
+        self.client = client
+        self.meter = meter
+        memory = ReservedMemory(of: client.loop.settings.watchMemory)
+    }
+
+    private var loop: ZooKeeperLoop { client.loop }
+
+    /// Removes the watches of the closed connection in turns, and then frees its slot.
+    func removeAll(of slot: ClientSlot, in lane: Lane) {
+        let (turns, count) = (loop.turns, ZooKeeperLimits.removedWatchesMax)
+        var turn = turns.begin(at: turns.now)
+        defer { turns.end(turn, of: lane, at: turns.now) }
+        while !loop.replica.continueDetaching(slot, watchesMax: count) {
+            turns.spend(steps: count * ZooKeeperLimits.stepsPerWatch)
+            if turns.allows(&turn, of: lane) { continue }
+            return turns.wait(in: lane) { self.removeAll(of: slot, in: lane) }
+        }
+        memory.shrink(to: 0)
+    }
+
     func watch(_ kind: WatchKind, _ path: RawSpan) {
         watch(kind, path: ByteString(copying: path))
     }
 
     private func watch(_ kind: WatchKind, path: ByteString) {
-        let load = replica.watches.load(of: slot)
+        let load = loop.replica.watches.load(of: client.slot)
         let (paths, pathBytes) = (load.paths + 1, load.bytes + path.bytes.count)
         let bytes = ZooKeeperLimits.watchBytes(paths: paths, pathBytes: pathBytes)
-        guard paths <= limits.watchesPerConnectionMax, pathBytes <= limits.watchPathBytesMax,
-            watchMemory.grow(to: bytes, for: context?.remoteAddress)
+        guard paths <= loop.limits.watchesPerConnectionMax,
+            pathBytes <= loop.limits.watchPathBytesMax,
+            memory.grow(to: bytes, for: client.address)
         else {
-            return closeWhenSent(.tooManyWatches)
+            return isExceeded = true
         }
         // The empty path reads as the root's, but a watch on it is not one on "/": it never fires.
-        replica.watches.add(kind, path: path, slot: slot)
+        loop.replica.watches.add(kind, path: path, slot: client.slot)
     }
 
     /// Gives back the memory of watches that have fired, or were removed.
-    func releaseUnusedWatchMemory() {
-        let load = replica.watches.load(of: slot)
-        watchMemory.shrink(to: ZooKeeperLimits.watchBytes(paths: load.paths, pathBytes: load.bytes))
+    func releaseUnusedMemory() {
+        guard memory.isCounted else { return }
+        let load = loop.replica.watches.load(of: client.slot)
+        memory.shrink(to: ZooKeeperLimits.watchBytes(paths: load.paths, pathBytes: load.bytes))
     }
 
     func addWatch(_ xid: Int32, _ body: RawSpan, _ out: inout ReplyBuffer) throws(JuteError) {
@@ -38,21 +68,21 @@ extension ZooKeeperConnection {
         switch record.number {
         case 0: watch(.persistent, record.path)
         case 1: watch(.recursive, record.path)
-        default: return out.plain(header(xid, .marshallingError))
+        default: return out.plain(client.header(xid, .marshallingError))
         }
-        auditRead(.addWatch, path: record.path, code: .ok)
-        out.number(header(xid), 0)
+        client.audit.read(.addWatch, path: record.path, code: .ok)
+        out.number(client.header(xid), 0)
     }
 
     func checkWatches(_ xid: Int32, _ body: RawSpan, _ out: inout ReplyBuffer) throws(JuteError) {
         try watches(xid, body, &out) { kind, path in
-            replica.watches.has(kind, path: path, slot: slot)
+            loop.replica.watches.has(kind, path: path, slot: client.slot)
         }
     }
 
     func removeWatches(_ xid: Int32, _ body: RawSpan, _ out: inout ReplyBuffer) throws(JuteError) {
         try watches(xid, body, &out) { kind, path in
-            replica.watches.remove(kind, path: path, slot: slot)
+            loop.replica.watches.remove(kind, path: path, slot: client.slot)
         }
     }
 
@@ -65,12 +95,12 @@ extension ZooKeeperConnection {
         var reader = JuteReader(body)
         let record = try PathNumberRecord(&reader)
         guard let kinds = Self.kinds(watcherType: record.number) else {
-            return out.plain(header(xid, .marshallingError))
+            return out.plain(client.header(xid, .marshallingError))
         }
         let path = ByteString(copying: record.path)
         var isAny = false
         for kind in kinds where act(kind, path) { isAny = true }
-        out.plain(header(xid, isAny ? .ok : .noWatcher))
+        out.plain(client.header(xid, isAny ? .ok : .noWatcher))
     }
 
     /// Watcher.WatcherType of 3.9.
@@ -92,7 +122,8 @@ extension ZooKeeperConnection {
         _ xid: Int32,
         _ body: RawSpan,
         _ out: inout ReplyBuffer,
-        hasPersistent: Bool
+        hasPersistent: Bool,
+        while hasTurn: () -> Bool
     ) throws(JuteError) -> FrameResult {
         var record: SetWatchesRecord
         if let rest = unrestored.take() {
@@ -109,13 +140,13 @@ extension ZooKeeperConnection {
             case .persistent: watch(.persistent, path: path)
             case .recursive: watch(.recursive, path: path)
             }
-            guard state.acceptsFrames else { return .handled }
-            steps += ZooKeeperLimits.stepsPerWatch
+            if isExceeded { return .handled }
+            loop.turns.spend(steps: ZooKeeperLimits.stepsPerWatch)
             if hasTurn() { continue }
             unrestored = record
             return .wait
         }
-        out.plain(header(xid))
+        out.plain(client.header(xid))
         return .handled
     }
 
@@ -128,16 +159,16 @@ extension ZooKeeperConnection {
         guard let seen = glance(at: path) else { return missed(.deleted, path, &out) }
         // A restore may have set it back to an older zxid.
         let own = kind == .child ? seen.stat.pzxid : seen.stat.mzxid
-        let changed = max(own, replica.restores.znodesIndex)
+        let changed = max(own, loop.replica.restores.znodesIndex)
         guard Int64(bitPattern: changed) > zxid else { return watch(kind, path: path) }
-        if mayRead(seen.acl) {
+        if client.mayRead(seen.acl) {
             missed(kind == .child ? .childrenChanged : .dataChanged, path, &out)
         }
     }
 
     private func restoreExistence(_ path: ByteString, _ out: inout ReplyBuffer) {
         guard let seen = glance(at: path) else { return watch(.data, path: path) }
-        if mayRead(seen.acl) { missed(.created, path, &out) }
+        if client.mayRead(seen.acl) { missed(.created, path, &out) }
     }
 
     private func missed(
@@ -146,12 +177,12 @@ extension ZooKeeperConnection {
         _ out: inout ReplyBuffer
     ) {
         out.event(kind: kind.rawValue, path: path.bytes.rawSpan, zxid: -1)
-        countEventSent()
+        meter.countEventSent()
     }
 
     private func glance(at path: ByteString) -> (stat: Stat, acl: ACLID)? {
         do throws(StateError) {
-            return try replica.read { view throws(StateError) in
+            return try loop.replica.read { view throws(StateError) in
                 let path = path.bytes.isEmpty ? ZnodePath.root : path
                 guard let znode = try view.znode(path.bytes.rawSpan) else { return nil }
                 return (znode.stat, znode.acl)

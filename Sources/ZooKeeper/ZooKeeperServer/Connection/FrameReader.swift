@@ -1,0 +1,119 @@
+import Bytes
+import LogCommands
+import Logging
+import MetricTypes
+import NIOCore
+import Replica
+import ZooKeeperProtocol
+
+/// What became of a frame.
+enum FrameResult {
+    case handled
+    /// It must wait; nothing of it has happened.
+    case wait
+    /// The same, for something of which the connection is not told.
+    case retry
+    case close(CloseReason)
+
+    var isPostponed: Bool {
+        switch self {
+        case .wait, .retry: true
+        case .handled, .close: false
+        }
+    }
+}
+
+/// From bytes to requests: frames are found and read where they arrived.
+final class FrameReader {
+    private let client: ZooKeeperClient
+    private let loop: ZooKeeperLoop
+    private let writes: ZnodeWrites
+    /// For the commands in the log, and all of the first unparsed frame.
+    private var memory: ReservedMemory
+    private var frameBytes = 0
+    /// Since when that frame is being received, in milliseconds; nil: there is none, or it waits.
+    private var frameBegan: Int64?
+    /// Whether the first unparsed frame must wait, and whether it does so for memory.
+    private(set) var mustWait = false
+    private(set) var lacksMemory = false
+
+    init(of client: ZooKeeperClient, writes: ZnodeWrites) {
+        self.client = client
+        loop = client.loop
+        self.writes = writes
+        memory = ReservedMemory(of: loop.settings.requestMemory)
+    }
+
+    /// Handles whole frames from the front of `span`, as far as that is possible.
+    /// - Parameter time: in microseconds.
+    /// - Returns: their bytes.
+    func read(_ span: RawSpan, at time: Int64, on connection: ZooKeeperConnection) -> Int {
+        (frameBytes, mustWait, lacksMemory) = (0, false, false)
+        let consumed = handleFrames(span, on: connection)
+        releaseUnusedMemory()
+        if consumed > 0 || mustWait { frameBegan = nil }
+        if frameBytes > 0, !mustWait { frameBegan = frameBegan ?? time / 1_000 }
+        return consumed
+    }
+
+    func releaseUnusedMemory() { memory.shrink(to: writes.pipeline.commandBytes + frameBytes) }
+
+    func release() { memory.shrink(to: 0) }
+
+    /// - Parameter time: in milliseconds.
+    func isFrameLate(at time: Int64) -> Bool {
+        time - (frameBegan ?? time) >= loop.limits.frameMilliseconds
+    }
+
+    private func handleFrames(_ span: RawSpan, on connection: ZooKeeperConnection) -> Int {
+        var offset = 0
+        while !loop.isRetiring, span.byteCount - offset >= 4, connection.state.acceptsFrames {
+            let length = Self.length(span, offset)
+            if connection.state.phase == .greeting,
+                let consumed = FourLetterRequest(connection: connection).handle(length, in: span)
+            {
+                return consumed
+            }
+            guard length > 0, length <= loop.limits.frameBytesMax else {
+                reject(frameBytes: length, on: connection)
+                return offset
+            }
+            // All of a frame at once: connections that held parts could wait for each other.
+            guard memory.grow(to: writes.pipeline.commandBytes + Int(length), for: client.address)
+            else {
+                (mustWait, lacksMemory) = (true, true)
+                connection.resumeSoon()
+                return offset
+            }
+            let end = offset + 4 + Int(length)
+            guard end <= span.byteCount else {
+                frameBytes = Int(length)
+                return offset
+            }
+            switch connection.handle(frame: span.extracting((offset + 4)..<end)) {
+            case .handled: offset = end
+            case .retry:
+                connection.resumeSoon()
+                fallthrough
+            case .wait:
+                (frameBytes, mustWait) = (Int(length), true)
+                return offset
+            case .close(let reason):
+                connection.closeWhenSent(reason)
+                return end
+            }
+        }
+        return offset
+    }
+
+    private static func length(_ span: RawSpan, _ offset: Int) -> Int32 {
+        var reader = SpanReader(span.extracting(offset..<(offset + 4)))
+        return (try? reader.integer(as: Int32.self)) ?? -1
+    }
+
+    private func reject(frameBytes bytes: Int32, on connection: ZooKeeperConnection) {
+        loop.traffic.largeRequestsRejected += 1
+        let facts = ["bytes": "\(bytes)", "bytes-max": "\(loop.limits.frameBytesMax)"]
+        connection.closeWhenSent(.requestSize, facts.mapValues { .string($0) })
+    }
+}

@@ -1,0 +1,233 @@
+import Bytes
+import Fairness
+import LogCommands
+import MetricTypes
+import Replica
+import StateMachine
+import Watches
+import ZooKeeperProtocol
+
+/// Counts and times a connection's requests: for `cons`, the metrics, the table of load, and
+/// reports of those that were slow or are traced.
+final class RequestMeter {
+    private let client: ZooKeeperClient
+    private let loop: ZooKeeperLoop
+    private let table: LoadTable
+    private(set) var statistics: ConnectionStatistics
+    /// When the requests that are being parsed arrived, in microseconds.
+    var arrivedAt: Int64 = 0
+    /// Reads of the present turn; they are measured together.
+    var unmeasuredReads: UInt64 = 0
+    /// The row of the last request, and the steps that the present turn has counted in rows.
+    private var lastPlace = LoadTable.Place()
+    private var countedSteps = 0
+
+    init(of client: ZooKeeperClient) {
+        self.client = client
+        loop = client.loop
+        table = loop.replica.load
+        statistics = ConnectionStatistics(
+            establishedMilliseconds: loop.replica.clock.wall(),
+            connectedAt: loop.now
+        )
+    }
+
+    // MARK: Load
+
+    /// - Parameter counts: with the steps of the event loop only.
+    @discardableResult @inline(__always)
+    func countRequest(_ counts: LoadCounts, opcode: Opcode?, path: RawSpan) -> LoadTable.Place {
+        var counts = counts
+        countedSteps &+= counts.steps
+        counts.steps &+= counts.writes &* WriteSender.steps(commandBytes: counts.receivedBytes)
+        lastPlace = count(counts, code: opcode?.rawValue ?? -1, path: path)
+        return lastPlace
+    }
+
+    /// What a turn has cost beyond the steps of its requests goes to the last of them.
+    func turnEnded(steps: Int, at time: Int64) {
+        let waited = Int(exchange(&unmeasuredReads, with: 0)) &* Int(time &- arrivedAt)
+        let rest = steps &- exchange(&countedSteps, with: 0)
+        table.add(LoadCounts(steps: max(0, rest), waitedMicroseconds: waited), at: lastPlace)
+    }
+
+    @inline(__always)
+    func add(_ counts: LoadCounts, to request: RequestPipeline.Request) {
+        if table.add(counts, at: request.loadPlace) { return }
+        count(counts, code: request.opcode.rawValue, path: RawSpan())
+    }
+
+    @discardableResult @inline(__always)
+    func count(_ counts: LoadCounts, code: Int32, path: RawSpan) -> LoadTable.Place {
+        table.count(
+            counts,
+            of: client.load,
+            from: LoadSource(
+                port: client.session.header.client.port,
+                session: client.session.id.value
+            ),
+            operation: LoadOperation(
+                .zooKeeper,
+                code: Int16(truncatingIfNeeded: code),
+                space: .znode
+            ),
+            subject: path
+        )
+    }
+
+    // MARK: Packets
+
+    func countSent(_ event: ZnodeWatchEvent, bytes: Int) {
+        loop.traffic.eventBytesSent &+= UInt64(bytes)
+        switch event.kind {
+        case .created: loop.usage.createdEvents &+= 1
+        case .deleted: loop.usage.deletedEvents &+= 1
+        case .dataChanged: loop.usage.changedEvents &+= 1
+        case .childrenChanged: loop.usage.childEvents &+= 1
+        }
+        countSent(bytes)
+        let steps = ZooKeeperLimits.stepsPerWatch
+        count(
+            LoadCounts(sentBytes: bytes, steps: steps, notifications: 1),
+            code: 0,
+            path: event.path.bytes.rawSpan
+        )
+    }
+
+    func sessionAttached() { statistics.sessionAttached() }
+
+    func countReceived() {
+        loop.traffic.packetsReceived += 1
+        statistics.countReceived()
+    }
+
+    func countReceived(_ opcode: Opcode?, xid: Int32) {
+        loop.traffic.packetsReceived += 1
+        statistics.countReceived(opcode, xid: xid)
+    }
+
+    func countSent(_ bytes: Int) {
+        loop.traffic.sent(replyBytes: bytes)
+        statistics.countSent()
+    }
+
+    /// An event in front of a response, which counts the bytes of both.
+    func countEventSent() {
+        loop.traffic.packetsSent += 1
+        statistics.countSent()
+    }
+
+    /// - Parameters:
+    ///   - zxid: nil: the reply is an error that no entry of the log has caused.
+    ///   - time: in milliseconds.
+    func recordReply(zxid: Int64?, at time: Int64) { statistics.recordReply(zxid: zxid, at: time) }
+
+    private func recordLatency(_ milliseconds: UInt32, times count: UInt64 = 1) {
+        loop.traffic.latency.add(milliseconds, times: count)
+        statistics.recordLatency(milliseconds, times: count)
+    }
+
+    func resetStatistics() { statistics.reset() }
+
+    // MARK: Times
+
+    func measure(_ request: RequestPipeline.Request, sentBytes: Int) {
+        let time = loop.replica.deliveredAt
+        let took = UInt64(max(0, time - request.startMicroseconds))
+        loop.update(deliveredAt: time)
+        loop.times.writes.add(took)
+        add(LoadCounts(sentBytes: sentBytes, waitedMicroseconds: Int(took)), to: request)
+        recordLatency(UInt32(clamping: took / 1_000))
+    }
+
+    /// Reads that arrived together are measured together; one that had to wait for writes counts
+    /// from its arrival.
+    /// - Parameter frames: the requests that were handled, with writes among them.
+    func measureReads(_ frames: RawSpan, at now: Int64) {
+        let count = unmeasuredReads
+        let took = now - arrivedAt
+        if loop.watch.isSlow(took) { reportReads(frames, count, at: now) }
+        let microseconds = UInt64(max(0, took))
+        loop.times.reads.add(microseconds, times: count)
+        recordLatency(UInt32(clamping: microseconds / 1_000), times: count)
+    }
+
+    func report(
+        _ request: RequestPipeline.Request,
+        _ completion: Completion,
+        paths: @autoclosure () -> PathQueue
+    ) {
+        let time = loop.replica.deliveredAt
+        let isSlow = loop.watch.isSlow(time - request.startMicroseconds)
+        guard isSlow || request.isTraced, request.opcode != .createSession else { return }
+        var report = RequestReport(
+            .zookeeper,
+            kind: "\(request.opcode)",
+            subject: subject(of: request, in: paths()),
+            client: client.session.header.client.endpoint,
+            began: request.startMicroseconds,
+            ended: time
+        )
+        if case .applied(let index, _) = completion {
+            report.index = loop.replica.restores.entry(ofClientIndex: index)
+        }
+        report.isTraced = request.isTraced
+        loop.watch.deliver(report)
+    }
+
+    /// - Parameter request: the one that left the pipeline last.
+    private func subject(of request: RequestPipeline.Request, in paths: PathQueue) -> String {
+        if request.pathBytes > 0 { return paths.lastRemoved }
+        if case .path(let path) = request.detail { return String(decoding: path, as: UTF8.self) }
+        guard let command = request.payload else { return "" }
+        do throws(CommandError) {
+            let summary = try CommandSummary(decoding: command.rawSpan)
+            return summary.paths.first?.text ?? ""
+        } catch {
+            // The report then has no path.
+            return ""
+        }
+    }
+
+    /// One report for all of them, which names the first.
+    private func reportReads(_ frames: RawSpan, _ count: UInt64, at time: Int64) {
+        let (kind, subject) = Self.firstRead(frames) ?? ("read", "")
+        var report = RequestReport(
+            .zookeeper,
+            kind: kind,
+            subject: subject,
+            client: client.session.header.client.endpoint,
+            began: arrivedAt,
+            ended: time
+        )
+        report.companions = count - 1
+        loop.watch.deliver(report)
+    }
+
+    private static func firstRead(_ frames: RawSpan) -> (kind: String, subject: String)? {
+        var reader = SpanReader(frames)
+        do throws(BytesError) {
+            while true {
+                let length = Int(try reader.integer(as: Int32.self))
+                if let read = read(try reader.bytes(length)) { return read }
+            }
+        } catch {
+            // The last frame was passed.
+            return nil
+        }
+    }
+
+    private static func read(_ frame: RawSpan) -> (kind: String, subject: String)? {
+        var reader = JuteReader(frame)
+        do throws(JuteError) {
+            let request = try RequestHeader(&reader)
+            guard let opcode = Opcode(rawValue: request.opcode), opcode.row.work == .readsPath
+            else {
+                return nil
+            }
+            return ("\(opcode)", String(decoding: try reader.text().copiedBytes(), as: UTF8.self))
+        } catch {
+            return nil
+        }
+    }
+}

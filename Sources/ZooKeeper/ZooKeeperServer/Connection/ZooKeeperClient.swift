@@ -1,0 +1,116 @@
+import Bytes
+import Fairness
+import LogCommands
+import NIOCore
+import Replica
+import StateMachine
+import Watches
+import ZnodeAccess
+import ZooKeeperProtocol
+
+/// Who is at the other end of a connection, and what it may read.
+final class ZooKeeperClient {
+    let loop: ZooKeeperLoop
+    var slot = ClientSlot(rawValue: .max)
+    var session = ClientSession()
+    private(set) var address: SocketAddress?
+    var authentication: ClientAuthentication { didSet { identify() } }
+    private(set) var load = LoadClient(LoadClient.Name(address: nil))
+    /// Whose turns its requests take.
+    private(set) var share = ShareID.server
+    /// Rows of the state that it has read for lists and rights.
+    private(set) var rowCount = 0
+    /// For the open snapshot; made at the first list that is not open.
+    private var access: AccessCheck?
+    /// Of the rules that `authentication` has.
+    private var rulesGeneration: Int
+
+    /// - Parameter subject: of the client's verified certificate.
+    init(on loop: ZooKeeperLoop, subject: String?) {
+        self.loop = loop
+        rulesGeneration = loop.settings.authentication.generation
+        authentication = ClientAuthentication(
+            rules: loop.settings.authentication.rules,
+            subject: subject
+        )
+    }
+
+    var audit: ClientAudit { ClientAudit(client: self) }
+
+    func connected(from address: SocketAddress?) {
+        self.address = address
+        session.connected(from: ClientAddress(address))
+        identify()
+    }
+
+    /// Anybody may choose any name with `digest`. So a verified identity goes first, and a digest
+    /// shares its turns only with those that have the same password.
+    private func identify() {
+        access = nil
+        let known = zip(authentication.identities.identities, authentication.names)
+            .filter { $0.0.scheme != "super" }
+        let chosen = known.first { $0.0.scheme == "sasl" } ?? known.first
+        let user = chosen.map {
+            String(decoding: $0.1.utf8.prefix(FairnessLimits.nameBytesMax), as: UTF8.self)
+        }
+        load = LoadClient(
+            LoadClient.Name(identity: user.map { .user($0) }, address: session.header.client.ip),
+            share: chosen.flatMap { $0.0.scheme == "digest" ? ShareID(of: $0.0.id) : nil }
+        )
+        share = load.share
+    }
+
+    /// - Returns: false if new rules of authentication take an identity away.
+    func followRules() -> Bool {
+        let generation = loop.settings.authentication.generation
+        if generation == rulesGeneration { return true }
+        rulesGeneration = generation
+        return authentication.adopt(loop.settings.authentication.rules)
+    }
+
+    /// The client has given a sign of life.
+    /// - Parameter time: in milliseconds.
+    func touch(at time: Int64) {
+        if case .renew = session.touch(at: time, interval: loop.limits.touchMilliseconds) {
+            loop.replica.touch(session.id)
+        }
+    }
+
+    // MARK: Reading
+
+    func snapshotEnded() { access = nil }
+
+    func spend(rows: Int) {
+        rowCount &+= rows
+        loop.turns.spend(steps: rows * ZooKeeperLimits.stepsPerRow)
+    }
+
+    func header(_ xid: Int32, _ code: ErrorCode = .ok) -> ReplyHeader {
+        ReplyHeader(xid: xid, zxid: loop.snapshotZxid, error: code.rawValue)
+    }
+
+    /// Whether this client may read a znode with this ACL.
+    func mayRead(_ acl: ACLID) -> Bool {
+        if acl.isWorldReadable { return true }
+        let verdict = loop.readOrLog { view throws(StateError) in
+            try allows(.read, by: acl, in: view)
+        }
+        return verdict ?? false
+    }
+
+    /// Whether this client has any of the `wanted` permissions.
+    func allows(
+        _ wanted: Permissions,
+        by acl: ACLID,
+        in view: borrowing StateView
+    ) throws(StateError) -> Bool {
+        var check =
+            access.take()
+            ?? AccessCheck(identities: authentication.identities, client: session.header.client)
+        let before = check.steps
+        let verdict = try check.allows(wanted, by: acl, in: view)
+        spend(rows: check.steps - before)
+        access = check
+        return verdict
+    }
+}
