@@ -111,8 +111,8 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "ZooKeeperConfiguration": "Bytes HCL LogCommands Settings ZooKeeperAuth",
         "ZooKeeperProtocol": "Bytes LogCommands MetricTypes",
         "ZooKeeperServer": """
-        Audit Bytes DequeModule GSSAPI LMDB Listeners LogCommands Logging LongReads MetricTypes
-        NIOCore Platform Raft Replica Settings StateMachine Watches Workers ZnodeAccess
+        Audit Bytes DequeModule Fairness GSSAPI LMDB Listeners LogCommands Logging LongReads
+        MetricTypes NIOCore Platform Raft Replica Settings StateMachine Watches Workers ZnodeAccess
         ZooKeeperAuth ZooKeeperProtocol
         """,
         "ZooKeeperAuthTests": "GSSAPI", "ZooKeeperConfigurationTests": "",
