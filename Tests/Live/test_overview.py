@@ -1,6 +1,7 @@
 """The cluster's overview, the catalog by pages, and the routes of Consul's own page."""
 
 import os
+import re
 from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import quote
 
@@ -62,6 +63,17 @@ def walk(at, path):
     return items
 
 
+def block(pool, at, path, token="", operator=""):
+    """Returns the future of a read once the server has taken it up."""
+    def queries():
+        metrics = ask(at, "GET", "agent/metrics?format=prometheus", token=operator).text
+        return float(re.search(r"^consul_rpc_query (\S+)", metrics, re.MULTILINE)[1])
+    before = queries()
+    waiting = pool.submit(ask, at, "GET", path, token=token)
+    eventually(lambda: queries() > before, what="the read has arrived")
+    return waiting
+
+
 @pytest.mark.parametrize("more", [0, LARGE])
 def test_pages_have_failing_rows_first_and_each_row_once(launch, more):
     at = launch()
@@ -98,16 +110,14 @@ def test_a_blocking_read_of_a_large_catalog_waits_for_its_own_change(launch, pat
     fill(at, LARGE)
     first = ask(at, "GET", path)
     index = int(first.headers["X-Consul-Index"])
-    assert ask(at, "GET", f"{path}&index={index}&wait=50ms").text == first.text
-
-    def follow():
-        reply = first
-        while reply.text == first.text:
-            reply = ask(at, "GET", f"{path}&index={reply.headers['X-Consul-Index']}")
-        return reply
     with ThreadPoolExecutor() as pool:
-        changed = pool.submit(follow)
+        changed = block(pool, at, f"{path}&index={index}")
+        # While a second client waits in vain, the server evaluates the read for both.
+        assert ask(at, "GET", f"{path}&index={index}&wait=200ms").text == first.text
         register(at, "a", ("other", "other"))
+        later = ask(at, "GET", f"{path}&index=999999999&wait=200ms")
+        assert later.text == first.text and int(later.headers["X-Consul-Index"]) > index
+        assert not changed.done()
         register(at, "b", ("q2", "queue"), Tags=["new"])
         assert "new" in changed.result().text and int(changed.result().headers["X-Consul-Index"]) > index
 
@@ -125,7 +135,8 @@ def test_a_token_counts_only_what_it_may_read_and_loses_its_wait_with_its_rights
     assert read(server, "internal/ui/nodes?filter=" + quote('Services.Service == "db"'), secret) == []
     assert ask(server, "GET", "internal/ui/node/c", token=secret).status_code == 404
     with ThreadPoolExecutor() as pool:
-        waiting = pool.submit(ask, server, "GET", "roost/nodes?index=999999999", token=secret)
+        waiting = block(pool, server, "roost/nodes?index=999999999", secret, ROOT)
+        assert not waiting.done()
         assert ask(server, "DELETE", f"acl/token/{token['AccessorID']}", token=ROOT).ok
         assert waiting.result().status_code == 403
 
