@@ -1,5 +1,6 @@
 import Bytes
 import ConsulProtocol
+import Fairness
 import Filters
 import JSON
 import LogCommands
@@ -36,8 +37,7 @@ package enum QueryTextEntry {
         template.service.name = service
         _ = try? template.rendered(for: name)
         guard let pattern = try? FilterPattern(regexp.text, capturing: true) else { return }
-        var budget = StepBudget.unlimited
-        let isCaptured = pattern.captures(in: name.text, within: &budget) != []
+        let isCaptured = pattern.captures(in: name.text, within: .unlimited) != []
         precondition(
             isCaptured == (try? FilterPattern(regexp.text))?.matches(name.text),
             "groups decide"

@@ -5,11 +5,13 @@
 /// one turn together. `LoopTurns` shares an event loop by such a queue. `LoadTable` counts by
 /// `LoadClient`, operation and subject, with `PathSamples` for the deeper parts of paths.
 ///
-/// All work is measured in steps of about 5 ns.
+/// All work is measured in steps of about 5 ns. A `StepBudget` limits one piece of it.
 public enum FairnessLimits {
     @inlinable public static var stepsPerMicrosecond: Int { 200 }
     /// Bytes that are copied to or from a socket in one step.
     @inlinable public static var bytesPerStep: Int { 16 }
+    /// A `StepBudget` asks whether its work is wanted at each multiple of this power of two.
+    @inlinable public static var unaskedSteps: Int { 1 << 14 }
 
     /// The work of an event loop between two polls of its sockets, beyond which it is saturated.
     public static let passSteps = 200_000

@@ -1,3 +1,4 @@
+import Fairness
 package import IPAddresses
 import NIOCore
 import Replica
@@ -37,7 +38,7 @@ package final class LongRead<Value: Sendable> {
         let granted = lane == .short ? reads.limits.shortStepsMax : reads.limits.stepsMax
         let (source, body) = (reads.replica.stateSource, body)
         job = reads.workers.submit(for: client, lane: lane, on: reads.eventLoop) { interest in
-            let budget = ReadBudget(steps: granted) { interest.isWanted }
+            let budget = StepBudget(steps: granted) { interest.isWanted }
             let result = Result<Value?, StateError> { () throws(StateError) in
                 try source.read { view throws(StateError) in try view.read(within: budget, body) }
             }

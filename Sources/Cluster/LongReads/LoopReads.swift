@@ -1,3 +1,4 @@
+import Fairness
 package import NIOCore
 package import Replica
 package import StateMachine
@@ -10,9 +11,7 @@ package final class LoopReads {
     let workers: WorkerPool
     let limits: ReadLimits
     /// Reused, so that a read allocates none.
-    private let budget = ReadBudget(steps: 0)
-    private var turnSteps = 0
-    private var isRenewalDue = false
+    private let budget = StepBudget(steps: 0)
 
     package init(
         of replica: ReplicaHandle,
@@ -26,12 +25,10 @@ package final class LoopReads {
         self.limits = limits
     }
 
-    /// Whether work that can wait should do so.
-    package var isTurnOver: Bool { turnSteps >= limits.turnStepsMax }
-
     /// What the next attempt may take.
     package var stepsAvailable: Int {
-        max(limits.loopStepsMin, min(limits.loopStepsMax, limits.turnStepsMax - turnSteps))
+        let left = limits.passStepsMax - replica.turns.stepsOfPass()
+        return max(limits.loopStepsMin, min(limits.loopStepsMax, left))
     }
 
     /// Reads the open snapshot.
@@ -46,14 +43,5 @@ package final class LoopReads {
     }
 
     /// Counts work towards the turn.
-    package func spend(steps: Int) {
-        turnSteps += steps
-        // Small reads add up over several turns, so that hundreds of them share one task.
-        guard !isRenewalDue, turnSteps > limits.turnStepsMax - limits.loopStepsMax else { return }
-        isRenewalDue = true
-        eventLoop.assumeIsolated().execute { [weak self] in
-            self?.turnSteps = 0
-            self?.isRenewalDue = false
-        }
-    }
+    package func spend(steps: Int) { replica.turns.spend(steps: steps) }
 }

@@ -3,20 +3,19 @@
 /// module never reads a clock, so the same read takes the same way in a simulation.
 ///
 /// Map: `LoopReads` tries reads on an event loop, and `LongRead` runs one on the workers.
-/// `ReadLimits` has the budgets, in the steps of `ReadBudget`: 200,000 are about a millisecond.
+/// `ReadLimits` has the budgets, in the steps of `StepBudget`: 200,000 are about a millisecond.
 package struct ReadLimits: Sendable {
     /// What a read gets on its event loop, however busy that is.
     package var loopStepsMin = 25_000
     package var loopStepsMax = 1_000_000
-    /// All reads together, until the event loop has served its sockets again.
-    package var turnStepsMax = 2_000_000
+    /// Reads get only their minimum once a pass of the event loop has taken so many steps.
+    package var passStepsMax = 2_000_000
     /// In the workers' short lane.
     package var shortStepsMax = 30_000_000
     /// In their long lane. A read that needs more fails.
     package var stepsMax = 4_000_000_000
     /// Long queries of one event loop whose steps are remembered.
     package var rememberedMax = 4_096
-    package static let stepsPerMicrosecond = 200
 
     package init() {}
 }

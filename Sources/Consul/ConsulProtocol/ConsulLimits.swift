@@ -83,7 +83,7 @@ public struct ConsulLimits: Sendable {
     public static let pageRowsMax = 2_000
     /// The text that a search looks for.
     public static let searchBytesMax = 256
-    /// One turn of a search among keys or znodes, in the steps of a `ReadBudget`: some thousand
+    /// One turn of a search among keys or znodes, in the steps of a `StepBudget`: some thousand
     /// names. The walk of znodes copies each path several times, which counts too.
     public static let searchTurnSteps = 1_000_000
     /// A turn that needs more to get from one name to the next is given up.

@@ -1,4 +1,5 @@
 import Bytes
+import Fairness
 import IPAddresses
 import LogCommands
 import Logging
@@ -148,7 +149,7 @@ final class StateCatalog {
             if case .success(let found) = result, generation == self.generation {
                 // By its steps, since its time includes the wait for a worker.
                 let now = replica.clock.microseconds()
-                let took = Int64(steps / ReadLimits.stepsPerMicrosecond)
+                let took = Int64(steps / FairnessLimits.stepsPerMicrosecond)
                 cache.merge(found.cache, readFrom: now - took, to: now)
             } else if case .failure(.state(let error)) = result {
                 logger.error("DNS lookup failed", metadata: ["error": "\(error)"])

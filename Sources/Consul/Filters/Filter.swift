@@ -1,3 +1,4 @@
+package import Fairness
 public import GoFormats
 public import JSON
 
@@ -31,13 +32,12 @@ public struct Filter: Sendable {
     }
 
     public func matches(_ record: JSONValue) -> Bool {
-        var budget = StepBudget.unlimited
-        return holds(root, record, &budget)
+        holds(root, record, .unlimited)
     }
 
     /// - Returns: nil if the budget is exceeded.
-    package func matches(_ record: JSONValue, within budget: inout StepBudget) -> Bool? {
-        let result = holds(root, record, &budget)
+    package func matches(_ record: JSONValue, within budget: StepBudget) -> Bool? {
+        let result = holds(root, record, budget)
         return budget.isExceeded ? nil : result
     }
 
@@ -71,13 +71,13 @@ public struct Filter: Sendable {
         return .condition(conditions.count - 1)
     }
 
-    private func holds(_ term: Term, _ record: JSONValue, _ budget: inout StepBudget) -> Bool {
+    private func holds(_ term: Term, _ record: JSONValue, _ budget: StepBudget) -> Bool {
         switch term {
         case .and(let left, let right):
-            holds(left, record, &budget) && holds(right, record, &budget)
-        case .or(let left, let right): holds(left, record, &budget) || holds(right, record, &budget)
-        case .not(let inner): !holds(inner, record, &budget)
-        case .condition(let place): conditions[place].holds(of: record, within: &budget)
+            holds(left, record, budget) && holds(right, record, budget)
+        case .or(let left, let right): holds(left, record, budget) || holds(right, record, budget)
+        case .not(let inner): !holds(inner, record, budget)
+        case .condition(let place): conditions[place].holds(of: record, within: budget)
         }
     }
 }

@@ -1,4 +1,5 @@
 import Bytes
+import Fairness
 import GoFormats
 import JSON
 
@@ -71,18 +72,18 @@ struct FilterCondition {
 
     /// The result means nothing if the budget is exceeded.
     /// - Parameter value: nil: omitted from the response, since it has its default.
-    func holds(of value: JSONValue?, depth: Int = 0, within budget: inout StepBudget) -> Bool {
+    func holds(of value: JSONValue?, depth: Int = 0, within budget: StepBudget) -> Bool {
         guard budget.take(steps: Self.visitSteps) else { return false }
-        guard depth < moves.count else { return holds(ofField: value ?? unset, &budget) }
+        guard depth < moves.count else { return holds(ofField: value ?? unset, budget) }
         switch moves[depth] {
         case .field(let name):
-            return holds(of: member(name, of: value, &budget), depth: depth + 1, within: &budget)
+            return holds(of: member(name, of: value, budget), depth: depth + 1, within: budget)
         case .entry(let name):
-            guard let entry = member(name, of: value, &budget) else { return holdsOfNothing }
-            return holds(of: entry, depth: depth + 1, within: &budget)
+            guard let entry = member(name, of: value, budget) else { return holdsOfNothing }
+            return holds(of: entry, depth: depth + 1, within: budget)
         case .eachElement:
             guard case .array(let elements)? = value else { return false }
-            return elements.contains { holds(of: $0, depth: depth + 1, within: &budget) }
+            return elements.contains { holds(of: $0, depth: depth + 1, within: budget) }
         }
     }
 
@@ -95,23 +96,23 @@ struct FilterCondition {
         }
     }
 
-    private func holds(ofField value: JSONValue, _ budget: inout StepBudget) -> Bool {
+    private func holds(ofField value: JSONValue, _ budget: StepBudget) -> Bool {
         switch `operator` {
-        case .equal: equals(value, &budget)
-        case .notEqual: !equals(value, &budget)
+        case .equal: equals(value, budget)
+        case .notEqual: !equals(value, budget)
         case .isEmpty: value.isEmpty
         case .isNotEmpty: !value.isEmpty
-        case .contains: isContained(in: value, &budget)
-        case .doesNotContain: !isContained(in: value, &budget)
-        case .matches: matches(value, &budget)
-        case .doesNotMatch: !matches(value, &budget)
+        case .contains: isContained(in: value, budget)
+        case .doesNotContain: !isContained(in: value, budget)
+        case .matches: matches(value, budget)
+        case .doesNotMatch: !matches(value, budget)
         }
     }
 
     private func member(
         _ name: [UInt8],
         of value: JSONValue?,
-        _ budget: inout StepBudget
+        _ budget: StepBudget
     ) -> JSONValue? {
         guard case .object(let members)? = value,
             budget.take(steps: members.count * Self.visitSteps)
@@ -122,7 +123,7 @@ struct FilterCondition {
         }?.value
     }
 
-    private func equals(_ value: JSONValue, _ budget: inout StepBudget) -> Bool {
+    private func equals(_ value: JSONValue, _ budget: StepBudget) -> Bool {
         switch value {
         case .string(let other):
             other.bytes.count == text.count && budget.take(steps: text.count) && other.bytes == text
@@ -132,22 +133,22 @@ struct FilterCondition {
         }
     }
 
-    private func isContained(in value: JSONValue, _ budget: inout StepBudget) -> Bool {
+    private func isContained(in value: JSONValue, _ budget: StepBudget) -> Bool {
         switch value {
         case .string(let other):
             budget.take(steps: other.bytes.count) && search?.occurs(in: other.bytes) == true
         case .array(let elements):
             budget.take(steps: elements.count * Self.visitSteps)
-                && elements.contains { equals($0, &budget) }
-        default: member(text, of: value, &budget) != nil
+                && elements.contains { equals($0, budget) }
+        default: member(text, of: value, budget) != nil
         }
     }
 
-    private func matches(_ value: JSONValue, _ budget: inout StepBudget) -> Bool {
+    private func matches(_ value: JSONValue, _ budget: StepBudget) -> Bool {
         guard case .string(let other) = value, budget.take(steps: other.bytes.count / 8) else {
             return false
         }
-        return pattern?.matches(other.text, within: &budget) == true
+        return pattern?.matches(other.text, within: budget) == true
     }
 }
 

@@ -1,3 +1,4 @@
+package import Fairness
 package import GoFormats
 
 /// A regular expression. All ways through the pattern are followed at once, as in Go's RE2, so a
@@ -106,22 +107,21 @@ package struct FilterPattern: Sendable {
 
     /// Whether any part of the text matches.
     package func matches(_ text: String) -> Bool {
-        var budget = StepBudget.unlimited
-        return matches(text, within: &budget) == true
+        matches(text, within: .unlimited) == true
     }
 
     /// - Returns: nil if the budget is exceeded.
-    package func matches(_ text: String, within budget: inout StepBudget) -> Bool? {
+    package func matches(_ text: String, within budget: StepBudget) -> Bool? {
         var run = PatternRun(of: self)
-        let isFound = run.search(text, within: &budget)
+        let isFound = run.search(text, within: budget)
         return budget.isExceeded ? nil : isFound
     }
 
     /// The leftmost match and its groups, as Go's `FindStringSubmatch`.
     /// - Returns: no group without a match; nil if the budget is exceeded.
-    package func captures(in text: String, within budget: inout StepBudget) -> [String]? {
+    package func captures(in text: String, within budget: StepBudget) -> [String]? {
         var run = PatternRun(of: self)
-        guard run.search(text, within: &budget) else { return budget.isExceeded ? nil : [] }
+        guard run.search(text, within: budget) else { return budget.isExceeded ? nil : [] }
         let bytes = Array(text.utf8)
         return run.groups.map { String(decoding: bytes[$0], as: UTF8.self) }
     }

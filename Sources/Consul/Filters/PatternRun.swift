@@ -1,3 +1,5 @@
+import Fairness
+
 /// One match of a pattern: Pike's machine, which keeps all ways through the pattern in the order
 /// of preference, and visits each step at most once for a character.
 struct PatternRun {
@@ -32,7 +34,7 @@ struct PatternRun {
     }
 
     /// - Returns: whether the text has a match; false also if the budget is exceeded.
-    mutating func search(_ text: String, within budget: inout StepBudget) -> Bool {
+    mutating func search(_ text: String, within budget: StepBudget) -> Bool {
         var scalars = text.unicodeScalars.makeIterator()
         guard budget.take(steps: pattern.setupSteps) else { return false }
         while true {

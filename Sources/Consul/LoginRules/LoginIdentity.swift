@@ -1,5 +1,6 @@
 import Bytes
 import ConsulProtocol
+import Fairness
 import Filters
 import GoFormats
 import JSON
@@ -56,8 +57,8 @@ package struct LoginIdentity: Sendable {
         throws(DecodeError) -> Bool
     {
         let members = fields.map { JSONMember(name: $0.key, value: .object($0.value)) }
-        var budget = StepBudget(steps: LoginLimits.selectorStepsMax)
-        guard let result = filter.matches(.object(members), within: &budget) else {
+        let budget = StepBudget(steps: LoginLimits.selectorStepsMax)
+        guard let result = filter.matches(.object(members), within: budget) else {
             throw DecodeError("it takes more than \(LoginLimits.selectorStepsMax) steps")
         }
         return result

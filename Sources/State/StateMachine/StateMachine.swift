@@ -29,7 +29,7 @@ public enum StateError: Error, Equatable, Sendable {
     case damaged(table: String, detail: String)
     /// The state is at a level, or an entry raises it to one, that only newer versions can apply.
     case newerLevel(found: ClusterLevel, newest: ClusterLevel)
-    /// Ends a read whose `ReadBudget` is exceeded.
+    /// Ends a read whose `StepBudget` is exceeded.
     case overBudget
 }
 

@@ -196,7 +196,7 @@ private final class HeldThreads: Sendable {
     }
 
     @Test func `queries that one write wakes take several turns`() throws {
-        try limit { ($0.loopStepsMax, $0.turnStepsMax) = (1_000, 2_000) }
+        try write("kv/p/large", String(repeating: "x", count: 30_000))
         let index = try response(of: send("kv/p?keys")).index
         let clients = try (0..<30).map { try send("kv/p?keys&separator=\($0)&index=\(index)") }
         try write("kv/p/b", "1")

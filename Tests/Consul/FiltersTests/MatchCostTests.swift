@@ -1,4 +1,5 @@
 import Bytes
+import Fairness
 import Filters
 import GoFormats
 import JSON
@@ -16,16 +17,16 @@ import Testing
     @Test(arguments: [1, 200, 2_000], ["HTTP GET ok ", "Grüße, 世界"])
     func `a class is one step, however long`(parts: Int, text: String) throws {
         let pattern = try FilterPattern("(?:[\(String(repeating: "\\pN", count: parts))]?){1000}!")
-        var budget = StepBudget(steps: pattern.stepsPerByte * (text.utf8.count + 3))
+        let budget = StepBudget(steps: pattern.stepsPerByte * (text.utf8.count + 3))
         #expect(pattern.stepCount == 2_002)
-        #expect(pattern.matches(text, within: &budget) == false)
+        #expect(pattern.matches(text, within: budget) == false)
     }
 
     @Test(arguments: ["A matches `(a?){100}!`", "A not matches `(a?){100}!`"])
     func `a match ends within one character of its budget, without a result`(text: String) throws {
         let filter = try Filter(text, schema: schema)
-        var budget = StepBudget(steps: 5_000)
-        #expect(filter.matches(record(String(repeating: "a", count: 999)), within: &budget) == nil)
+        let budget = StepBudget(steps: 5_000)
+        #expect(filter.matches(record(String(repeating: "a", count: 999)), within: budget) == nil)
         #expect(budget.stepsLeft >= -filter.stepsPerByte)
     }
 
@@ -40,15 +41,15 @@ import Testing
         let pattern = try FilterPattern(parts.joined() + "!", capturing: true)
         for length in [10, 100] {
             let text = String((0..<length).compactMap { _ in "aaé ".randomElement(using: &dice) })
-            var budget = StepBudget(steps: pattern.stepsPerByte * (text.utf8.count + 3))
-            #expect(pattern.captures(in: text, within: &budget) == [], "seed \(seed)")
+            let budget = StepBudget(steps: pattern.stepsPerByte * (text.utf8.count + 3))
+            #expect(pattern.captures(in: text, within: budget) == [], "seed \(seed)")
         }
     }
 
     @Test func `an anchored pattern reads no further than it matches`() throws {
-        var budget = StepBudget(steps: 100)
+        let budget = StepBudget(steps: 100)
         let text = String(repeating: "w", count: 10_000)
-        #expect(try FilterPattern("^web").matches(text, within: &budget) == false)
+        #expect(try FilterPattern("^web").matches(text, within: budget) == false)
     }
 
     @Test func `a pattern counts each time that a filter has it`() {

@@ -1,4 +1,5 @@
 import Bytes
+import Fairness
 import LMDB
 import LogCommands
 import SeededRandom
@@ -139,7 +140,7 @@ import Testing
         func listsWithinBudget() throws -> Bool {
             let prefix = Array("q/".utf8)
             return try state.read { view throws(StateError) in
-                try view.read(within: ReadBudget(steps: 5_000)) { view throws(StateError) in
+                try view.read(within: StepBudget(steps: 5_000)) { view throws(StateError) in
                     try view.forEachKey(prefix: prefix.rawSpan) { _ in .next }
                 } != nil
             }

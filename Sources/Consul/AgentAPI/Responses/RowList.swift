@@ -1,6 +1,7 @@
 import Bytes
 import ConsulACL
 import ConsulProtocol
+import Fairness
 import Filters
 import GoFormats
 import HTTP
@@ -14,7 +15,7 @@ struct RowList {
     private let caller: AgentCaller
     private let depthMax: Int
     private var hasHidden = false
-    private var budget = StepBudget(steps: AgentAPILimits.listFilterSteps)
+    private let budget = StepBudget(steps: AgentAPILimits.listFilterSteps)
 
     init(filter: Filter?, for caller: AgentCaller, limits: ConsulLimits) {
         self.filter = filter
@@ -37,8 +38,8 @@ struct RowList {
             return nil
         }
         let earned = bytes.count * AgentAPILimits.listFilterStepsPerByte
-        budget = StepBudget(steps: budget.stepsLeft + earned)
-        return filter.matches(value, within: &budget) == true ? bytes : nil
+        budget.stepsLeft += earned
+        return filter.matches(value, within: budget) == true ? bytes : nil
     }
 
     func response(_ json: JSONWriter) -> Response {

@@ -1,3 +1,4 @@
+import Fairness
 package import HCL
 
 /// Evaluates the templates in Consul's addresses: `{{ GetInterfaceIP "eth0" }}`.
@@ -54,17 +55,14 @@ struct EvaluationError: Error {
 }
 
 /// Limits the time and memory of one evaluation: loops can nest, and texts can double.
-struct WorkBudget {
-    private var stepsLeft = SourceLimits.templateStepsMax
-
-    mutating func spend(steps: Int) throws(EvaluationError) {
-        guard steps <= stepsLeft else {
+extension StepBudget {
+    func spend(steps: Int) throws(EvaluationError) {
+        guard take(steps: steps) else {
             throw EvaluationError("takes more than \(SourceLimits.templateStepsMax) steps")
         }
-        stepsLeft -= steps
     }
 
-    mutating func spend(bytes: Int) throws(EvaluationError) {
+    func spend(bytes: Int) throws(EvaluationError) {
         try spend(steps: 1 + bytes / SourceLimits.templateBytesPerStep)
     }
 }

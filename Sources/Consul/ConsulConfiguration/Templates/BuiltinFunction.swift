@@ -1,3 +1,5 @@
+import Fairness
+
 /// The functions of Go's text/template, without those for HTML, JavaScript and URLs.
 enum BuiltinFunction: String, CaseIterable {
     case and, or, not
@@ -23,7 +25,7 @@ enum BuiltinFunction: String, CaseIterable {
 
     func call(
         _ arguments: [TemplateValue],
-        budget: inout WorkBudget
+        budget: StepBudget
     ) throws(EvaluationError) -> TemplateValue {
         guard argumentCounts.contains(arguments.count) else {
             let amount = arguments.count < argumentCounts.lowerBound ? "few" : "many"
@@ -41,12 +43,12 @@ enum BuiltinFunction: String, CaseIterable {
         case .ge: return .bool(try !Self.isLess(arguments[0], than: arguments[1]))
         case .len: return .integer(try Self.length(of: arguments[0]))
         case .index: return try Self.element(of: arguments[0], at: rest)
-        case .slice: return try Self.slice(of: arguments[0], bounds: rest, budget: &budget)
+        case .slice: return try Self.slice(of: arguments[0], bounds: rest, budget: budget)
         case .print: return .text(try Self.joined(arguments, separatesText: false))
         case .println: return .text(try Self.joined(arguments, separatesText: true) + "\n")
         case .printf:
             let format = try arguments[0].asText()
-            return .text(try TemplateFormat.text(format, arguments: Array(rest), budget: &budget))
+            return .text(try TemplateFormat.text(format, arguments: Array(rest), budget: budget))
         }
     }
 
@@ -108,7 +110,7 @@ enum BuiltinFunction: String, CaseIterable {
     private static func slice(
         of value: TemplateValue,
         bounds: ArraySlice<TemplateValue>,
-        budget: inout WorkBudget
+        budget: StepBudget
     ) throws(EvaluationError) -> TemplateValue {
         let count = try length(of: value)
         let start = try bounds.first?.asInteger() ?? 0

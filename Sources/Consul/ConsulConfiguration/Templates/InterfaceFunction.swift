@@ -1,3 +1,4 @@
+import Fairness
 import IPAddresses
 
 /// The functions of go-sockaddr's templates.
@@ -33,7 +34,7 @@ enum InterfaceFunction: String, CaseIterable {
     func call(
         _ arguments: [TemplateValue],
         all: [HostInterface],
-        budget: inout WorkBudget
+        budget: StepBudget
     ) throws(EvaluationError) -> TemplateValue {
         guard arguments.count == parameters.count else {
             let wanted = parameters.isEmpty ? "no arguments" : parameters.joined(separator: " ")
@@ -43,7 +44,7 @@ enum InterfaceFunction: String, CaseIterable {
         let isSource = parameters.last != "INTERFACES"
         let list = isSource ? all : try arguments[arguments.count - 1].asInterfaces()
         try budget.spend(steps: list.count)
-        let selected = try select(from: list, arguments: arguments, budget: &budget)
+        let selected = try select(from: list, arguments: arguments, budget: budget)
         switch self {
         case .privateIP, .publicIP, .interfaceIP: return .text(selected.first?.text ?? "")
         case .privateIPs, .publicIPs, .interfaceIPs:
@@ -61,7 +62,7 @@ enum InterfaceFunction: String, CaseIterable {
     private func select(
         from list: [HostInterface],
         arguments: [TemplateValue],
-        budget: inout WorkBudget
+        budget: StepBudget
     ) throws(EvaluationError) -> [HostInterface] {
         switch self {
         case .allInterfaces, .join, .attr: return list
@@ -77,11 +78,11 @@ enum InterfaceFunction: String, CaseIterable {
         case .publicIPs: return Self.widestFirst(list).filter { !$0.isSpecialPurpose }
         case .interfaceIP, .interfaceIPs:
             let pattern = try arguments[0].asText()
-            let named = try InterfaceSelector.name.split(list, by: pattern, budget: &budget).matched
+            let named = try InterfaceSelector.name.split(list, by: pattern, budget: budget).matched
             return Self.widestFirst(named).filter { self == .interfaceIPs || $0.isForwardable }
         case .include, .exclude:
             let selector = try InterfaceSelector(named: try arguments[0].asText())
-            let parts = try selector.split(list, by: try arguments[1].asText(), budget: &budget)
+            let parts = try selector.split(list, by: try arguments[1].asText(), budget: budget)
             return self == .include ? parts.matched : parts.others
         case .sort:
             let order = try InterfaceOrder(parsing: try arguments[0].asText())

@@ -1,4 +1,5 @@
 import Bytes
+import Fairness
 import Filters
 import GoFormats
 import IPAddresses
@@ -24,7 +25,7 @@ enum InterfaceSelector: String, CaseIterable {
     func split(
         _ list: [HostInterface],
         by value: String,
-        budget: inout WorkBudget
+        budget: StepBudget
     ) throws(EvaluationError) -> (matched: [HostInterface], others: [HostInterface]) {
         let parts = value.lowercased().split(separator: "|", omittingEmptySubsequences: false)
             .map(String.init)
@@ -32,7 +33,7 @@ enum InterfaceSelector: String, CaseIterable {
         var tests: [Test] = []
         switch self {
         case .address, .name, .port:
-            tests = [try patternTest(value, list: list, budget: &budget)]
+            tests = [try patternTest(value, list: list, budget: budget)]
         case .flags: tests = [try Self.flagTest(parts)]
         case .type: tests = [try Self.typeTest(parts)]
         case .size: tests = [try Self.sizeTest(value)]
@@ -55,7 +56,7 @@ enum InterfaceSelector: String, CaseIterable {
     private func patternTest(
         _ text: String,
         list: [HostInterface],
-        budget: inout WorkBudget
+        budget: StepBudget
     ) throws(EvaluationError) -> Test {
         let pattern: FilterPattern
         do throws(DecodeError) { pattern = try FilterPattern(text) } catch {

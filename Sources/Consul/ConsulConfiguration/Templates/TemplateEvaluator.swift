@@ -1,3 +1,4 @@
+import Fairness
 import HCL
 
 /// Runs a parsed template.
@@ -15,7 +16,7 @@ struct TemplateEvaluator {
     private let interfaces: [HostInterface]
     /// The innermost last.
     private var variables: [(name: String, value: TemplateValue)] = []
-    private var budget = WorkBudget()
+    private let budget = StepBudget(steps: SourceLimits.templateStepsMax)
     private var depth = 0
     private var output = ""
 
@@ -195,11 +196,11 @@ struct TemplateEvaluator {
         let position = operand.position
         switch operand.source {
         case .builtin(let builtin):
-            do throws(EvaluationError) { return try builtin.call(arguments, budget: &budget) } catch
+            do throws(EvaluationError) { return try builtin.call(arguments, budget: budget) } catch
             { throw TemplateError("\(builtin.rawValue): \(error.reason)", at: position) }
         case .function(let function):
             do throws(EvaluationError) {
-                return try function.call(arguments, all: interfaces, budget: &budget)
+                return try function.call(arguments, all: interfaces, budget: budget)
             } catch { throw TemplateError("\(function.rawValue): \(error.reason)", at: position) }
         case _ where !arguments.isEmpty:
             throw TemplateError("only a function takes arguments", at: position)
@@ -225,7 +226,7 @@ struct TemplateEvaluator {
         var value = base
         for name in fields.dropLast(callsAttr ? 1 : 0) { value = try value.field(name) }
         if callsAttr {
-            return try InterfaceFunction.attr.call(arguments + [value], all: [], budget: &budget)
+            return try InterfaceFunction.attr.call(arguments + [value], all: [], budget: budget)
         }
         guard arguments.isEmpty else { throw EvaluationError("only a function takes arguments") }
         return value

@@ -1,3 +1,4 @@
+import Fairness
 import GoFormats
 import HCL
 
@@ -15,7 +16,7 @@ struct TemplateFormat {
     static func text(
         _ format: String,
         arguments: [TemplateValue],
-        budget: inout WorkBudget
+        budget: StepBudget
     ) throws(EvaluationError) -> String {
         var reader = TextReader(format)
         var result = reader.read { $0 != "%" }

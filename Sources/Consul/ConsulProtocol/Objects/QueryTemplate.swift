@@ -1,4 +1,5 @@
 package import Bytes
+import Fairness
 import Filters
 package import GoFormats
 import LogCommands
@@ -24,8 +25,8 @@ extension PreparedQuery {
         if regexp.bytes.isEmpty { return [] }
         do throws(DecodeError) {
             let pattern = try FilterPattern(regexp.text, capturing: true)
-            var budget = StepBudget(steps: ConsulLimits.templateStepsMax)
-            guard let groups = pattern.captures(in: asked.text, within: &budget) else {
+            let budget = StepBudget(steps: ConsulLimits.templateStepsMax)
+            guard let groups = pattern.captures(in: asked.text, within: budget) else {
                 throw DecodeError("the name takes more than \(ConsulLimits.templateStepsMax) steps")
             }
             return groups.map { ByteString($0) }

@@ -257,7 +257,7 @@ final class BlockingQueries {
             entries[Int(id.rawValue)]?.isDue = true
         } else if let end = throttle.end(of: entry.query, now: loop.replica.clock.monotonic()) {
             postpone(id, until: end, on: loop)
-        } else if !entry.query.isOfOneKey, loop.evaluator.reads.isTurnOver {
+        } else if !entry.query.isOfOneKey, loop.replica.turns.isSaturated {
             entries[Int(id.rawValue)]?.isDue = true
             backlog.append(id)
             scheduleTurn(on: loop)
@@ -282,7 +282,10 @@ final class BlockingQueries {
         awaitsTurn = false
         guard !backlog.isEmpty, loop.beginReading() else { return }
         defer { loop.replica.end() }
-        while !loop.evaluator.reads.isTurnOver, let id = backlog.popFirst() {
+        let turns = loop.replica.turns
+        var turn = turns.begin(at: turns.now)
+        defer { turns.end(turn, of: lane, at: turns.now) }
+        while turns.allowsByClock(&turn, of: lane), let id = backlog.popFirst() {
             wakeIfDue(id, on: loop)
         }
         scheduleTurn(on: loop)
@@ -317,7 +320,7 @@ final class BlockingQueries {
             return
         }
         // By its steps, since its time includes the wait for a worker.
-        let took = Int64(outcome.steps / ReadLimits.stepsPerMicrosecond)
+        let took = Int64(outcome.steps / FairnessLimits.stepsPerMicrosecond)
         throttle.record(entry.query, microseconds: took, now: now, limits: loop.limits)
         if status == 429 {
             postpone(id, until: now + loop.limits.throttleMillisecondsMax, on: loop)

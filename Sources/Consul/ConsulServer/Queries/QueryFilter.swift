@@ -1,4 +1,5 @@
 import Bytes
+import Fairness
 import Filters
 import GoFormats
 import JSON
@@ -29,7 +30,7 @@ struct FilteredList {
     private var json = JSONWriter(reserving: 1024)
     private let filter: Filter?
     private let bytesMax: Int
-    private let budget: ReadBudget?
+    private let budget: StepBudget?
 
     init(_ query: StateQuery) {
         filter = query.filter?.parsed
@@ -61,9 +62,7 @@ struct FilteredList {
         guard budget?.take(steps: 4 * element.count) != false,
             let value = try? JSONParser.parse(element.rawSpan, depthMax: 64)
         else { return false }
-        var steps = StepBudget(steps: budget?.stepsLeft ?? .max)
-        defer { budget?.stepsLeft = steps.stepsLeft }
-        return filter.matches(value, within: &steps) ?? false
+        return filter.matches(value, within: budget ?? .unlimited) ?? false
     }
 
     /// The complete list.

@@ -2,6 +2,7 @@ import Bytes
 import ConsulACL
 import ConsulProtocol
 import Discovery
+import Fairness
 package import HTTP
 import IPAddresses
 import LogCommands
@@ -81,7 +82,7 @@ package struct StateQuery: Hashable, Sendable {
     /// A list stops growing beyond this size; `Evaluator` sets it, and refuses such a list.
     var bytesMax = Int.max
     /// That of the view in which it is being evaluated.
-    var budget: ReadBudget?
+    var budget: StepBudget?
 
     var isOfOneKey: Bool { if case .key = subject { true } else { false } }
 

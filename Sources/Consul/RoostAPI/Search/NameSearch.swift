@@ -2,6 +2,7 @@ import Bytes
 import ConsulACL
 import ConsulProtocol
 import ConsulServer
+import Fairness
 import HTTP
 import JSON
 import LogCommands
@@ -14,7 +15,7 @@ final class NameSearch {
     private var page: Page
     /// A turn ends between two rows as a rule, long before this is spent. The rest is for names
     /// with a long common beginning, of which the state finds the next only by reading them all.
-    private let budget = ReadBudget(steps: ConsulLimits.searchStepsMax)
+    private let budget = StepBudget(steps: ConsulLimits.searchStepsMax)
     /// Where to go on if it is spent.
     private var reached: [UInt8]?
 

@@ -40,7 +40,7 @@ struct ReversalPlan {
     private(set) var steps: [Step] = []
     private(set) var skips: [Skip] = []
 
-    /// In the steps of a `ReadBudget`, for sorting, comparing and encoding.
+    /// In the steps of a `StepBudget`, for sorting, comparing and encoding.
     private static let stepsPerName = 2_000
 
     init(_ versions: PastVersions, for request: ReversalRequest, in view: borrowing StateView)

@@ -1,4 +1,5 @@
 internal import Bytes
+package import Fairness
 public import LMDB
 internal import LogCommands
 
@@ -10,7 +11,7 @@ public struct StateView: ~Escapable {
     let reader: Reader
     let tables: StateTables
     /// Nil: its reads are not counted.
-    package internal(set) var budget: ReadBudget?
+    package internal(set) var budget: StepBudget?
 
     @_lifetime(copy reader)
     public init(_ reader: Reader, tables: StateTables) {
@@ -84,7 +85,7 @@ extension StateView {
         let marks = allowMarks(&cursor)
         let isPlaced: Bool
         do { isPlaced = try cursor.seek(atOrAfter: key) } catch { throw .storage(error) }
-        if let marks { try spend(steps: (marks - cursor.marksLeft) * ReadBudget.stepsPerMark) }
+        if let marks { try spend(steps: (marks - cursor.marksLeft) * ReadSteps.perMark) }
         return isPlaced
     }
 
@@ -93,7 +94,7 @@ extension StateView {
         let marks = allowMarks(&cursor)
         let isPlaced: Bool
         do { isPlaced = try cursor.moveToNext() } catch { throw .storage(error) }
-        if let marks { try spend(steps: (marks - cursor.marksLeft) * ReadBudget.stepsPerMark) }
+        if let marks { try spend(steps: (marks - cursor.marksLeft) * ReadSteps.perMark) }
         return isPlaced
     }
 
@@ -104,7 +105,7 @@ extension StateView {
     @_lifetime(cursor: copy cursor)
     private func allowMarks(_ cursor: inout Cursor) -> Int? {
         guard let budget, cursor.mayPassMarks else { return nil }
-        let marks = max(0, budget.stepsLeft) / ReadBudget.stepsPerMark
+        let marks = max(0, budget.stepsLeft) / ReadSteps.perMark
         cursor.marksLeft = marks
         return marks
     }

@@ -1,0 +1,38 @@
+public import Synchronization
+
+/// The steps that one piece of work may take: a read of the state, a match, a template. All that
+/// take part in the work count into the same budget. One thread uses it at a time.
+public final class StepBudget: Hashable, Sendable {
+    @usableFromInline let left: Atomic<Int>
+    @usableFromInline let isWanted: (@Sendable () -> Bool)?
+
+    public static var unlimited: StepBudget { StepBudget(steps: .max) }
+
+    /// - Parameter isWanted: soon after it is false, the budget is exceeded.
+    public init(steps: Int, while isWanted: (@Sendable () -> Bool)? = nil) {
+        left = Atomic(steps)
+        self.isWanted = isWanted
+    }
+
+    /// Negative: the work is given up, and what it has made is incomplete.
+    @inlinable public var stepsLeft: Int {
+        get { left.load(ordering: .relaxed) }
+        set { left.store(newValue, ordering: .relaxed) }
+    }
+
+    @inlinable public var isExceeded: Bool { stepsLeft < 0 }
+
+    /// - Returns: whether the work may go on.
+    @discardableResult @inlinable @inline(__always)
+    public func take(steps: Int) -> Bool {
+        let before = stepsLeft
+        var after = before - steps
+        if before ^ after >= FairnessLimits.unaskedSteps, isWanted?() == false { after = -1 }
+        stepsLeft = after
+        return after >= 0
+    }
+
+    public static func == (left: StepBudget, right: StepBudget) -> Bool { left === right }
+
+    public func hash(into hasher: inout Hasher) { hasher.combine(ObjectIdentifier(self)) }
+}
