@@ -1,5 +1,4 @@
-import Fairness
-package import IPAddresses
+package import Fairness
 import NIOCore
 import Replica
 package import StateMachine
@@ -11,7 +10,7 @@ package final class LongRead<Value: Sendable> {
     package typealias Body = @Sendable (borrowing StateView) throws(StateError) -> Value
 
     private let reads: LoopReads
-    private let client: IPAddress?
+    private let client: ShareID
     private let body: Body
     private let finish: (Result<Value, LongReadError>, _ steps: Int) -> Void
     private var job: WorkerJob?
@@ -22,7 +21,7 @@ package final class LongRead<Value: Sendable> {
     ///   - finish: called in a later turn of the event loop.
     package init(
         of reads: LoopReads,
-        for client: IPAddress?,
+        for client: ShareID,
         expectedSteps: Int = 0,
         body: @escaping Body,
         finish: @escaping (Result<Value, LongReadError>, _ steps: Int) -> Void
@@ -54,7 +53,7 @@ package final class LongRead<Value: Sendable> {
         }
         guard job == nil else { return }
         reads.eventLoop.assumeIsolated().execute { [weak self] in
-            self?.finish(.failure(.busy), granted)
+            self?.finish(.failure(.busy), 0)
         }
     }
 }

@@ -28,6 +28,8 @@ public struct ConsulLimits: Sendable {
     public var throttleAfterMicroseconds: Int64 = 5_000
     public var throttleFactor: Int64 = 9
     public var throttleMillisecondsMax: Int64 = 1_000
+    /// The clients of a blocking query among which the load of one evaluation is divided.
+    public static let chargedWaitersMax = 16
 
     /// The body of a response as sent. Consul has no limit; a buffer holds 4 GiB.
     public var responseBytesMax = 1 << 30

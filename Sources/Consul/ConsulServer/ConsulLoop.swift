@@ -23,7 +23,6 @@ package final class ConsulLoop {
     /// Random numbers for identifiers and jitter.
     let random: () -> UInt64
     let queries: BlockingQueries
-    let surveys = SurveyQueue()
     let apiExtension: APIExtension
     let routes: RouteTable
     package private(set) var rights: RightsCache

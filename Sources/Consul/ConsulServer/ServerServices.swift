@@ -22,7 +22,6 @@ package struct ServerServices: Sendable {
     package var rates: RequestRateLimiter
     package var workers: WorkerPool
     package var pending: PendingChanges
-    let surveys = SurveyBudget()
     /// `acl.tokens.default`: the secret used for clients that send none; "": they are anonymous.
     /// It can change at any time.
     package var defaultToken: @Sendable () -> ByteString

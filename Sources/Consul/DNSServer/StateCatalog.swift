@@ -134,7 +134,8 @@ final class StateCatalog {
             cache.part(for: question), tokens.scope, secret(), first.seed
         )
         let (wall, began) = (replica.clock.wall(), replica.clock.microseconds())
-        let read = LongRead<Found>(of: reads, for: first.sender) { view throws(StateError) in
+        let read = LongRead<Found>(of: reads, for: ShareID(of: first.sender)) {
+            view throws(StateError) in
             let asker = CatalogCache.Asker(
                 tokens: RightsCache(scope: scope),
                 secret: { secret },

@@ -93,11 +93,10 @@ enum RoostRoutes {
         Route(
             path,
             needs: .rows(of: rows == .services ? .service : .node),
-            decode: { (request: Request, loop: ConsulLoop) throws(Response) in
+            query: { (request: Request, loop: ConsulLoop) throws(Response) in
                 let page = try CatalogPage(rows, request.parameters)
-                return try SurveyRequest.page(page, for: request, on: loop)
-            },
-            handler: SurveyRequest.handle
+                return try QueryRequest.decode(request, on: loop, catalogPage: page)
+            }
         )
     }
 }

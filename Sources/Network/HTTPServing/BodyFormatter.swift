@@ -1,5 +1,5 @@
+package import Fairness
 package import HTTP
-package import IPAddresses
 package import NIOCore
 package import Workers
 
@@ -29,7 +29,7 @@ package final class BodyFormatter {
     package func format(
         _ response: Response,
         options: inout ResponseOptions,
-        for client: IPAddress?,
+        for client: ShareID,
         workers: WorkerPool,
         on eventLoop: any EventLoop,
         later: @escaping (Response) -> Void

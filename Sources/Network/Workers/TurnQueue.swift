@@ -1,10 +1,10 @@
 import DequeModule
-import IPAddresses
+import Fairness
 
-/// Decides which job runs next: round robin between addresses, and in order for each.
+/// Decides which job runs next: round robin between clients, and in order for each.
 struct TurnQueue {
     struct Entry: Sendable {
-        let client: IPAddress?
+        let client: ShareID
         let interest: WorkerJob.Interest
         let run: @Sendable () -> Void
     }
@@ -12,12 +12,12 @@ struct TurnQueue {
     private let runningMax: Int
     private let runningPerClientMax: Int
     private let limits: WorkerLimits
-    private var waiting: [IPAddress?: Deque<Entry>] = [:]
+    private var waiting: [ShareID: Deque<Entry>] = [:]
     private var waitingCount = 0
     /// The keys of `waiting`; the first has the next turn.
-    private var order: Deque<IPAddress?> = []
+    private var order: Deque<ShareID> = []
     /// The client of each running job.
-    private var running: [IPAddress?] = []
+    private var running: [ShareID] = []
 
     init(runningMax: Int, runningPerClientMax: Int, limits: WorkerLimits) {
         self.runningMax = runningMax
@@ -49,12 +49,12 @@ struct TurnQueue {
         return entry
     }
 
-    mutating func end(of client: IPAddress?) {
+    mutating func end(of client: ShareID) {
         if let place = running.firstIndex(of: client) { running.remove(at: place) }
     }
 
     /// Takes a job out, unless it has begun.
-    mutating func remove(_ interest: WorkerJob.Interest, of client: IPAddress?) -> Entry? {
+    mutating func remove(_ interest: WorkerJob.Interest, of client: ShareID) -> Entry? {
         guard let place = waiting[client]?.firstIndex(where: { $0.interest === interest }) else {
             return nil
         }
@@ -63,11 +63,11 @@ struct TurnQueue {
         return entry
     }
 
-    private func mayRun(_ client: IPAddress?) -> Bool {
+    private func mayRun(_ client: ShareID) -> Bool {
         running.count { $0 == client } < runningPerClientMax
     }
 
-    private mutating func remove(at place: Int, of client: IPAddress?) -> Entry? {
+    private mutating func remove(at place: Int, of client: ShareID) -> Entry? {
         let entry = waiting[client]?.remove(at: place)
         if waiting[client]?.isEmpty == true { waiting[client] = nil }
         waitingCount -= 1

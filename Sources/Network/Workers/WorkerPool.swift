@@ -1,10 +1,10 @@
 import Dispatch
-package import IPAddresses
+package import Fairness
 package import NIOCore
 import Synchronization
 
-/// Threads for the work of requests that is too long for an event loop. Clients' addresses take
-/// turns. The module never interrupts a job: each must limit its own cost.
+/// Threads for the work of requests that is too long for an event loop. Clients take turns.
+/// The module never interrupts a job: each must limit its own cost.
 ///
 /// Map: `WorkerPool` runs jobs, in the order of a `TurnQueue` for each lane. `WorkerJob` is a
 /// submitter's hold on one. `WorkerLimits` has the numbers.
@@ -13,7 +13,7 @@ package final class WorkerPool: Sendable {
     package enum Lane: Int, Sendable {
         /// Jobs of up to some tenths of a second.
         case short
-        /// Jobs of seconds. An address gets one thread.
+        /// Jobs of seconds. A client gets one thread.
         case long
     }
 
@@ -48,10 +48,10 @@ package final class WorkerPool: Sendable {
 
     /// Runs `work` on another thread, then `finish` in a later turn of `eventLoop`, on which this
     /// must be called.
-    /// - Parameter client: nil: one without an address, as on a Unix socket.
+    /// - Parameter client: whose turns the job takes.
     /// - Returns: the job, which is dropped when it is released; nil if too many are waiting.
     package func submit<Value: Sendable>(
-        for client: IPAddress?,
+        for client: ShareID,
         lane: Lane = .short,
         on eventLoop: any EventLoop,
         work: @escaping @Sendable (WorkerJob.Interest) -> Value,

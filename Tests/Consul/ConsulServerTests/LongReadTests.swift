@@ -1,8 +1,10 @@
 import ConsulServer
+import Fairness
 import Foundation
 import LongReads
 import NIOCore
 import NIOEmbedded
+import Replica
 import Synchronization
 import Testing
 import VirtualReplica
@@ -67,10 +69,9 @@ private final class HeldThreads: Sendable {
         method: String = "GET",
         body: String = "",
         token: String = "root",
-        from address: String = "127.0.0.1",
         header: String = ""
     ) throws -> TestClient {
-        let client = try node.connect(from: address)
+        let client = try node.connect()
         try client.send(
             "\(method) /v1/\(path) HTTP/1.1\r\nHost: x\r\nX-Consul-Token: \(token)\r\n\(header)"
                 + "Content-Length: \(body.utf8.count)\r\n\r\n\(body)"
@@ -163,12 +164,12 @@ private final class HeldThreads: Sendable {
         #expect(refusal.status == 500 && refusal.body.contains("more than 100000 steps"))
     }
 
-    @Test func `an address gets 429 until one of its waiting clients has gone`() throws {
+    @Test func `a client gets 429 until one of its waiting connections has gone`() throws {
         try makeAllLong()
         threads.hold()
         let waiting = try (0..<4).map { _ in try send("kv/p?keys") }
         #expect(try response(of: send("kv/p?keys")).status == 429)
-        let other = try send("kv/p?keys", from: "127.0.0.2")
+        let other = try send("kv/p?keys", token: Self.secret)
         waiting[3].channel.close(promise: nil)
         try node.replica.settle()
         let next = try send("kv/p?keys")
@@ -195,14 +196,49 @@ private final class HeldThreads: Sendable {
         #expect(try response(of: late).body.contains("p/c") && node.loop.blockedCount == 0)
     }
 
-    @Test func `queries that one write wakes take several turns`() throws {
+    @Test func `queries that one write wakes take turns by client`() throws {
         try write("kv/p/large", String(repeating: "x", count: 30_000))
-        let index = try response(of: send("kv/p?keys")).index
-        let clients = try (0..<30).map { try send("kv/p?keys&separator=\($0)&index=\(index)") }
+        let target = "kv/p?keys&index=\(try response(of: send("kv/p?keys")).index)"
+        let many = try (0..<40).map { try send("\(target)&separator=\($0)") }
+        let other = try send(target, token: Self.secret)
         try write("kv/p/b", "1")
-        #expect((1..<30).contains(node.loop.blockedCount))
+        node.replica.eventLoop.advanceTime(by: .microseconds(FairnessLimits.pauseMicroseconds))
+        #expect(try response(of: other).body.contains("p/b"))
+        #expect((10..<40).contains(node.loop.blockedCount))
         try node.replica.advance(milliseconds: 2)
-        for client in clients { #expect(try client.received().contains("p/b")) }
+        for client in many { #expect(try client.received().contains("p/b")) }
+    }
+
+    @Test(arguments: [false, true])
+    func `a waiting client is charged for its query's evaluation`(isLong: Bool) throws {
+        if isLong { try makeAllLong() }
+        let index = try response(of: send("kv/p?keys")).index
+        let client = try send("kv/p?keys&index=\(index)", token: Self.secret)
+        try write("kv/p/large", String(repeating: "x", count: 100_000))
+        #expect(try response(of: client).body.contains("p/large"))
+        let rows = node.loop.replica.load.take()
+            .filter { $0.client?.name.identity == .token(accessor: Self.accessor) }
+        #expect(rows.map(\.counts.steps).reduce(0, +) >= 100_000)
+    }
+
+    @Test func `a survey that a worker has evaluated pauses`() throws {
+        try makeAllLong()
+        let index = try response(of: send("internal/ui/nodes")).index
+        let client = try send("internal/ui/nodes?index=\(index)")
+        for output in ["first", "second"] { try register(output: output) }
+        #expect(try client.received() == "")
+        try node.replica.advance(milliseconds: 100)
+        #expect(try response(of: client).body.contains("second"))
+    }
+
+    @Test func `a connection that closes does not end the wait that has its old ticket`() throws {
+        let first = try send("kv/p/a?index=\(response(of: send("kv/p/a")).index)")
+        try write("kv/p/a", "2")
+        let second = try send("kv/p/a?raw&index=\(response(of: first).index)")
+        first.channel.close(promise: nil)
+        try node.replica.settle()
+        try write("kv/p/a", "3")
+        #expect(try response(of: second).body == "3")
     }
 
     @Test func `the filter of an agent's list has a limit`() throws {

@@ -18,8 +18,8 @@ import VirtualReplica
         let watchers = try area.queries.map { try Watcher(of: $0, on: node) }
         for step in 1...150 {
             let write = try writes.performOne(in: area)
-            // Surveys look for news in intervals, one after the other.
-            for _ in 0..<(area == .catalog ? 4 : 0) { try node.replica.advance(milliseconds: 100) }
+            // Queries that exceed one pass of the loop are evaluated in the next ones.
+            try node.replica.advance(milliseconds: 1)
             for watcher in watchers { try watcher.check(after: write, step: step) }
         }
         let idle = watchers.filter { !$0.hasChanged }.map(\.target)

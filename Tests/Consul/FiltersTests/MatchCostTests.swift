@@ -46,6 +46,12 @@ import Testing
         }
     }
 
+    @Test func `a match that nobody wants any more is given up`() throws {
+        let text = String(repeating: "a", count: FairnessLimits.unaskedSteps)
+        let budget = StepBudget(steps: .max) { false }
+        #expect(try FilterPattern("a*b").matches(text, within: budget) == nil)
+    }
+
     @Test func `an anchored pattern reads no further than it matches`() throws {
         let budget = StepBudget(steps: 100)
         let text = String(repeating: "w", count: 10_000)

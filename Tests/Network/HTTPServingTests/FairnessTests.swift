@@ -84,7 +84,7 @@ struct FairnessTests {
             let atOnce = formatter.format(
                 .json(body),
                 options: &options,
-                for: nil,
+                for: .server,
                 workers: workers,
                 on: eventLoop
             ) { results.append($0) }

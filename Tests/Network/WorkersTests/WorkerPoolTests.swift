@@ -1,4 +1,4 @@
-import IPAddresses
+import Fairness
 import NIOCore
 import NIOEmbedded
 import Synchronization
@@ -32,7 +32,7 @@ private final class HeldPool {
     /// The first letter of a name is its client.
     func submit(_ names: String..., lane: WorkerPool.Lane = .short) {
         for name in names {
-            let client = name.utf8.first.map { IPAddress.v4(UInt32($0)) }
+            let client = ShareID(of: name.first)
             jobs[name] = pool.submit(for: client, lane: lane, on: loop) { [threads] _ in
                 threads.begun.withLock { $0.append(name) }
                 return name
@@ -48,7 +48,7 @@ private final class HeldPool {
 }
 
 @Suite struct WorkerPoolTests {
-    @Test func addressesTakeTurns() {
+    @Test func clientsTakeTurns() {
         let pool = HeldPool()
         pool.submit("a1", "a2", "a3", "a4", "b1", "b2")
         pool.runLastThread()
@@ -57,7 +57,7 @@ private final class HeldPool {
         #expect(pool.finished == ["a1", "a2", "b1", "a3", "b2", "a4"])
     }
 
-    @Test func fullQueuesStillAdmitANewAddress() {
+    @Test func fullQueuesStillAdmitANewClient() {
         let pool = HeldPool()
         pool.submit("a1", "a2", "a3", "a4", "a5", "b1", "b2", "b3", "c1", "c2")
         #expect(pool.jobs.keys.sorted() == ["a1", "a2", "a3", "a4", "b1", "b2", "c1"])

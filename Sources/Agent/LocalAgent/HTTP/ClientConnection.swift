@@ -349,7 +349,7 @@ final class ClientConnection: RequestReceiver {
             let formatted = agent.serving.formatter.format(
                 response,
                 options: &options,
-                for: client.ip,
+                for: ShareID(of: client.ip),
                 workers: .shared,
                 on: agent.eventLoop
             ) { [weak self] in self?.respond($0) }

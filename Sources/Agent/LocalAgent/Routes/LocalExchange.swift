@@ -4,6 +4,7 @@ import Bytes
 import ConsulACL
 import ConsulAudit
 import ConsulProtocol
+import Fairness
 import Filters
 import GoFormats
 import HTTP
@@ -81,7 +82,7 @@ final class LocalExchange {
         if let refusal = limit.refusal(bytes: content.readableBytes) { return finish(refusal) }
         let rule = audit == nil ? nil : row.audit
         let job = WorkerPool.shared.submit(
-            for: client?.client.ip,
+            for: ShareID(of: client?.client.ip),
             on: agent.eventLoop,
             work: { _ in (decode(), rule.map { AuditedBody(by: $0) { Array(buffer: content) } }) },
             finish: { [self] decoded, audited in

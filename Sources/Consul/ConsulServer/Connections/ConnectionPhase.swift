@@ -33,7 +33,7 @@ struct ConnectionPhase {
         case adminRequest(ResponseHead.Content)
         /// A snapshot is being sent.
         case export
-        /// A survey, a worker or the holder of a `DeferredResponse` makes the response.
+        /// A worker or the holder of a `DeferredResponse` makes the response.
         case deferred
         /// A `StreamSource` sends its events.
         case stream

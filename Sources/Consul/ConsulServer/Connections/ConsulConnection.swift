@@ -22,8 +22,8 @@ final class ConsulConnection: LoopClient, RequestReceiver {
     let loop: ConsulLoop
     /// In the loop's `ConnectionTable`.
     var position = 0
-    /// In the loop's `BlockingQueries`; nil: no blocking query waits.
-    var queryPosition: BlockingQueries.Position?
+    /// Of its last wait in the loop's `BlockingQueries`.
+    var queryTicket: BlockingQueries.Ticket?
     var client = HTTPClientOrigin()
     var phase = ConnectionPhase()
     private(set) var slot: ClientSlot?
@@ -64,7 +64,7 @@ final class ConsulConnection: LoopClient, RequestReceiver {
         guard let slot = slot.take() else { return }
         record.abandon(by: client, on: loop)
         endReading()
-        loop.queries.remove(self, on: loop)
+        loop.queries.remove(self, ticket: queryTicket, on: loop)
         if case .stream(let source) = work { source.close() }
         work = .none
         loop.replica.detach(slot)
@@ -273,7 +273,6 @@ final class ConsulConnection: LoopClient, RequestReceiver {
                 return PendingQuery(query: query, options: options).start(on: self)
             }
             awaitBarrier(wait, .query(query, options))
-        case .survey(let survey, let read): PendingSurvey(read).start(survey, on: self)
         case .overview: callService(.json) { $0.overview($1) }
         case .wait(let request, let consistency):
             record.timing.kind = .read
@@ -341,7 +340,7 @@ final class ConsulConnection: LoopClient, RequestReceiver {
         loop.connections.serving.formatter.format(
             response,
             options: &options,
-            for: client.address.ip,
+            for: share,
             workers: loop.services.workers,
             on: loop.eventLoop
         ) { [weak self] in if self?.phase.isClosing == false { self?.end(with: $0) } }

@@ -33,8 +33,8 @@ package struct DeferredResponse {
         _ body: @escaping @Sendable (borrowing StateView) throws(StateError) -> Value,
         then next: @escaping (Value, ConsulLoop) -> HandlerAction
     ) {
-        let (reads, client) = (connection.loop.evaluator.reads, connection.client.address.ip)
-        let read = LongRead(of: reads, for: client, body: body) { [weak connection] result, steps in
+        let reads = connection.loop.evaluator.reads
+        let read = LongRead(of: reads, for: share, body: body) { [weak connection] result, steps in
             guard let connection, !connection.phase.isClosing else { return }
             connection.charge(steps: steps)
             switch result {

@@ -16,7 +16,7 @@ struct PendingQuery {
         }
         let jitterMax = UInt64(max(1, options.waitMilliseconds / loop.limits.waitJitterDivisor))
         connection.record.blocked()
-        let isWaiting = loop.queries.wait(
+        connection.queryTicket = loop.queries.wait(
             connection,
             for: query,
             above: options.index,
@@ -24,11 +24,11 @@ struct PendingQuery {
             latest: result,
             on: loop
         )
-        guard isWaiting else {
+        guard let ticket = connection.queryTicket else {
             guard let result else { return respondWithoutBlocking(on: connection) }
             return respond(result.response, on: connection)
         }
-        connection.transport.block(query, options, sharing: loop.queries.filter(of: connection))
+        connection.transport.block(query, options, sharing: loop.queries.filter(of: ticket))
         connection.phase.block()
     }
 

@@ -8,7 +8,6 @@ enum RequestInWork {
     case none
     case upload(SnapshotReceiver)
     case export(SnapshotStreamer)
-    case survey(PendingSurvey)
     case login(PendingLogin)
     case decoding(WorkerJob)
     /// A `LongRead` of any value.

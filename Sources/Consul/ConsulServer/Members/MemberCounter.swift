@@ -1,5 +1,6 @@
 import AgentAPI
 import ConsulProtocol
+import Fairness
 import LongReads
 import Replica
 import StateMachine
@@ -25,7 +26,8 @@ final class MemberCounter {
             return quick
         }
         dueAt = now + ConsulLimits.longMemberCountsMilliseconds
-        read = LongRead(of: loop.evaluator.reads, for: nil, body: body) { [weak self] result, _ in
+        read = LongRead(of: loop.evaluator.reads, for: .server, body: body) {
+            [weak self] result, _ in
             self?.read = nil
             if case .success(let counted) = result { self?.counts = counted }
         }

@@ -1,10 +1,8 @@
 import Bytes
 import ConsulProtocol
-import DequeModule
 import Fairness
 import HTTP
 import HTTPServing
-import LongReads
 import NIOCore
 import Replica
 import StateMachine
@@ -16,22 +14,34 @@ import Watches
 /// the queries that it concerns. Each is evaluated once, and encoded once for all clients that
 /// accept the plain form. As in Consul since 1.12, a query keeps waiting while it still finds
 /// nothing; a query of the catalog also while its result is the same. One that takes long is
-/// evaluated less often; see `QueryThrottle`. Those that a turn of the loop has no steps left for
-/// are evaluated in the next turns.
+/// evaluated less often; see `Evaluator.pause`.
 ///
 /// A query includes the rights that filter its rows. A client's token is looked up again when it,
 /// a policy or a role changes, when it expires, and before the client gets a result. If the query
 /// is another one by then, the wait ends with that one's result, or with a 403.
 final class BlockingQueries {
+    typealias Ticket = QueryWaiters.Ticket
+
+    private enum State {
+        /// Nothing has changed since the last evaluation.
+        case current
+        /// It is evaluated at this time (monotonic milliseconds).
+        case paused(until: Int64)
+        /// It is evaluated in a turn of its share.
+        case queued
+        /// A worker evaluates it. If a change or a client has come since, that is repeated.
+        case running(LongEvaluation, isOutdated: Bool)
+    }
+
     /// One query and its clients.
     private struct Entry {
-        var query: StateQuery
-        var waiters: [ConsulConnection] = []
+        let query: StateQuery
+        /// Whose turns it takes: see `ShareID.joined`.
+        var share: ShareID
         /// The result that the clients have seen; nil until the first evaluation.
         var known: QueryResult.Content?
-        var running: LongEvaluation?
-        /// It is evaluated again after `running`, or else in its turn in `backlog`.
-        var isDue = false
+        var waiters: [Ticket] = []
+        var state = State.current
     }
 
     private var entries: [Entry?] = []
@@ -39,35 +49,20 @@ final class BlockingQueries {
     private var byQuery: [StateQuery: BlockingQueryID] = [:]
     /// The memory of the entries' filters.
     private var filtersBytes = 0
-    /// All waiting clients, and the deadline of each at the same index (milliseconds).
-    private var parked: [ConsulConnection] = []
-    private var deadlines: [Int64] = []
-    private var nextDeadline = Int64.max
-    private var throttle = QueryThrottle()
-    /// Queries to evaluate when they are no longer throttled.
-    private var postponed: Set<BlockingQueryID> = []
-    private var backlog: Deque<BlockingQueryID> = []
-    private let lane = Lane(share: .server)
-    private var awaitsTurn = false
-    private var evaluator: Evaluator?
+    private var waiters = QueryWaiters()
     private var tokens = TokenWatches()
+    /// The paused entries, so that the timer need not read all.
+    private var paused: Set<BlockingQueryID> = []
+    private let backlog = QueryBacklog()
+    /// Keeps evaluations out of the turn of a connection whose snapshot has delivered the change.
+    private let lane = Lane(share: .server)
+    private var chargeCount = 0
+    private var evaluator: Evaluator?
     private var timer: Scheduled<Void>?
+    private var nextDeadline = Int64.max
 
     var count: Int { byQuery.count }
-    var waitingCount: Int { parked.count }
-
-    /// A client's position in the tables, kept by its connection.
-    struct Position {
-        var query: BlockingQueryID
-        var waiterIndex: Int
-        var parkedIndex: Int
-        var minIndex: UInt64
-        /// Whether the query was evaluated since the client asked.
-        var isEvaluated: Bool
-        var client: QueryClient?
-        /// It came after the running evaluation began, whose snapshot may be too old for it.
-        var isLate: Bool
-    }
+    var waitingCount: Int { waiters.count }
 
     // MARK: Evaluating
 
@@ -80,39 +75,25 @@ final class BlockingQueries {
 
     /// The result for a client that may wait; nil if the query is evaluated later.
     func evaluateUnlessThrottled(_ asked: StateQuery, on loop: ConsulLoop) -> QueryResult? {
-        guard let query = try? asked.authorized(on: loop) else {
-            return loop.evaluator.attempt(asked, on: loop)
+        let (evaluator, clock) = (loop.evaluator, loop.replica.clock)
+        guard !asked.isOfOneKey, let query = try? asked.authorized(on: loop) else {
+            return evaluator.attempt(asked, on: loop)
         }
-        if throttle.end(of: query, now: loop.replica.clock.monotonic()) != nil { return nil }
-        if !query.isOfOneKey, let id = byQuery[query], let entry = entries[Int(id.rawValue)],
-            entry.isDue || entry.running != nil || postponed.contains(id)
-        {
-            return nil
-        }
-        return evaluate(query, on: loop)
-    }
-
-    private func evaluate(_ query: StateQuery, on loop: ConsulLoop) -> QueryResult? {
-        // One key takes long only if the thread was interrupted, and locks wait for it.
-        if query.isOfOneKey { return loop.evaluator.attempt(query, on: loop) }
-        let clock = loop.replica.clock
+        guard evaluator.pauseEnd(of: query, on: loop) == nil,
+            case .current = byQuery[query].flatMap({ entries[$0.place]?.state }) ?? .current
+        else { return nil }
         let began = clock.microseconds()
-        guard let result = loop.evaluator.attempt(query, on: loop) else { return nil }
-        let took = clock.microseconds() - began
-        throttle.record(query, microseconds: took, now: clock.monotonic(), limits: loop.limits)
+        guard let result = evaluator.attempt(query, on: loop) else { return nil }
+        let steps = Int(clock.microseconds() - began) * FairnessLimits.stepsPerMicrosecond
+        evaluator.pause(query, afterSteps: steps, on: loop)
         return result
-    }
-
-    private func postpone(_ id: BlockingQueryID, until end: Int64, on loop: ConsulLoop) {
-        postponed.insert(id)
-        if end < nextDeadline { schedule(end, on: loop) }
     }
 
     // MARK: Waiting
 
     /// Makes a client wait for a result whose index exceeds `minIndex`.
     /// - Parameter latest: the current result, which was not new enough; nil: there is none yet.
-    /// - Returns: false if there are too many queries, or the client is refused.
+    /// - Returns: nil if there are too many queries, or the client is refused.
     func wait(
         _ connection: ConsulConnection,
         for asked: StateQuery,
@@ -120,95 +101,97 @@ final class BlockingQueries {
         milliseconds: Int64,
         latest: QueryResult?,
         on loop: ConsulLoop
-    ) -> Bool {
+    ) -> Ticket? {
+        let share = connection.share
         guard let query = try? asked.authorized(on: loop),
-            let id = identifier(of: query, latest: latest, on: loop)
-        else { return false }
+            let id = byQuery[query] ?? insert(query, of: share, latest: latest, on: loop)
+        else { return nil }
         let now = loop.replica.clock.monotonic()
         let untilExpired = asked.client?.expiresAt.map { $0 - loop.replica.clock.wall() + 1 }
         let deadline = now + min(milliseconds, untilExpired ?? .max)
-        if latest == nil { postpone(id, until: throttle.end(of: query, now: now) ?? now, on: loop) }
-        guard var entry = removeEntry(id) else { return false }
-        connection.queryPosition = Position(
+        var isLate = false
+        switch entries[id.place]?.state {
+        case .current where latest == nil:
+            pause(id, until: loop.evaluator.pauseEnd(of: query, on: loop) ?? now, on: loop)
+        case .running(let evaluation, _):
+            entries[id.place]?.state = .running(evaluation, isOutdated: true)
+            isLate = true
+        case .current, .paused, .queued, nil: break
+        }
+        let waiter = QueryWaiters.Waiter(
+            connection: connection,
             query: id,
-            waiterIndex: entry.waiters.count,
-            parkedIndex: parked.count,
+            client: asked.client,
+            position: entries[id.place]?.waiters.count ?? 0,
             minIndex: minIndex,
             isEvaluated: latest != nil,
-            client: asked.client,
-            isLate: entry.running != nil
+            isLate: isLate
         )
-        if let client = asked.client { tokens.add(connection, accessor: client.accessor, on: loop) }
-        entry.waiters.append(connection)
-        entries[Int(id.rawValue)] = entry
-        parked.append(connection)
-        deadlines.append(deadline)
-        if deadline < nextDeadline { schedule(deadline, on: loop) }
-        return true
+        let ticket = waiters.insert(waiter, deadline: deadline)
+        entries[id.place]?.waiters.append(ticket)
+        join(share, to: id, on: loop)
+        if let client = asked.client { tokens.add(ticket, accessor: client.accessor, on: loop) }
+        schedule(deadline, on: loop)
+        return ticket
+    }
+
+    private func join(_ share: ShareID, to id: BlockingQueryID, on loop: ConsulLoop) {
+        guard let before = entries[id.place]?.share else { return }
+        let joined = before.joined(with: share)
+        if joined == before { return }
+        entries[id.place]?.share = joined
+        if case .queued = entries[id.place]?.state { backlog.append(id, to: joined, on: loop) }
     }
 
     /// The filter that a waiting client shares with all others of its query.
-    func filter(of connection: ConsulConnection) -> QueryFilter? {
-        connection.queryPosition.flatMap { entries[Int($0.query.rawValue)]?.query.filter }
+    func filter(of ticket: Ticket) -> QueryFilter? {
+        waiters[ticket].flatMap { entries[$0.query.place]?.query.filter }
     }
 
-    /// Removes an entry to change it without a copy.
-    private func removeEntry(_ id: BlockingQueryID) -> Entry? {
-        let entry = entries[Int(id.rawValue)]
-        entries[Int(id.rawValue)] = nil
-        return entry
-    }
-
-    private func identifier(
-        of query: StateQuery,
+    private func insert(
+        _ query: StateQuery,
+        of share: ShareID,
         latest: QueryResult?,
         on loop: ConsulLoop
     ) -> BlockingQueryID? {
-        if let id = byQuery[query] { return id }
         let bytes = filtersBytes + (query.filter?.byteCount ?? 0)
         guard byQuery.count < loop.limits.queriesMax, bytes <= loop.limits.waitingFiltersBytesMax
         else { return nil }
         filtersBytes = bytes
         let id = free.popLast() ?? BlockingQueryID(rawValue: UInt32(entries.count))
-        if Int(id.rawValue) == entries.count { entries.append(nil) }
-        entries[Int(id.rawValue)] = Entry(query: query, known: latest?.content)
+        if id.place == entries.count { entries.append(nil) }
+        entries[id.place] = Entry(query: query, share: share, known: latest?.content)
         byQuery[query] = id
         for topic in query.topics { loop.replica.topics.subscribe(id, to: topic) }
         return id
     }
 
-    /// Removes a client that gets its response, or has gone.
-    func remove(_ connection: ConsulConnection, on loop: ConsulLoop) {
+    /// Removes a client that has gone.
+    /// - Parameter ticket: of its last wait, which may have ended.
+    func remove(_ connection: ConsulConnection, ticket: Ticket?, on loop: ConsulLoop) {
         evaluator?.forget(connection)
-        guard let position = connection.queryPosition else { return }
-        connection.queryPosition = nil
-        unpark(position.parkedIndex)
-        if let client = position.client {
-            tokens.remove(connection, accessor: client.accessor, on: loop)
-        }
-        guard var entry = removeEntry(position.query) else { return }
-        if let last = entry.waiters.popLast(), last !== connection {
-            entry.waiters[position.waiterIndex] = last
-            last.queryPosition?.waiterIndex = position.waiterIndex
-        }
-        entries[Int(position.query.rawValue)] = entry
-        if entry.waiters.isEmpty { forget(position.query, on: loop) }
+        if let ticket, waiters[ticket]?.connection === connection { _ = remove(ticket, on: loop) }
     }
 
-    private func unpark(_ position: Int) {
-        guard let last = parked.popLast(), let deadline = deadlines.popLast() else { return }
-        guard position < parked.count else { return }
-        parked[position] = last
-        deadlines[position] = deadline
-        last.queryPosition?.parkedIndex = position
+    private func remove(_ ticket: Ticket, on loop: ConsulLoop) -> ConsulConnection? {
+        guard let waiter = waiters.remove(ticket) else { return nil }
+        if let client = waiter.client { tokens.remove(ticket, accessor: client.accessor, on: loop) }
+        let place = waiter.query.place
+        if let last = entries[place]?.waiters.popLast(), last != ticket {
+            entries[place]?.waiters[waiter.position] = last
+            waiters[last]?.position = waiter.position
+        } else if waiter.position == 0 {
+            forget(waiter.query, on: loop)
+        }
+        return waiter.connection
     }
 
     private func forget(_ id: BlockingQueryID, on loop: ConsulLoop) {
-        guard let entry = removeEntry(id) else { return }
+        guard let entry = entries[id.place].take() else { return }
         for topic in entry.query.topics { loop.replica.topics.unsubscribe(id, from: topic) }
         byQuery[entry.query] = nil
         filtersBytes -= entry.query.filter?.byteCount ?? 0
-        postponed.remove(id)
+        if case .paused = entry.state { paused.remove(id) }
         free.append(id)
     }
 
@@ -218,91 +201,79 @@ final class BlockingQueries {
     /// handle calls it once per batch, with an open snapshot.
     func wake(_ woken: [BlockingQueryID], on loop: ConsulLoop) {
         loop.refreshStatus()
-        respondIfRightsChanged(tokens.clients(of: woken), on: loop)
-        for id in woken { wake(id, on: loop) }
-    }
-
-    /// Ends the wait of those whose rights no longer lead to the query that they wait for.
-    private func respondIfRightsChanged(_ waiters: [ConsulConnection], on loop: ConsulLoop) {
-        var changed: [ConsulConnection] = []
-        var confirmed: (query: BlockingQueryID, secret: ByteString)?
-        for waiter in waiters {
-            guard let position = waiter.queryPosition, let client = position.client else {
-                continue
-            }
-            if let confirmed, confirmed == (position.query, client.secret) { continue }
-            let current = try? query(at: position)?.authorized(on: loop)
-            if let current, current == entries[Int(position.query.rawValue)]?.query {
-                confirmed = (position.query, client.secret)
-            } else {
-                changed.append(waiter)
-            }
-        }
-        if !changed.isEmpty { respondInSnapshot(changed, on: loop) }
-    }
-
-    /// The query as one client asked it.
-    private func query(at position: Position) -> StateQuery? {
-        var query = entries[Int(position.query.rawValue)]?.query
-        query?.client = position.client
-        return query
+        var ofTokens = tokens.clients(of: woken)
+        respond(to: takeWithChangedRights(from: &ofTokens, on: loop), on: loop)
+        for id in woken where id.place < entries.count { wake(id, on: loop) }
     }
 
     private func wake(_ id: BlockingQueryID, on loop: ConsulLoop) {
-        guard Int(id.rawValue) < entries.count, let entry = entries[Int(id.rawValue)] else {
+        switch entries[id.place]?.state {
+        case .current:
+            guard loop.replica.turns.isSaturated, entries[id.place]?.query.isOfOneKey == false,
+                let share = entries[id.place]?.share
+            else { return evaluate(id, on: loop) }
+            entries[id.place]?.state = .queued
+            backlog.append(id, to: share, on: loop)
+        case .running(let evaluation, _):
+            entries[id.place]?.state = .running(evaluation, isOutdated: true)
+        case .paused, .queued, nil: break
+        }
+    }
+
+    /// Evaluates a query of the backlog, unless it has left that share's lane.
+    func takeTurn(_ id: BlockingQueryID, of share: ShareID, on loop: ConsulLoop) {
+        guard case .queued = entries[id.place]?.state, entries[id.place]?.share == share else {
             return
         }
-        if !postponed.isEmpty { postponed.remove(id) }
-        if entry.isDue || entry.running != nil {
-            entries[Int(id.rawValue)]?.isDue = true
-        } else if let end = throttle.end(of: entry.query, now: loop.replica.clock.monotonic()) {
-            postpone(id, until: end, on: loop)
-        } else if !entry.query.isOfOneKey, loop.replica.turns.isSaturated {
-            entries[Int(id.rawValue)]?.isDue = true
-            backlog.append(id)
-            scheduleTurn(on: loop)
+        entries[id.place]?.state = .current
+        evaluate(id, on: loop)
+    }
+
+    private func evaluate(_ id: BlockingQueryID, on loop: ConsulLoop) {
+        guard let query = entries[id.place]?.query else { return }
+        let result: QueryResult?
+        if query.isOfOneKey {
+            // One key takes long only if the thread was interrupted, and locks wait for it.
+            result = loop.evaluator.attempt(query, on: loop)
+        } else if let end = loop.evaluator.pauseEnd(of: query, on: loop) {
+            return pause(id, until: end, on: loop)
         } else {
-            loop.counts.evaluations += 1
-            guard let result = evaluate(entry.query, on: loop) else {
-                return start(entry, as: id, on: loop)
-            }
-            deliver(result, to: id, at: loop.replica.deliveredAt, on: loop)
+            let steps: Int
+            (result, steps) = measuredAttempt(query, on: loop)
+            charge(steps: steps, to: id)
+            if result != nil { loop.evaluator.pause(query, afterSteps: steps, on: loop) }
         }
+        loop.counts.evaluations += 1
+        guard let result else { return start(id, on: loop) }
+        deliver(result, to: id, at: loop.replica.deliveredAt, on: loop)
     }
 
-    private func scheduleTurn(on loop: ConsulLoop) {
-        guard !awaitsTurn, !backlog.isEmpty else { return }
-        awaitsTurn = true
-        loop.replica.turns.wait(in: lane) { [weak loop] in
-            if let loop { loop.queries.takeTurn(on: loop) }
-        }
-    }
-
-    private func takeTurn(on loop: ConsulLoop) {
-        awaitsTurn = false
-        guard !backlog.isEmpty, loop.beginReading() else { return }
-        defer { loop.replica.end() }
+    private func measuredAttempt(_ query: StateQuery, on loop: ConsulLoop)
+        -> (result: QueryResult?, steps: Int)
+    {
         let turns = loop.replica.turns
-        var turn = turns.begin(at: turns.now)
-        defer { turns.end(turn, of: lane, at: turns.now) }
-        while turns.allowsByClock(&turn, of: lane), let id = backlog.popFirst() {
-            wakeIfDue(id, on: loop)
+        let turn = turns.begin(at: turns.now)
+        let result = loop.evaluator.attempt(query, on: loop)
+        return (result, turns.end(turn, of: lane, at: turns.now))
+    }
+
+    /// Divides an evaluation among the query's clients, or among some of them in rotation.
+    private func charge(steps: Int, to id: BlockingQueryID) {
+        guard let tickets = entries[id.place]?.waiters else { return }
+        let count = min(tickets.count, ConsulLimits.chargedWaitersMax)
+        for number in chargeCount..<chargeCount + count {
+            waiters[tickets[number % tickets.count]]?.connection.charge(steps: steps / count)
         }
-        scheduleTurn(on: loop)
+        chargeCount += count
     }
 
-    private func wakeIfDue(_ id: BlockingQueryID, on loop: ConsulLoop) {
-        guard entries[Int(id.rawValue)]?.isDue == true else { return }
-        entries[Int(id.rawValue)]?.isDue = false
-        wake(id, on: loop)
-    }
-
-    private func start(_ entry: Entry, as id: BlockingQueryID, on loop: ConsulLoop) {
-        let running = LongEvaluation(of: entry.query, for: entry.waiters) { outcome, loop in
+    private func start(_ id: BlockingQueryID, on loop: ConsulLoop) {
+        guard let entry = entries[id.place] else { return }
+        let evaluation = LongEvaluation(of: entry.query, for: entry.share) { outcome, loop in
             loop.queries.finish(id, with: outcome, on: loop)
         }
-        entries[Int(id.rawValue)]?.running = running
-        running.start(on: loop)
+        entries[id.place]?.state = .running(evaluation, isOutdated: false)
+        evaluation.start(on: loop)
     }
 
     private func finish(
@@ -310,75 +281,93 @@ final class BlockingQueries {
         with outcome: LongEvaluation.Outcome,
         on loop: ConsulLoop
     ) {
-        guard let entry = entries[Int(id.rawValue)] else { return }
-        let (now, time) = (loop.replica.clock.monotonic(), loop.replica.clock.microseconds())
-        let status = outcome.result.response.head.status
-        if status >= 500 {
-            let shared = SharedResponse(outcome.result.response, loop)
-            for waiter in entry.waiters { remove(waiter, on: loop) }
-            for waiter in entry.waiters { waiter.unblock(shared, at: time) }
+        guard let entry = entries[id.place], case .running(_, let isOutdated) = entry.state else {
             return
         }
-        // By its steps, since its time includes the wait for a worker.
-        let took = Int64(outcome.steps / FairnessLimits.stepsPerMicrosecond)
-        throttle.record(entry.query, microseconds: took, now: now, limits: loop.limits)
-        if status == 429 {
-            postpone(id, until: now + loop.limits.throttleMillisecondsMax, on: loop)
-            entries[Int(id.rawValue)]?.isDue = false
-        } else {
-            deliver(outcome.result, to: id, at: time, on: loop)
+        let clock = loop.replica.clock
+        entries[id.place]?.state = .current
+        charge(steps: outcome.steps, to: id)
+        if outcome.result.response.head.status == 429 {
+            for ticket in entry.waiters { waiters[ticket]?.isLate = false }
+            let end = clock.monotonic() + loop.limits.throttleMillisecondsMax
+            return pause(id, until: end, on: loop)
         }
-        // The number is another query's if all clients have gone.
-        guard let left = entries[Int(id.rawValue)], left.running === entry.running else { return }
-        for waiter in left.waiters { waiter.queryPosition?.isLate = false }
-        entries[Int(id.rawValue)]?.running = nil
-        wakeIfDue(id, on: loop)
+        // By its steps, since its time includes the wait for a worker.
+        loop.evaluator.pause(entry.query, afterSteps: outcome.steps, onWorker: true, on: loop)
+        deliver(outcome.result, to: id, at: clock.microseconds(), on: loop)
+        if isOutdated, outcome.result.response.head.status < 500 { wake(id, on: loop) }
     }
 
-    /// Responds to the clients to whom a result is new.
+    /// Responds to the clients to whom a result is new. Only a 500 needs no open snapshot.
     /// - Parameter time: when it was there, in microseconds.
     private func deliver(
-        _ evaluation: QueryResult,
+        _ result: QueryResult,
         to id: BlockingQueryID,
         at time: Int64,
         on loop: ConsulLoop
     ) {
-        guard let entry = entries[Int(id.rawValue)] else { return }
-        let content = evaluation.content
-        let isSame = entry.known.map { content.isKnown(from: $0) } ?? false
-        let restored = loop.replica.restores.index
-        entries[Int(id.rawValue)]?.known = content
-        var ready = entry.waiters.filter { waiter in
-            if waiter.queryPosition?.isLate == true { return false }
-            // As in Consul, a restore ends every wait.
-            let isBefore = waiter.queryPosition.map { $0.minIndex < restored } ?? false
-            return isBefore || isNew(evaluation, isSame: isSame, to: waiter)
+        guard var ready = entries[id.place]?.waiters else { return }
+        var changed: [Ticket] = []
+        if result.response.head.status < 500 {
+            let (content, restored) = (result.content, loop.replica.restores.index)
+            let isSame = entries[id.place]?.known.map { content.isKnown(from: $0) } ?? false
+            entries[id.place]?.known = content
+            ready = ready.filter {
+                waiters[$0]?.takes(index: result.index, isSame: isSame, restored: restored) == true
+            }
+            if ready.isEmpty { return }
+            // The snapshot may be ahead of the changes that were delivered.
+            changed = takeWithChangedRights(from: &ready, on: loop)
         }
-        // The snapshot may be ahead of the changes that were delivered.
-        respondIfRightsChanged(ready, on: loop)
-        ready.removeAll { $0.queryPosition == nil }
-        guard !ready.isEmpty else { return }
-        let shared = SharedResponse(evaluation.response, loop)
-        for waiter in ready { remove(waiter, on: loop) }
-        loop.replica.counts.answeredQueries &+= UInt64(ready.count)
-        for waiter in ready { waiter.unblock(shared, at: time) }
+        // All leave before the first response, after which a ticket may be another client's.
+        let connections = ready.compactMap { remove($0, on: loop) }
+        respond(to: changed, on: loop)
+        let shared = SharedResponse(result.response, loop)
+        loop.replica.counts.answeredQueries &+= UInt64(connections.count)
+        for connection in connections { connection.unblock(shared, at: time) }
     }
 
-    /// Whether a client gets this result. Otherwise it counts as seen by the client.
-    /// - Parameter isSame: it equals the one before, whatever its index.
-    private func isNew(_ result: QueryResult, isSame: Bool, to waiter: ConsulConnection) -> Bool {
-        guard var position = waiter.queryPosition else { return false }
-        if result.response.head.status >= 500 { return true }
-        if result.index > position.minIndex, !(isSame && position.isEvaluated) { return true }
-        position.minIndex = max(position.minIndex, result.index)
-        position.isEvaluated = true
-        waiter.queryPosition = position
-        return false
+    // MARK: Rights
+
+    /// Takes out the clients whose rights no longer lead to the query that they wait for.
+    private func takeWithChangedRights(from tickets: inout [Ticket], on loop: ConsulLoop)
+        -> [Ticket]
+    {
+        var changed: [Ticket] = []
+        var confirmed: (query: BlockingQueryID, secret: ByteString)?
+        tickets.removeAll { ticket in
+            guard let secret = waiters[ticket]?.client?.secret, let id = waiters[ticket]?.query
+            else { return false }
+            if let confirmed, confirmed == (id, secret) { return false }
+            let current = try? query(of: ticket)?.authorized(on: loop)
+            guard let current, current == entries[id.place]?.query else {
+                changed.append(ticket)
+                return true
+            }
+            confirmed = (id, secret)
+            return false
+        }
+        return changed
+    }
+
+    /// The query as one client asked it.
+    private func query(of ticket: Ticket) -> StateQuery? {
+        guard let waiter = waiters[ticket] else { return nil }
+        var query = entries[waiter.query.place]?.query
+        query?.client = waiter.client
+        return query
     }
 
     // MARK: Time
 
+    private func pause(_ id: BlockingQueryID, until end: Int64, on loop: ConsulLoop) {
+        entries[id.place]?.state = .paused(until: end)
+        paused.insert(id)
+        schedule(end, on: loop)
+    }
+
     private func schedule(_ deadline: Int64, on loop: ConsulLoop) {
+        guard deadline < nextDeadline else { return }
         timer?.cancel()
         nextDeadline = deadline
         let delay = max(0, deadline - loop.replica.clock.monotonic())
@@ -390,55 +379,58 @@ final class BlockingQueries {
     }
 
     /// Responds to clients whose timeout has passed, with the current result, and evaluates the
-    /// queries that are no longer throttled.
+    /// queries whose pause is over.
     private func timeOut(on loop: ConsulLoop) {
         timer = nil
         nextDeadline = .max
+        // Opening the snapshot may answer clients, and add others.
+        let isReadable = loop.beginReading()
         let now = loop.replica.clock.monotonic()
-        var due: [ConsulConnection] = []
-        var earliest = Int64.max
-        for position in deadlines.indices {
-            if deadlines[position] <= now {
-                due.append(parked[position])
+        let due = waiters.due(at: now)
+        schedule(due.next, on: loop)
+        guard isReadable else { return }
+        defer { loop.replica.end() }
+        respond(to: due.tickets, on: loop)
+        for id in paused.sorted() {
+            guard case .paused(let end) = entries[id.place]?.state else { continue }
+            if end > now {
+                schedule(end, on: loop)
             } else {
-                earliest = min(earliest, deadlines[position])
+                paused.remove(id)
+                entries[id.place]?.state = .current
+                wake(id, on: loop)
             }
         }
-        if earliest != .max { schedule(earliest, on: loop) }
-        if !due.isEmpty { respond(due, on: loop) }
-        guard !postponed.isEmpty, loop.beginReading() else { return }
-        defer { loop.replica.end() }
-        wake(postponed.sorted(), on: loop)
     }
 
     /// Responds to all clients with the current result.
     func respondToAll(on loop: ConsulLoop) {
-        if !parked.isEmpty { respond(parked, on: loop) }
-    }
-
-    private func respond(_ due: [ConsulConnection], on loop: ConsulLoop) {
-        guard loop.beginReading() else { return }
+        guard waitingCount > 0, loop.beginReading() else { return }
         defer { loop.replica.end() }
-        loop.refreshStatus()
-        respondInSnapshot(due, on: loop)
+        respond(to: waiters.all, on: loop)
     }
 
-    private func respondInSnapshot(_ due: [ConsulConnection], on loop: ConsulLoop) {
+    /// Responds with the results of the open snapshot.
+    private func respond(to due: [Ticket], on loop: ConsulLoop) {
+        if due.isEmpty { return }
         let time = loop.replica.clock.microseconds()
         var shared: [StateQuery: SharedResponse] = [:]
         // In the order of their first clients, so that a simulation repeats.
         var long: [(asked: StateQuery, clients: [ConsulConnection])] = []
         var places: [StateQuery: Int] = [:]
-        for waiter in due {
-            // Opening the snapshot may have delivered a change that answered it.
-            guard let asked = waiter.queryPosition.flatMap(self.query(at:)) else { continue }
+        for ticket in due {
+            guard let asked = query(of: ticket), let waiter = remove(ticket, on: loop) else {
+                continue
+            }
             // Evaluating a query that is not authorized gives the refusal.
             let query = (try? asked.authorized(on: loop)) ?? asked
-            let response =
-                shared[query]
-                ?? loop.evaluator.attempt(query, on: loop).map { SharedResponse($0.response, loop) }
-            shared[query] = response
-            remove(waiter, on: loop)
+            var response = shared[query]
+            if response == nil, places[asked] == nil {
+                let (result, steps) = measuredAttempt(query, on: loop)
+                waiter.charge(steps: steps)
+                response = result.map { SharedResponse($0.response, loop) }
+                shared[query] = response
+            }
             if let response {
                 waiter.unblock(response, at: time)
             } else if let place = places[asked] {
@@ -456,10 +448,14 @@ final class BlockingQueries {
     }
 
     func stop() {
-        backlog = []
+        backlog.removeAll()
         timer?.cancel()
         timer = nil
     }
+}
+
+extension BlockingQueryID {
+    fileprivate var place: Int { Int(rawValue) }
 }
 
 extension ConsulLoop {

@@ -1,5 +1,6 @@
 import Bytes
 import ConsulProtocol
+import Fairness
 import HTTP
 import LongReads
 import NIOCore
@@ -13,6 +14,10 @@ final class Evaluator {
     private let limits: ReadLimits
     /// The steps of queries that were too long, by their hashes, which spare them an attempt.
     private var knownSteps: [Int: Int] = [:]
+    /// When blocking queries may be evaluated again (monotonic milliseconds), by their hashes.
+    private var pauseEnds: [Int: Int64] = [:]
+    /// When the pauses that are over are next dropped.
+    private var nextSweep = Int64.min
     /// By the clients that get their results, whatever the index.
     private var pending: [ObjectIdentifier: LongEvaluation] = [:]
 
@@ -73,6 +78,7 @@ final class Evaluator {
     {
         let available = reads.stepsAvailable
         guard expectedSteps(of: query) <= available else { return nil }
+        if query.isSurvey, try Survey.needsWorker(on: loop) { return nil }
         let result = try reads.attempt { view throws(StateError) in
             try query.result(
                 in: view,
@@ -93,6 +99,39 @@ final class Evaluator {
         knownSteps[query.hashValue] = steps
     }
 
+    // MARK: Pauses
+
+    /// Keeps a long blocking query from using up its event loop or the workers: it is not evaluated
+    /// again for a multiple of the time that it took, and changes meanwhile are seen together.
+    func pause(
+        _ query: StateQuery,
+        afterSteps steps: Int,
+        onWorker: Bool = false,
+        on loop: ConsulLoop
+    ) {
+        let took = Int64(steps / FairnessLimits.stepsPerMicrosecond)
+        var pause = took * loop.limits.throttleFactor / 1_000
+        if onWorker, query.isSurvey {
+            pause = max(pause, ConsulLimits.Surveys.pauseMillisecondsMin)
+            pause = min(pause, ConsulLimits.Surveys.pauseMillisecondsMax)
+        } else {
+            guard took >= loop.limits.throttleAfterMicroseconds else { return }
+            pause = min(pause, loop.limits.throttleMillisecondsMax)
+        }
+        let now = loop.replica.clock.monotonic()
+        if now >= nextSweep {
+            pauseEnds = pauseEnds.filter { $0.value > now }
+            nextSweep = now + loop.limits.throttleMillisecondsMax
+        }
+        pauseEnds[query.hashValue] = now + pause
+    }
+
+    /// When a blocking query may be evaluated again; nil: now.
+    func pauseEnd(of query: StateQuery, on loop: ConsulLoop) -> Int64? {
+        guard !pauseEnds.isEmpty, let end = pauseEnds[query.hashValue] else { return nil }
+        return end > loop.replica.clock.monotonic() ? end : nil
+    }
+
     // MARK: On a worker
 
     /// - Parameter respond: called for each client that is still there.
@@ -102,10 +141,13 @@ final class Evaluator {
         on loop: ConsulLoop,
         respond: @escaping (SharedResponse, ConsulConnection) -> Void
     ) {
-        let evaluation = LongEvaluation(of: query, for: clients) { outcome, loop in
+        guard let first = clients.first else { return }
+        let share = clients.reduce(first.share) { $0.joined(with: $1.share) }
+        let evaluation = LongEvaluation(of: query, for: share) { outcome, loop in
             let shared = SharedResponse(outcome.result.response, loop)
             for client in clients {
                 loop.evaluator.forget(client)
+                client.charge(steps: outcome.steps / clients.count)
                 if !client.phase.isClosing { respond(shared, client) }
             }
         }
@@ -137,6 +179,8 @@ final class Evaluator {
         if case .agentService = query.subject { return }
         // A refusal has its own headers.
         if case .discovery = query.subject, evaluation.index == .max { return }
+        // Consul serves it from a cache, without an index.
+        if case .survey(.healthSummaries) = query.subject { return }
         if case .events = query.subject { return }
         if case .transaction = query.subject { return }
         evaluation.response.head.metadata = loop.metadata(
@@ -197,6 +241,7 @@ extension StateQuery {
         case .agentService(let node, let id):
             try CatalogEvaluation.agentService(id, on: node, for: self, in: view)
         case .usage(let datacenter): try CatalogEvaluation.usage(datacenter, in: view)
+        case .survey(let survey): try survey.result(for: self, in: view)
         case .discovery(let own): try own.evaluate(for: self, in: view, context: context())
         case .transaction(let read): try read.result(for: self, in: view)
         case .acl(let own): try TokenEvaluation.evaluate(own, in: view, context: context())

@@ -1,7 +1,6 @@
 import ConsulProtocol
+import Fairness
 import HTTP
-import IPAddresses
-import LogCommands
 import LongReads
 import Replica
 import StateMachine
@@ -13,7 +12,8 @@ import StateMachine
 final class LongEvaluation {
     struct Outcome {
         let result: QueryResult
-        var steps = 0
+        /// The steps of all its reads.
+        let steps: Int
     }
 
     /// What a result is valid for.
@@ -31,21 +31,20 @@ final class LongEvaluation {
     }
 
     private let asked: StateQuery
-    private let client: IPAddress?
+    private let share: ShareID
     private let finish: (Outcome, ConsulLoop) -> Void
     private var read: LongRead<QueryResult>?
+    private var steps = 0
 
     /// - Parameter finish: called with an open snapshot, unless the outcome is a 500.
     init(
         of asked: StateQuery,
-        for clients: [ConsulConnection],
+        for share: ShareID,
         finish: @escaping (Outcome, ConsulLoop) -> Void
     ) {
         self.asked = asked
         self.finish = finish
-        // What several addresses wait for must not wait behind the jobs of one of them.
-        let first = clients.first?.client.address.ip
-        client = clients.allSatisfy { $0.client.address.ip == first } ? first : nil
+        self.share = share
     }
 
     /// A snapshot must be open.
@@ -57,25 +56,25 @@ final class LongEvaluation {
         let (query, bytesMax) = (premise.query, loop.limits.responseBytesMax)
         let facts = ReadContext.Facts(for: query, on: loop)
         let expected = loop.evaluator.expectedSteps(of: query)
-        read = LongRead(of: loop.evaluator.reads, for: client, expectedSteps: expected) {
+        read = LongRead(of: loop.evaluator.reads, for: share, expectedSteps: expected) {
             view throws(StateError) in
             try query.result(in: view, bytesMax: bytesMax, context: ReadContext(facts))
         } finish: { [weak self, weak loop] made, steps in
             guard let loop else { return }
-            loop.evaluator.remember(steps: steps, of: query)
+            self?.steps += steps
+            if steps > 0 { loop.evaluator.remember(steps: steps, of: query) }
             guard loop.beginReading() else {
                 self?.refuse(with: .text(500, "state is not readable"), on: loop)
                 return
             }
             defer { loop.replica.end() }
             // Opening the snapshot may have released it.
-            self?.end(with: made, steps: steps, premise: premise, on: loop)
+            self?.end(with: made, premise: premise, on: loop)
         }
     }
 
     private func end(
         with made: Result<QueryResult, LongReadError>,
-        steps: Int,
         premise: Premise,
         on loop: ConsulLoop
     ) {
@@ -89,8 +88,14 @@ final class LongEvaluation {
     }
 
     private func refuse(with response: Response, on loop: ConsulLoop) {
-        finish(Outcome(result: QueryResult(refusal: response)), loop)
+        finish(Outcome(result: QueryResult(refusal: response), steps: steps), loop)
     }
+}
+
+extension ShareID {
+    /// Whose turns the work for both takes: what several clients wait for must not wait behind the
+    /// other work of one of them.
+    func joined(with other: ShareID) -> ShareID { self == other ? self : .server }
 }
 
 extension Response {

@@ -12,7 +12,7 @@ package struct QueryRequest {
     var options: ReadOptions
 
     /// Asks for what the client may see.
-    func action(for request: Request) -> HandlerAction {
+    package func action(for request: Request) -> HandlerAction {
         var query = query
         query.setClient(of: request)
         return .ask(query, options)
@@ -60,6 +60,14 @@ package struct QueryRequest {
         prefix: ByteString
     ) throws(Response) -> QueryRequest {
         let subject = StateQuery.Subject.keyPage(prefix, AnyPageQuery(page: page))
+        return try decode(request, on: loop, subject: subject, namesConsistency: false)
+    }
+
+    /// Decodes the read of a page of the catalog.
+    package static func decode(_ request: Request, on loop: ConsulLoop, catalogPage: some PageQuery)
+        throws(Response) -> QueryRequest
+    {
+        let subject = StateQuery.Subject.survey(.page(AnyPageQuery(page: catalogPage)))
         return try decode(request, on: loop, subject: subject, namesConsistency: false)
     }
 

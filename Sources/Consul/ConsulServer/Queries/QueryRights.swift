@@ -69,9 +69,9 @@ extension StateQuery.Subject {
         case .key(let key, _): AccessRight(.key, .read, on: key)
         case .tree(let prefix), .keys(let prefix, _), .keyPage(let prefix, _):
             settings.enablesKeyListPolicy ? AccessRight(.key, .list, on: prefix) : nil
-        case .usage: AccessRight(.operator, .read)
+        case .usage, .survey(.healthSummaries): AccessRight(.operator, .read)
         case .session, .nodeSessions, .sessions, .nodes, .services, .serviceInstances, .node,
-            .nodeServices, .address, .nodeHealth, .serviceChecks, .serviceHealth, .state:
+            .nodeServices, .address, .nodeHealth, .serviceChecks, .serviceHealth, .state, .survey:
             nil
         // Their evaluations decide.
         case .agentService, .acl, .discovery, .events, .transaction: nil
@@ -88,7 +88,7 @@ extension StateQuery.Subject {
         case .session, .nodeSessions, .sessions: return covers(.session)
         case .nodes: return covers(.node)
         case .services, .serviceInstances, .node, .nodeServices, .address, .nodeHealth,
-            .serviceChecks, .serviceHealth, .state:
+            .serviceChecks, .serviceHealth, .state, .survey:
             return covers(.node) && covers(.service)
         case .agentService: return covers(.service)
         case .discovery, .transaction: return false

@@ -37,6 +37,7 @@ package struct StateQuery: Hashable, Sendable {
         case agentService(node: ByteString, id: ByteString)
         /// How many nodes and services there are.
         case usage(datacenter: ByteString)
+        indirect case survey(Survey)
         case acl(ACLQuery)
         case discovery(DiscoveryQuery)
         case events(EventQuery)
@@ -86,6 +87,15 @@ package struct StateQuery: Hashable, Sendable {
 
     var isOfOneKey: Bool { if case .key = subject { true } else { false } }
 
+    /// Whether it passes over the whole catalog.
+    var isSurvey: Bool {
+        switch subject {
+        case .survey: true
+        case .services(let selection): filter != nil || !selection.nodeMetadata.isEmpty
+        default: false
+        }
+    }
+
     var rows: RowRights { RowRights(rights ?? .all) }
 
     /// The parts of the state that the result depends on. A change to a node or to its own checks
@@ -109,6 +119,7 @@ package struct StateQuery: Hashable, Sendable {
         case .serviceHealth(let name, _, _): [.service(name), .serviceChecks(name)]
         case .state(_, let selection): [.checks] + selection.topics
         case .agentService(let node, _): [.node(node)]
+        case .survey: [.nodes, .services, .checks]
         case .usage: [.services, .nodes]
         case .acl(let query): query.topics
         case .discovery(let query): query.topics
@@ -176,7 +187,7 @@ extension StateQuery.Subject {
         case .nodes, .services, .serviceInstances, .node, .nodeServices, .nodeHealth,
             .serviceChecks, .serviceHealth, .state, .agentService, .address:
             true
-        case .keyPage: true
+        case .keyPage, .survey: true
         case .key, .tree, .keys, .session, .nodeSessions, .sessions, .usage: false
         case .events, .transaction: false
         case .acl(let query): query.isComparedByBody

@@ -6,21 +6,20 @@ import Watches
 /// changed. Each token subscribes once, however many clients use it.
 struct TokenWatches {
     private var ids: [ByteString: BlockingQueryID] = [:]
-    private var clients: [BlockingQueryID: [ObjectIdentifier: ConsulConnection]] = [:]
+    private var clients: [BlockingQueryID: Set<QueryWaiters.Ticket>] = [:]
     private var free: [BlockingQueryID] = []
 
     /// Queries have the numbers below it.
     private static let firstID: UInt32 = 1 << 31
 
-    mutating func add(_ connection: ConsulConnection, accessor: ByteString, on loop: ConsulLoop) {
+    mutating func add(_ waiter: QueryWaiters.Ticket, accessor: ByteString, on loop: ConsulLoop) {
         let id = ids[accessor] ?? subscribe(accessor, on: loop)
-        clients[id, default: [:]][ObjectIdentifier(connection)] = connection
+        clients[id, default: []].insert(waiter)
     }
 
-    mutating func remove(_ connection: ConsulConnection, accessor: ByteString, on loop: ConsulLoop)
-    {
+    mutating func remove(_ waiter: QueryWaiters.Ticket, accessor: ByteString, on loop: ConsulLoop) {
         guard let id = ids[accessor] else { return }
-        clients[id]?[ObjectIdentifier(connection)] = nil
+        clients[id]?.remove(waiter)
         guard clients[id]?.isEmpty == true else { return }
         for topic in Self.topics(accessor) { loop.replica.topics.unsubscribe(id, from: topic) }
         (ids[accessor], clients[id]) = (nil, nil)
@@ -28,10 +27,10 @@ struct TokenWatches {
     }
 
     /// The clients of those tokens that are among `woken`.
-    func clients(of woken: [BlockingQueryID]) -> [ConsulConnection] {
-        var found: [ConsulConnection] = []
+    func clients(of woken: [BlockingQueryID]) -> [QueryWaiters.Ticket] {
+        var found: [QueryWaiters.Ticket] = []
         for id in woken where id.rawValue >= Self.firstID {
-            if let some = clients[id] { found += some.values }
+            if let some = clients[id] { found += some }
         }
         return found
     }

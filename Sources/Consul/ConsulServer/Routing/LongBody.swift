@@ -67,7 +67,7 @@ extension LongBody {
         let rule = connection.record.audit == nil ? nil : request.endpoint.row.audit
         let body = request.body ?? ByteBuffer()
         let job = loop.services.workers.submit(
-            for: request.client.ip,
+            for: connection.share,
             on: loop.eventLoop,
             work: { _ in
                 (decode(), rule.map { AuditedBody(by: $0) { Array(body.readableBytesView) } })

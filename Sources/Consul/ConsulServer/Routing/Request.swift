@@ -136,7 +136,6 @@ package enum HandlerAction {
     /// Propose these commands in order, and respond with the last one's outcome.
     case propose([[UInt8]], ResponseKind)
     case ask(StateQuery, ReadOptions)
-    indirect case survey(Survey, ReadOptions)
     /// Respond with the cluster's overview.
     case overview
     /// Wait until the state is this fresh, then handle the request again.

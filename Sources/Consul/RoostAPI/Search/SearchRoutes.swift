@@ -49,13 +49,14 @@ struct SearchRequest {
     func action(for request: Request, on loop: ConsulLoop) throws(StateError) -> HandlerAction {
         switch turn.kind {
         case .service, .node, .instance:
-            let survey: SurveyRequest
             do throws(Response) {
-                survey = try SurveyRequest.page(CatalogSearch(turn: turn), for: request, on: loop)
+                let page = CatalogSearch(turn: turn)
+                return try QueryRequest.decode(request, on: loop, catalogPage: page).action(
+                    for: request
+                )
             } catch {
                 return .respond(error)
             }
-            return try SurveyRequest.handle(survey, for: request, on: loop)
         case .key:
             let keys = VisibleKeys(request, on: loop)
             let turn = mayReadZnodes(request, on: loop) ? self.turn : self.turn.withoutLaterKinds

@@ -1,0 +1,78 @@
+import Watches
+
+/// The clients of one event loop that wait for blocking queries.
+struct QueryWaiters {
+    /// Names a waiter until that is removed; then another one may get it.
+    struct Ticket: Hashable {
+        fileprivate let place: Int
+    }
+
+    struct Waiter {
+        let connection: ConsulConnection
+        let query: BlockingQueryID
+        let client: QueryClient?
+        /// Its place among the waiters of its query.
+        var position: Int
+        var minIndex: UInt64
+        /// Whether the query was evaluated since the client asked.
+        var isEvaluated: Bool
+        /// It came after the running evaluation began, whose snapshot may be too old for it.
+        var isLate: Bool
+
+        /// Whether the client gets the result with this index. Otherwise that counts as seen.
+        /// - Parameters:
+        ///   - isSame: the result equals the one before, whatever its index.
+        ///   - restored: the index of the last restore, which ends every wait, as in Consul.
+        mutating func takes(index: UInt64, isSame: Bool, restored: UInt64) -> Bool {
+            if exchange(&isLate, with: false) { return false }
+            if minIndex < restored || index > minIndex && !(isSame && isEvaluated) { return true }
+            (minIndex, isEvaluated) = (max(minIndex, index), true)
+            return false
+        }
+    }
+
+    private var waiters: [Waiter?] = []
+    /// Monotonic milliseconds, apart from the waiters since each timeout reads all of them.
+    private var deadlines: [Int64] = []
+    private var free: [Ticket] = []
+
+    var count: Int { waiters.count - free.count }
+
+    var all: [Ticket] { due(at: .max - 1).tickets }
+
+    subscript(ticket: Ticket) -> Waiter? {
+        _read { yield waiters[ticket.place] }
+        _modify { yield &waiters[ticket.place] }
+    }
+
+    mutating func insert(_ waiter: consuming Waiter, deadline: Int64) -> Ticket {
+        let ticket = free.popLast() ?? Ticket(place: waiters.count)
+        if ticket.place == waiters.count {
+            waiters.append(nil)
+            deadlines.append(.max)
+        }
+        waiters[ticket.place] = consume waiter
+        deadlines[ticket.place] = deadline
+        return ticket
+    }
+
+    mutating func remove(_ ticket: Ticket) -> Waiter? {
+        guard let waiter = waiters[ticket.place].take() else { return nil }
+        deadlines[ticket.place] = .max
+        free.append(ticket)
+        return waiter
+    }
+
+    /// The waiters whose deadlines have passed, and the first deadline of the others.
+    func due(at now: Int64) -> (tickets: [Ticket], next: Int64) {
+        var (tickets, next) = ([Ticket](), Int64.max)
+        for (place, deadline) in deadlines.enumerated() {
+            if deadline <= now {
+                tickets.append(Ticket(place: place))
+            } else {
+                next = min(next, deadline)
+            }
+        }
+        return (tickets, next)
+    }
+}
