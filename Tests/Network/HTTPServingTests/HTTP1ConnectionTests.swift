@@ -51,10 +51,10 @@ import Testing
     }
 
     @Test func `a client with many dear requests gets turns`() throws {
-        port.cost = .microseconds(ServingLimits.turnMicroseconds)
+        port.cost = .milliseconds(2)
         try port.send(String(repeating: TestPort.request("a"), count: 100))
         port.channel.embeddedEventLoop.run()
-        #expect(port.bodies.count == 2)
+        #expect(port.bodies.count == 1)
         port.cost = .zero
         port.channel.embeddedEventLoop.advanceTime(by: .milliseconds(1))
         #expect(port.bodies.count == 100)

@@ -1,5 +1,4 @@
 import Bytes
-import Fairness
 import Listeners
 import LogCommands
 import LongReads
@@ -59,8 +58,7 @@ import ZooKeeperServer
     }
 
     /// More watches than one pass of the event loop sets or removes.
-    private static let manyPaths =
-        (0..<2 * FairnessLimits.passSteps / ZooKeeperLimits.stepsPerWatch).map { "/w\($0)" }
+    private static let manyPaths = (0..<2_000).map { "/w\($0)" }
 
     @Test func `dear reads take turns, and others are served between them`() throws {
         let node = try TestNode { $0.audit = nil }

@@ -52,7 +52,8 @@ final class FrontEnds {
             outbox: parts.outbox,
             sharedStatus: parts.sharedStatus,
             clock: clock,
-            turns: LoopTurns(clock: clock.microseconds) { [eventLoop] serve in
+            turns: LoopTurns(passSteps: run.settings.passSteps, clock: clock.microseconds) {
+                [eventLoop] serve in
                 eventLoop.assumeIsolated().execute(serve)
                 wantsTurn()
             },

@@ -1,3 +1,4 @@
+import Fairness
 import HistoryStore
 import Raft
 import Replica
@@ -6,6 +7,7 @@ import Replica
 struct TrialSettings {
     var nodeCount: Int
     var replica = ReplicaLimits()
+    var passSteps = FairnessLimits.passSteps
     var raft = RaftLimits()
     /// As `RuntimeLimits.tickMilliseconds`.
     var tickMilliseconds: Int64 = 50
@@ -46,6 +48,8 @@ struct TrialSettings {
         faultMicroseconds = dice.pick([400_000, 1_500_000, 5_000_000])
         faults = FaultKind.allCases.filter { _ in dice.chance(600) }
         replica.trailingEntries = UInt64(dice.pick(isLogShort ? [0, 5] : [0, 5, 50, 500]))
+        // So small that the few clients of a run take turns.
+        if znodeClientCount > 2 { (replica.windowWeight, passSteps) = (1, 500) }
         setRaft(dice)
         if dice.chance(500) { outdatedCount = dice.number(1...self.nodeCount) }
         setHistory(Dice(seed: UInt64(faultyMicroseconds + thinkMicroseconds + faultMicroseconds)))

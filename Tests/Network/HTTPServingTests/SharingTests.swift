@@ -10,7 +10,7 @@ import Workers
 @testable import HTTPServing
 
 @Suite("Connections share memory and their event loop")
-struct FairnessTests {
+struct SharingTests {
     private let budget = AddressBudget(totalMax: 2_000, addressMax: 1_000, uncountedMax: 100)
     private let eventLoop = EmbeddedEventLoop()
     private let half = String(repeating: "x", count: 500)
