@@ -65,6 +65,12 @@ public struct DNSResponse: Sendable {
         streamBytesMax / bytesMin(query.type)
     }
 
+    /// More records of any type than fit in a message for `answersMax` SRV records: none has less
+    /// than half of their least size.
+    public static func recordsMax(answersMax: Int) -> Int {
+        2 * max(answersMax, DatagramBounds.plainBytes / bytesMin(.srv))
+    }
+
     /// The least size of a record behind the pointer to its name: 4 bytes for an address, the
     /// numbers and the shortest name for SRV.
     fileprivate static func bytesMin(_ type: RecordType) -> Int {
@@ -75,12 +81,10 @@ public struct DNSResponse: Sendable {
 
     /// The message for a TCP client.
     public func stream(to query: Query) -> [UInt8] {
-        let message = encoded(to: query)
-        guard message.count > Self.streamBytesMax else { return message }
-        return longest(of: answers.count) { part in
-            let message = part.encoded(to: query)
-            return message.count <= Self.streamBytesMax ? message : nil
-        } ?? cut(to: query, Self.streamBytesMax)
+        let bytesMax = Self.streamBytesMax
+        return encoded(to: query, within: bytesMax)
+            ?? longest(of: answers.count, to: query, within: bytesMax, isCompressed: isCompressed)?
+            .encoded(to: query, within: bytesMax) ?? cut(to: query, bytesMax)
     }
 
     /// The message for a UDP client, with as many answers as fit.
@@ -90,69 +94,59 @@ public struct DNSResponse: Sendable {
     /// additional records, or truncated, so that the client retries over TCP.
     public func datagram(to query: Query, _ bounds: DatagramBounds) -> [UInt8] {
         let bytesMax = bounds.bytesMax(for: query)
-        guard isDivisible else {
-            let message = encoded(to: query)
-            return message.count <= bytesMax ? message : cut(to: query, bytesMax)
-        }
         let most = bounds.answersMax(for: query)
-        let isMany = bytesMax == DatagramBounds.plainBytes && answers.count > most
-        let whole = isMany ? shortened(to: most, bounds.saysTruncated, targets) : self
-        if let message = whole.fitting(query, bytesMax, isCounted: isMany) { return message }
-        let part = longest(of: whole.answers.count - 1) { part in
-            var part = part
-            part.isTruncated = bounds.saysTruncated
-            return part.fitting(query, bytesMax, isCounted: isMany)
-        }
-        return part ?? shortened(to: 1, true, targets).cut(to: query, bytesMax)
+        let isMany = isDivisible && bytesMax == DatagramBounds.plainBytes && answers.count > most
+        if !isMany, let message = encoded(to: query, within: bytesMax) { return message }
+        guard isDivisible else { return cut(to: query, bytesMax) }
+        var part = longest(
+            of: isMany ? most : max(0, answers.count - 1),
+            to: query,
+            // Consul also counts UDP's header.
+            within: isMany ? bytesMax - 8 : bytesMax,
+            isCompressed: isCompressed && !isMany
+        )
+        part?.isTruncated = bounds.saysTruncated
+        if let message = part?.encoded(to: query, within: bytesMax) { return message }
+        var first = self
+        (first.answers, first.isTruncated) = (Array(answers.prefix(1)), true)
+        return first.cut(to: query, bytesMax)
     }
 
-    /// The message; nil: it is too long.
-    /// - Parameter isCounted: compares the size without compression and with UDP's header.
-    private func fitting(_ query: Query, _ bytesMax: Int, isCounted: Bool) -> [UInt8]? {
-        if isCounted, encoded(to: query, isCompressed: false).count > bytesMax - 8 { return nil }
-        let message = encoded(to: query)
-        return message.count <= bytesMax ? message : nil
-    }
-
-    /// The longest message that `encode` accepts, with 1 to `count` answers.
-    private func longest(of count: Int, _ encode: (DNSResponse) -> [UInt8]?) -> [UInt8]? {
-        var best: [UInt8]?
-        let targets = targets
-        var (least, most) = (1, count)
-        while least <= most {
-            let middle = (least + most) / 2
-            if let message = encode(shortened(to: middle, false, targets)) {
-                best = message
-                least = middle + 1
-            } else {
-                most = middle - 1
+    /// As many of the first `count` answers as fit, and for each of their targets one additional
+    /// record and the records that its name leads to. Nil: none fits.
+    private func longest(
+        of count: Int,
+        to query: Query,
+        within bytesMax: Int,
+        isCompressed: Bool
+    ) -> DNSResponse? {
+        var writer = head(to: query, isCompressed: isCompressed)
+        var room = bytesMax - ednsBytes(to: query)
+        for record in authority { room -= writer.measure(record, within: bytesMax) }
+        var unused = targets
+        var added: [Record] = []
+        var fitting = (answers: 0, additional: 0)
+        for answer in answers.prefix(count) {
+            writer.record(answer)
+            var next: DomainName?
+            if case .srv(_, _, let target) = answer.data { next = target }
+            while let name = next.take(), let record = unused.removeValue(forKey: name.lowercased) {
+                added.append(record)
+                room -= writer.measure(record, within: bytesMax)
+                if case .cname(let alias) = record.data { next = alias }
             }
+            guard writer.count <= room else { break }
+            fitting = (fitting.answers + 1, added.count)
         }
-        return best
-    }
-
-    /// The first answers, and for each of their targets one additional record and the records that
-    /// its name leads to.
-    private func shortened(
-        to count: Int,
-        _ saysTruncated: Bool,
-        _ targets: [DomainName: Record]
-    ) -> DNSResponse {
+        guard fitting.answers > 0 else { return nil }
         var part = self
-        part.answers = Array(answers.prefix(count))
-        part.isTruncated = saysTruncated
-        part.additional = []
-        var first = targets
-        for answer in part.answers {
-            guard case .srv(_, _, let target) = answer.data else { continue }
-            var next: DomainName? = target.lowercased
-            while let name = next, let record = first.removeValue(forKey: name) {
-                part.additional.append(record)
-                next = nil
-                if case .cname(let alias) = record.data { next = alias.lowercased }
-            }
-        }
+        part.answers = Array(answers.prefix(fitting.answers))
+        part.additional = Array(added.prefix(fitting.additional))
         return part
+    }
+
+    private func ednsBytes(to query: Query) -> Int {
+        speaksEDNS ? query.edns.map(MessageWriter.byteCount) ?? 0 : 0
     }
 
     /// The first additional record of each name.
@@ -169,21 +163,36 @@ public struct DNSResponse: Sendable {
     private func cut(to query: Query, _ bytesMax: Int) -> [UInt8] {
         var part = self
         part.additional = []
-        let message = part.encoded(to: query)
-        if message.count <= bytesMax, !isTruncated { return message }
+        if let message = part.encoded(to: query, within: bytesMax) { return message }
         part.isTruncated = true
-        while !part.answers.isEmpty, part.encoded(to: query).count > bytesMax {
+        while !part.answers.isEmpty {
             part.answers.removeLast((part.answers.count + 1) / 2)
+            if let message = part.encoded(to: query, within: bytesMax) { return message }
         }
         return part.encoded(to: query)
     }
 
+    func encoded(to query: Query) -> [UInt8] { encoded(to: query, within: .max) ?? [] }
+
+    /// Nil: it is too long. The records beyond `bytesMax` cost nothing.
+    ///
     /// ```
     /// | id 2 | flags 2 | number of questions 2, answers 2, authority 2, additional 2 |
     /// | question: name, type 2, class 2 | answers | authority | additional |
     /// ```
-    func encoded(to query: Query, isCompressed: Bool = true) -> [UInt8] {
-        var writer = MessageWriter(isCompressed: isCompressed && self.isCompressed)
+    private func encoded(to query: Query, within bytesMax: Int) -> [UInt8]? {
+        var writer = head(to: query, isCompressed: isCompressed)
+        let room = bytesMax - ednsBytes(to: query)
+        guard writer.records(answers, within: room), writer.records(authority, within: room),
+            writer.records(additional, within: room)
+        else { return nil }
+        if speaksEDNS, let edns = query.edns { writer.edns(edns, isForSubnet: isForSubnet) }
+        return writer.bytes
+    }
+
+    /// A writer with the header and the question.
+    private func head(to query: Query, isCompressed: Bool) -> MessageWriter {
+        var writer = MessageWriter(isCompressed: isCompressed)
         let edns = speaksEDNS ? query.edns : nil
         writer.integer(query.id)
         writer.integer(flags(query) | code.rawValue)
@@ -195,11 +204,7 @@ public struct DNSResponse: Sendable {
         writer.questionName(query.name)
         writer.integer(query.type.rawValue)
         writer.integer(query.queryClass)
-        for record in answers { writer.record(record) }
-        for record in authority { writer.record(record) }
-        for record in additional { writer.record(record) }
-        if let edns { writer.edns(edns, isForSubnet: isForSubnet) }
-        return writer.bytes
+        return writer
     }
 
     private func flags(_ query: Query) -> UInt16 {

@@ -10,12 +10,16 @@ struct MessageWriter {
     private var question: DomainName?
     /// The question follows the header.
     private static let questionPlace: UInt16 = 12
+    /// A pointer has 14 bits.
+    private static let placesEnd = 0x4000
+    private var notesPlaces = true
 
     init(isCompressed: Bool) {
         self.isCompressed = isCompressed
     }
 
     var bytes: [UInt8] { writer.bytes }
+    var count: Int { writer.count }
 
     mutating func integer<Value: FixedWidthInteger & BitwiseCopyable>(_ value: Value) {
         writer.integer(value)
@@ -28,7 +32,9 @@ struct MessageWriter {
         var rest = name.wire[...]
         while let length = rest.first, length > 0 {
             if mayPoint, let place = places[rest] { return writer.integer(0xc000 | place) }
-            if places[rest] == nil, writer.count < 0x4000 { places[rest] = UInt16(writer.count) }
+            if notesPlaces, count < Self.placesEnd, places[rest] == nil {
+                places[rest] = UInt16(count)
+            }
             writer.bytes += rest.prefix(1 + Int(length))
             rest = rest.dropFirst(1 + Int(length))
         }
@@ -56,6 +62,27 @@ struct MessageWriter {
         let count = UInt16(clamping: writer.count - lengthAt - 2)
         writer.bytes[lengthAt] = UInt8(count >> 8)
         writer.bytes[lengthAt + 1] = UInt8(truncatingIfNeeded: count)
+    }
+
+    /// - Returns: false as soon as the message is longer than `bytesMax`.
+    mutating func records(_ records: [Record], within bytesMax: Int) -> Bool {
+        for next in records {
+            record(next)
+            if count > bytesMax { return false }
+        }
+        return true
+    }
+
+    /// The most bytes that a record takes further on in a message of `bytesMax`. Afterwards the
+    /// writer is good only for counting, since its pointers may lead to this record.
+    mutating func measure(_ later: Record, within bytesMax: Int) -> Int {
+        let start = count
+        notesPlaces = bytesMax <= Self.placesEnd
+        record(later)
+        notesPlaces = true
+        let size = count - start
+        writer.bytes.removeLast(size)
+        return size
     }
 
     private mutating func data(_ data: RecordData) {
@@ -88,6 +115,10 @@ struct MessageWriter {
                 rest = rest.dropFirst(part.count)
             } while !rest.isEmpty
         }
+    }
+
+    static func byteCount(of edns: Query.EDNS) -> Int {
+        11 + (edns.subnet.map { 8 + $0.address.count } ?? 0)
     }
 
     /// Writes this side's EDNS record (RFC 6891, 6.1.2), with the client's message size.

@@ -98,9 +98,11 @@ enum CatalogAnswer {
             self = entries.isEmpty ? .nothing : .instances(InstanceList(entries, settings))
         case .query(let entries, let timeToLive):
             let service = entries.first?.service.name ?? ""
+            let list = InstanceList(entries, settings, isChosen: true)
             self = .prepared(
                 PreparedAnswer(
-                    instances: InstanceList(entries, settings, isChosen: true).all,
+                    instances: list.all,
+                    addressCounts: list.addressCounts,
                     isOrdered: true,
                     secondsToLive: settings.secondsToLive(ofQuery: timeToLive, service: service)
                 )

@@ -184,7 +184,7 @@ struct CatalogCache: Sendable {
         guard case .found(let query, _, let index) = lookup,
             let rights = try rights(of: query, for: asker, view)
         else { return .failure }
-        var instances = try instances(
+        let list = try instances(
             of: query,
             named: name,
             index: index,
@@ -199,13 +199,19 @@ struct CatalogCache: Sendable {
             in: settings.coordinates,
             view
         )
+        var instances = list.all
         if let vicinity {
             try view.spend(steps: 100 * instances.count)
             instances = vicinity.sorted(Array(Shuffle(instances, seed: seed))) { $0.nodeName }
         }
         let seconds = settings.secondsToLive(ofQuery: query.timeToLive, service: query.service.name)
         return .prepared(
-            PreparedAnswer(instances: instances, isOrdered: vicinity != nil, secondsToLive: seconds)
+            PreparedAnswer(
+                instances: instances,
+                addressCounts: list.addressCounts,
+                isOrdered: vicinity != nil,
+                secondsToLive: seconds
+            )
         )
     }
 
@@ -227,18 +233,18 @@ struct CatalogCache: Sendable {
         with rights: Rights,
         for asker: Asker,
         _ view: borrowing StateView
-    ) throws(StateError) -> [Instance] {
+    ) throws(StateError) -> InstanceList {
         let key = CatalogQuestion.query(name, client: nil)
         let indexes = (try view.serviceIndex(query.service.name, withChecks: true), index)
         let began = asker.microseconds()
         if let known = services[key], known.rights == rights, known.holds(indexes, began),
             case .instances(let list) = known.value
         {
-            return list.all
+            return list
         }
         let found = try query.service.instances(readableWith: rights, in: view).shown
         let list = InstanceList(found.map { ServiceEntry($0) }, settings, isChosen: true)
-        guard !found.isEmpty, found.allSatisfy(\.isSteady) else { return list.all }
+        guard !found.isEmpty, found.allSatisfy(\.isSteady) else { return list }
         let answer = CatalogAnswer.instances(list)
         let remembered = Remembered(
             value: answer,
@@ -249,7 +255,7 @@ struct CatalogCache: Sendable {
             rights: rights
         )
         store(remembered, of: key)
-        return list.all
+        return list
     }
 
     // MARK: Addresses

@@ -8,6 +8,7 @@ import Synchronization
 /// With `isPassingOnly` also without warning ones.
 final class InstanceList: Sendable {
     let all: [Instance]
+    let addressCounts: AddressCounts
     /// Made at the first lookup of a tag.
     private let byTag = Mutex<[ByteString: [Instance]]?>(nil)
 
@@ -26,6 +27,7 @@ final class InstanceList: Sendable {
             all.append(Instance(service, on: host, weight: weight, settings))
         }
         self.all = all
+        addressCounts = AddressCounts(all)
     }
 
     private func indexTags() -> [ByteString: [Instance]] {
@@ -46,6 +48,41 @@ final class InstanceList: Sendable {
     }
 }
 
+/// How many different addresses some instances have. A lookup ends when it has found as many, so a
+/// query for AAAA looks at no instance of a service that has only IPv4.
+struct AddressCounts {
+    /// `Int.max` if an instance has an alias, which a query of any type may get.
+    private let counts: (a: Int, aaaa: Int, any: Int)
+
+    fileprivate init(_ instances: [Instance]) {
+        func count(isIPv4: Bool?, _ place: (Instance) -> Instance.Place?) -> Int {
+            var found: Set<IPAddress> = []
+            for instance in instances {
+                switch place(instance) {
+                case .node(let address), .address(let address):
+                    if isIPv4 == nil || isIPv4 == address.isIPv4 { found.insert(address) }
+                case .elsewhere: return .max
+                case nil: continue
+                }
+            }
+            return found.count
+        }
+        counts = (
+            count(isIPv4: true) { $0.places.a }, count(isIPv4: false) { $0.places.aaaa },
+            count(isIPv4: nil) { $0.places.other }
+        )
+    }
+
+    subscript(type: RecordType) -> Int {
+        switch type {
+        case .a: counts.a
+        case .aaaa: counts.aaaa
+        case .any, .txt: counts.any
+        default: counts.any == .max ? .max : 0
+        }
+    }
+}
+
 /// A healthy instance of a service, with what its records need.
 final class Instance: Sendable {
     let node: DomainName?
@@ -62,7 +99,7 @@ final class Instance: Sendable {
     /// The node's address, if it is an IP address.
     let nodeAddress: IPAddress?
     let identity: Identity
-    private let places: (a: Place?, aaaa: Place?, other: Place?)
+    fileprivate let places: (a: Place?, aaaa: Place?, other: Place?)
 
     /// What makes an SRV record unique.
     struct Identity: Hashable {

@@ -4,6 +4,7 @@ import ConsulProtocol
 /// The instances that a prepared query has found.
 struct PreparedAnswer {
     let instances: [Instance]
+    let addressCounts: AddressCounts
     /// False: they are to be shuffled.
     let isOrdered: Bool
     let secondsToLive: UInt32

@@ -161,7 +161,8 @@ struct Resolver {
             name: name,
             type: type,
             depth: depth,
-            secondsToLive: settings.serviceSecondsToLive.seconds(of: service)
+            secondsToLive: settings.serviceSecondsToLive.seconds(of: service),
+            addressesMax: list.addressCounts[type]
         )
         return response(with: list.tagged(tag), asked)
     }
@@ -180,6 +181,7 @@ struct Resolver {
             type: type,
             depth: depth,
             secondsToLive: found.secondsToLive,
+            addressesMax: found.addressCounts[type],
             keepsOrder: found.isOrdered
         )
         var response = response(with: found.instances, asked)
@@ -206,6 +208,7 @@ struct Resolver {
         let depth: Int
         /// Also of the records behind its aliases.
         let secondsToLive: UInt32
+        let addressesMax: Int
         var keepsOrder = false
     }
 
@@ -218,6 +221,7 @@ struct Resolver {
         var count = 0
         let seconds = asked.secondsToLive
         for instance in Shuffle(found, seed: seed, keepsOrder: asked.keepsOrder) {
+            if told.count == asked.addressesMax { break }
             switch instance.place(asked.type, asked.name) {
             case .node(let address), .address(let address):
                 let data = RecordData.address(address)
@@ -271,7 +275,9 @@ struct Resolver {
                 }
                 response.additional += ends[target] ?? []
             }
-            if settings.addsMetadata, let name = shown(instance.node) {
+            // A response that does not fit is sent without metadata.
+            let mayFit = response.additional.count < DNSResponse.recordsMax(answersMax: answersMax)
+            if settings.addsMetadata, mayFit, let name = shown(instance.node) {
                 response.additional += Self.records(instance.metadata, name, seconds)
             }
             if response.answers.count > answersMax { break }

@@ -131,4 +131,22 @@ struct ResponseTests {
             + [UInt8](repeating: 97, count: 45)
         #expect(Array(message.suffix(tail.count)) == tail)
     }
+
+    @Test(arguments: [UInt16(700), 4_096, 20_000, 60_000], [false, true])
+    func `the last answer fits to the byte`(bytes: UInt16, hasAliases: Bool) throws {
+        var response = try instances(2_000)
+        for place in stride(from: 0, to: 4_000, by: 2) where hasAliases {
+            let alias = try #require(DomainName(ByteString("host\(place).example.com")))
+            response.additional[place].data = .cname(alias)
+            response.additional[place + 1].owner = alias
+        }
+        let message = response.datagram(to: query(bytes), frank)
+        #expect(message.count <= bytes && head(message).answers > Int(bytes) / 130)
+        // Names of additional records are counted as uncompressed where pointers may not reach.
+        if hasAliases, bytes == 20_000 { return }
+        let counts = [message.count, message.count - 1].map {
+            head(response.datagram(to: query(UInt16($0)), frank)).answers
+        }
+        #expect(counts == [head(message).answers, head(message).answers - 1])
+    }
 }
