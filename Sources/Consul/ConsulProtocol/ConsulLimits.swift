@@ -115,10 +115,10 @@ public struct ConsulLimits: Sendable {
     public var changeFeedBytesMax = 16 << 20
     /// Encoded events that an event loop keeps for a second, and as much of the files.
     public var changeCacheBytesMax = 4 << 20
-    /// Each of the three shares of a turn (`ChangeStreams`), and the pause between two turns.
-    public var changeShareMicroseconds: Int64 = 700
-    public var changeStepsPerShareMax = 256
-    public static let changePauseMicroseconds: Int64 = 50
+    /// How long an event loop looks for the topics of new changes at a time.
+    public static let changeScanMicroseconds: Int64 = 500
+    /// The least that a piece of a stream or search is charged: HTTP/2 writes it after the turn.
+    public var changePieceStepsMin = 800
     public var changesMatchedPerStep = 4_096
     /// A page of history. The item that exceeds the bytes is its last.
     public var historyItemsDefault = 100

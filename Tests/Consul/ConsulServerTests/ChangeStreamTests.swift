@@ -1,4 +1,5 @@
 import ConsulProtocol
+import Fairness
 import Foundation
 import NIOCore
 import NIOEmbedded
@@ -114,7 +115,7 @@ import VirtualReplica
             $0.limits.changePieceBytesMax = 500
             $0.limits.changeFeedBytesMax = 300
             $0.limits.changesMatchedPerStep = 2
-            $0.limits.changeStepsPerShareMax = 2
+            $0.limits.changePieceStepsMin = FairnessLimits.passSteps / 2
         }
         let long = String(repeating: "x", count: 300)
         let keys = ["a", "a/1", "a/2", "ab", "b", long + "1", long + "2"]
@@ -149,7 +150,9 @@ import VirtualReplica
     }
 
     @Test func `a turn serves only some streams, and a change wakes only its own`() throws {
-        let server = try HistoryNode { $0.limits.changeStepsPerShareMax = 4 }
+        let server = try HistoryNode {
+            $0.limits.changePieceStepsMin = FairnessLimits.passSteps / 4
+        }
         let others = try (0..<20).map { try server.follow("key=other\($0)") }
         let followers = try (0..<10).map { _ in try server.follow("key=a") }
         try server.write("kv/a")
@@ -158,12 +161,34 @@ import VirtualReplica
             try server.run(turns: 1)
             counts.append(server.node.roost.changeCounts.events)
         }
-        #expect(counts.first == 4 && counts.last == 10)
+        #expect((1...4).contains(counts[0]) && counts.last == 10)
         #expect(try followers.allSatisfy { try $0.changed() == ["a"] })
         for follower in others + followers { follower.client.channel.close(promise: nil) }
         try server.node.replica.advance(milliseconds: 1_000)
         #expect(server.node.roost.changeCounts.streams == 0)
         #expect(server.node.replica.port.onRecords == nil)
+    }
+
+    @Test func `a stream that keeps up does not wait for those that catch up`() throws {
+        let server = try HistoryNode {
+            $0.limits.changePieceStepsMin = FairnessLimits.passSteps / 4
+            $0.limits.changePieceBytesMax = 500
+        }
+        let first = server.index
+        try server.setInOneEntry((0..<60).map { "old/\($0)" })
+        let live = try server.follow("key=a")
+        let late = try (0..<20).map { _ in try server.follow("prefix=old/&index=\(first)") }
+        try server.run(turns: 1)
+        try server.node.connect().request("PUT", "/v1/kv/a")
+        for _ in 0..<3 {
+            server.node.replica.eventLoop.advanceTime(
+                by: .microseconds(FairnessLimits.pauseMicroseconds)
+            )
+            try server.node.replica.settle()
+        }
+        #expect(try live.client.received().contains("event: change"))
+        #expect(server.node.roost.changeCounts.events < 20 * 60)
+        #expect(try late.allSatisfy { try $0.changed().count == 60 })
     }
 
     @Test func `a stream goes over chunks of HTTP/1.1, and over HTTP/2`() throws {

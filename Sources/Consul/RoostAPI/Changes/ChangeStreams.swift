@@ -3,21 +3,43 @@ import ChangeRecords
 import ConsulProtocol
 import ConsulServer
 import DequeModule
+import Fairness
 import HistoryStore
 import NIOCore
 import Replica
 import StateMachine
 import ZnodeAccess
 
-/// The change streams and the searches of history of one event loop, and their turns.
+/// The change streams and the searches of history of one event loop.
 ///
-/// All work is done in short steps. A turn gives a share of time each to finding the topics of new
-/// changes, to the streams that keep up, and to those that read files; then the loop serves its
-/// sockets. So a client that catches up delays neither other streams nor other requests.
+/// They work in short steps, in the loop's `LoopTurns`. A client has one lane for its streams that
+/// keep up, and one for all that reads files. So those that catch up delay no others, and
+/// thousands of streams take no more of their client's share than two connections.
 final class ChangeStreams {
     private enum Reader {
         case stream(ChangeStream)
         case search(HistorySearch)
+
+        func charge(steps: Int) {
+            switch self {
+            case .stream(let stream): stream.output?.charge(steps: steps)
+            case .search(let search): search.response?.charge(steps: steps)
+            }
+        }
+    }
+
+    /// The readers of one lane that have work to do.
+    private final class Group {
+        struct Key: Hashable {
+            let share: ShareID
+            let readsFiles: Bool
+        }
+
+        let key: Key
+        let lane: Lane
+        var readers = Deque<Reader>()
+
+        init(_ key: Key) { (self.key, lane) = (key, Lane(share: key.share)) }
     }
 
     let feed: LiveFeed
@@ -27,11 +49,13 @@ final class ChangeStreams {
     var counts = ChangeCounts()
     private(set) var searchCount = 0
     private var all: Set<ChangeStream> = []
-    private var live = Deque<ChangeStream>()
-    private var readers = Deque<Reader>()
+    private var groups: [Group.Key: Group] = [:]
+    /// Those that have not asked for a turn yet.
+    private var newGroups: [Group] = []
+    private let feedLane = Lane(share: .server)
     /// Those that wait for history from peers.
     private var waiting: [Reader] = []
-    private var isTurnDue = false
+    private var isStartDue = false
     /// Whether the loop gets the batches' records, and sweeps.
     private var isActive = false
     /// The state's index of tokens, policies and roles at the last sweep.
@@ -67,15 +91,29 @@ final class ChangeStreams {
         search.response = response
         searchCount += 1
         isActive = true
-        readers.append(.search(search))
-        scheduleTurn(on: loop)
+        append(.search(search), on: loop)
     }
 
     func enqueue(_ stream: ChangeStream, on loop: ConsulLoop) {
         guard !stream.isQueued, stream.output != nil else { return }
         stream.isQueued = true
-        if stream.isBehind(feed) { readers.append(.stream(stream)) } else { live.append(stream) }
-        scheduleTurn(on: loop)
+        append(.stream(stream), on: loop)
+    }
+
+    private func append(_ reader: Reader, on loop: ConsulLoop) {
+        let key =
+            switch reader {
+            case .stream(let stream):
+                Group.Key(share: stream.output?.share ?? .server, readsFiles: stream.isBehind(feed))
+            case .search(let search):
+                Group.Key(share: search.response?.share ?? .server, readsFiles: true)
+            }
+        if let group = groups[key] { return group.readers.append(reader) }
+        let group = Group(key)
+        group.readers.append(reader)
+        groups[key] = group
+        newGroups.append(group)
+        scheduleStart(on: loop)
     }
 
     private func listen(after index: UInt64, on loop: ConsulLoop) {
@@ -88,52 +126,79 @@ final class ChangeStreams {
         loop.replica.onDelivered = { [weak self, weak loop] in
             guard let self, let loop else { return }
             if feed.hasBacklog || feed.scanned < loop.replica.deliveredIndex {
-                scheduleTurn(on: loop)
+                // All streams depend on the feed, so a new batch waits for no client's turn.
+                feedLane.cancel()
+                scheduleStart(on: loop)
             }
         }
     }
 
     // MARK: Turns
 
-    private func scheduleTurn(on loop: ConsulLoop) {
-        guard !isTurnDue else { return }
-        isTurnDue = true
+    /// Work arises within deliveries and writes to sockets, and begins when those have returned.
+    private func scheduleStart(on loop: ConsulLoop) {
+        if exchange(&isStartDue, with: true) { return }
         loop.eventLoop.assumeIsolated().execute { [weak self, weak loop] in
-            if let loop { self?.turn(on: loop) }
+            if let loop { self?.start(on: loop) }
         }
     }
 
-    /// An event loop runs tasks until none is due, and only then looks at its sockets. So the next
-    /// turn is a timer, which is set after the tasks that this turn has caused.
-    private func scheduleTurnAfterSockets(on loop: ConsulLoop) {
-        let eventLoop = loop.eventLoop.assumeIsolated()
-        let pause = TimeAmount.microseconds(ConsulLimits.changePauseMicroseconds)
-        eventLoop.execute { [weak self, weak loop] in
-            eventLoop.scheduleTask(in: pause) { [weak self, weak loop] in
-                if let loop { self?.turn(on: loop) }
-            }
-        }
-    }
-
-    private func turn(on loop: ConsulLoop) {
+    private func start(on loop: ConsulLoop) {
         // The next sweep tries again.
-        guard loop.beginReading() else { return isTurnDue = false }
+        guard loop.beginReading() else { return isStartDue = false }
         defer { loop.replica.end() }
-        let applied = all.isEmpty ? 0 : loop.loggedSummary()?.clientIndex ?? 0
-        share(on: loop) { scan(applied: applied, on: loop) }
-        share(on: loop) { live.popFirst().map { step(.stream($0), on: loop) } != nil }
-        share(on: loop) { readers.popFirst().map { step($0, on: loop) } != nil }
-        isTurnDue = feed.hasBacklog || feed.scanned < applied || !live.isEmpty || !readers.isEmpty
-        if isTurnDue { scheduleTurnAfterSockets(on: loop) }
+        if !feedLane.isWaiting { scan(on: loop) }
+        isStartDue = false
+        let (turns, due) = (loop.replica.turns, exchange(&newGroups, with: []))
+        // One change may wake thousands of clients, each of which could go ahead of the queue.
+        let end = turns.steps + FairnessLimits.passSteps
+        for group in due where !group.key.readsFiles {
+            if turns.steps < end { serve(group, on: loop) } else { wait(group, on: loop) }
+        }
+        for group in due where group.key.readsFiles {
+            if turns.isSaturated { wait(group, on: loop) } else { serve(group, on: loop) }
+        }
     }
 
-    /// Repeats a step until it finds no work, or has had its share of a turn. Steps are counted
-    /// too, since HTTP/2 writes what they send only after the turn.
-    private func share(on loop: ConsulLoop, _ step: () -> Bool) {
-        let clock = loop.replica.clock
-        let end = clock.microseconds() + loop.limits.changeShareMicroseconds
-        for _ in 0..<loop.limits.changeStepsPerShareMax {
-            guard step(), clock.microseconds() < end else { return }
+    private func wait(_ group: Group, on loop: ConsulLoop) {
+        loop.replica.turns.wait(in: group.lane) { [weak self, weak loop, weak group] in
+            guard let self, let loop, let group else { return }
+            guard loop.beginReading() else { return newGroups.append(group) }
+            serve(group, on: loop)
+            loop.replica.end()
+        }
+    }
+
+    /// Needs an open snapshot.
+    private func serve(_ group: Group, on loop: ConsulLoop) {
+        let turns = loop.replica.turns
+        var turn = turns.begin(at: turns.now)
+        var isAllowed = turns.allows(&turn, of: group.lane)
+        while isAllowed, let reader = group.readers.popFirst() {
+            let before = turns.steps
+            step(reader, on: loop)
+            turns.spend(steps: loop.limits.changePieceStepsMin)
+            isAllowed = turns.allowsByClock(&turn, of: group.lane)
+            reader.charge(steps: turns.steps - before)
+        }
+        if group.readers.isEmpty { groups[group.key] = nil } else { wait(group, on: loop) }
+        turns.end(turn, of: group.lane, at: turns.now)
+    }
+
+    /// Needs an open snapshot.
+    private func scan(on loop: ConsulLoop) {
+        let turns = loop.replica.turns
+        let began = turns.now
+        let turn = turns.begin(at: began)
+        let applied = all.isEmpty ? 0 : loop.loggedSummary()?.clientIndex ?? 0
+        let end = began + ConsulLimits.changeScanMicroseconds
+        while scan(applied: applied, on: loop), turns.now < end {}
+        turns.end(turn, of: feedLane, at: turns.now)
+        guard feed.hasBacklog || feed.scanned < applied else { return }
+        turns.wait(in: feedLane) { [weak self, weak loop] in
+            guard let self, let loop, loop.beginReading() else { return }
+            scan(on: loop)
+            loop.replica.end()
         }
     }
 
@@ -171,7 +236,7 @@ final class ChangeStreams {
             }
         case .search(let search):
             switch search.step(in: self, on: loop) {
-            case .turn: readers.append(reader)
+            case .turn: append(reader, on: loop)
             case .end: searchCount -= 1
             case .history: awaitHistory(reader, on: loop)
             }
@@ -184,9 +249,7 @@ final class ChangeStreams {
         let pause = TimeAmount.milliseconds(ConsulLimits.historyFetchMilliseconds)
         loop.eventLoop.assumeIsolated().scheduleTask(in: pause) { [weak self, weak loop] in
             guard let self, let loop else { return }
-            readers += waiting
-            waiting = []
-            scheduleTurn(on: loop)
+            for reader in exchange(&waiting, with: []) { append(reader, on: loop) }
         }
     }
 
@@ -210,7 +273,7 @@ final class ChangeStreams {
         } else {
             enqueueDue(on: loop)
         }
-        scheduleTurn(on: loop)
+        scheduleStart(on: loop)
     }
 
     /// A server that is cut off would go on sending nothing, which looks like no change.
