@@ -34,7 +34,7 @@ enum Catalog {
             switch self {
             case .mirror(let mirror): mirror.fetch(question, done: add)
             case .state(let state):
-                let sender = lookup.sender?.ipAddress.flatMap { IPAddress(ByteString($0)) }
+                let sender = lookup.receipt.sender?.senderAddress
                 state.fetch(question, seed: lookup.seed, for: sender, done: add)
             }
         }

@@ -1,7 +1,7 @@
 package import Bytes
 import DNSProtocol
-import DequeModule
 import Discovery
+package import Fairness
 import Listeners
 package import Logging
 import LongReads
@@ -23,8 +23,8 @@ package import Workers
 /// A server's catalog is `StateCatalog`, which reads through a `CatalogCache`; an agent's is
 /// `CatalogMirror`, which `CatalogFetcher` fills from `CatalogServers`. `Recursors` asks other
 /// servers, each by a `RecursorExchange` over a `RecursorSocket`; `RecursorLookup` finds their
-/// addresses; `DatagramHandler` and `StreamConnection` are the channel handlers; `DNSSettings` is
-/// the configuration.
+/// addresses; `DatagramHandler` and `StreamConnection` are the channel handlers, and `Senders` has
+/// their clients; `DNSSettings` is the configuration.
 package final class DNSLoop {
     private let catalog: Catalog
     private let clock: Clock
@@ -37,9 +37,10 @@ package final class DNSLoop {
     private let recursors: Recursors?
     /// Nil on an agent, and if stale responses are allowed.
     private let confirmation: LeaderConfirmation?
-    /// Connections with queries that wait for their turn.
-    private var waiting: Deque<StreamConnection> = []
-    private var turn: Scheduled<Void>?
+    let turns: LoopTurns
+    let senders: Senders
+    /// Nil on an agent.
+    private let load: LoadTable?
     private var streams: [ObjectIdentifier: StreamConnection] = [:]
 
     package struct Clock {
@@ -57,7 +58,7 @@ package final class DNSLoop {
     package enum Source {
         /// `token` gives the secret ID that DNS clients have now; "": they are anonymous.
         case replica(ReplicaHandle, workers: WorkerPool, token: () -> ByteString)
-        case servers(CatalogServers, Clock)
+        case servers(CatalogServers, Clock, turns: LoopTurns)
     }
 
     /// - Parameters:
@@ -77,6 +78,7 @@ package final class DNSLoop {
         seeds = ShuffleGenerator(seed: random())
         switch source {
         case .replica(let replica, let workers, let token):
+            (turns, load) = (replica.turns, replica.load)
             let reads = LoopReads(
                 of: replica,
                 on: eventLoop,
@@ -98,11 +100,13 @@ package final class DNSLoop {
                     eventLoop: eventLoop,
                     limits: settings.limits
                 )
-        case .servers(let servers, let clock):
+        case .servers(let servers, let clock, let turns):
+            (self.turns, load) = (turns, nil)
             catalog = .mirror(CatalogMirror(servers, settings, on: eventLoop))
             self.clock = clock
             confirmation = nil
         }
+        senders = Senders(turns: turns, limits: settings.limits)
         recursors =
             settings.recursors.addresses.isEmpty
             ? nil : Recursors(settings, eventLoop, logger, random: random, connect: connect)
@@ -129,8 +133,8 @@ package final class DNSLoop {
 
     /// What a response waits for.
     enum Wait {
-        case recursors(PendingResponse)
-        case leader(LeaderConfirmation, Query, Transport, sender: SocketAddress?)
+        case recursors(PendingResponse, Receipt)
+        case leader(LeaderConfirmation, Query, Transport, Receipt)
         case catalog([CatalogQuestion], Lookup)
     }
 
@@ -138,40 +142,90 @@ package final class DNSLoop {
     struct Lookup {
         let query: Query
         let transport: Transport
-        let sender: SocketAddress?
+        var receipt: Receipt
         let seed: UInt64
         var fetched: [CatalogQuestion: CatalogAnswer] = [:]
         var roundCount = 0
     }
 
-    func answer(_ message: RawSpan, by transport: Transport, from sender: SocketAddress?) -> Answer
-    {
+    /// Who has sent a message, and what it has cost so far. Times are in microseconds.
+    struct Receipt {
+        let sender: SocketAddress?
+        let byteCount: Int
+        let arrivedAt: Int64
+        /// 0 unless the message was read as a query.
+        var type: UInt16 = 0
+        var service: ByteString?
+        var workedMicroseconds: Int64 = 0
+    }
+
+    /// - Parameter arrivedAt: of a message that has waited for its turn.
+    func answer(
+        _ message: RawSpan,
+        by transport: Transport,
+        from sender: SocketAddress?,
+        arrivedAt: Int64? = nil
+    ) -> Answer {
+        let began = now
+        var receipt = Receipt(
+            sender: sender,
+            byteCount: message.byteCount,
+            arrivedAt: arrivedAt ?? began
+        )
         switch Query.read(message) {
-        case .silence: return .nothing
+        case .silence:
+            count(receipt, sentBytes: 0, at: began)
+            return .nothing
         case .refusal(let bytes, let code):
             counts.add(code)
+            count(receipt, sentBytes: bytes.count, at: began)
             return .ready(bytes)
         case .query(let query):
+            receipt.type = query.type.rawValue
             guard let confirmation, readsCatalog(query) else {
-                return answer(query, by: transport, from: sender)
+                return answer(query, by: transport, receipt, began: began)
             }
-            guard confirmation.hasRoom else { return .ready(failure(of: query, by: transport)) }
-            return .pending(.leader(confirmation, query, transport, sender: sender))
+            guard confirmation.hasRoom else {
+                return .ready(failure(of: query, by: transport, receipt))
+            }
+            return .pending(.leader(confirmation, query, transport, receipt))
         }
+    }
+
+    /// Adds a message to the load, once its response is known.
+    private func count(_ receipt: Receipt, sentBytes: Int, at time: Int64) {
+        guard let load else { return }
+        let name = receipt.service?.bytes ?? []
+        let code = Int16(truncatingIfNeeded: receipt.type)
+        load.count(
+            LoadCounts(
+                requests: 1,
+                receivedBytes: receipt.byteCount,
+                sentBytes: sentBytes,
+                steps: Int(receipt.workedMicroseconds) * FairnessLimits.stepsPerMicrosecond,
+                waitedMicroseconds: Int(time - receipt.arrivedAt)
+            ),
+            of: senders.client(at: receipt.sender),
+            from: LoadSource(port: UInt16(truncatingIfNeeded: receipt.sender?.port ?? 0)),
+            operation: LoadOperation(.dns, code: code, space: name.isEmpty ? .none : .service),
+            subject: name.rawSpan
+        )
     }
 
     private func readsCatalog(_ query: Query) -> Bool {
         if case .foreign = Zone(of: query.name, settings) { false } else { true }
     }
 
-    private func failure(of query: Query, by transport: Transport) -> [UInt8] {
+    private func failure(of query: Query, by transport: Transport, _ receipt: Receipt) -> [UInt8] {
         var response = DNSResponse.failure
         response.offersRecursion = recursors != nil
         counts.add(response.code)
-        return response.message(to: query, by: transport, settings)
+        let message = response.message(to: query, by: transport, settings)
+        count(receipt, sentBytes: message.count, at: now)
+        return message
     }
 
-    private func answer(_ query: Query, by transport: Transport, from sender: SocketAddress?)
+    private func answer(_ query: Query, by transport: Transport, _ receipt: Receipt, began: Int64)
         -> Answer
     {
         let zone = Zone(of: query.name, settings)
@@ -179,29 +233,40 @@ package final class DNSLoop {
         if case .foreign = zone, query.isForwardable,
             let pending = pending(query, by: transport, .query, DNSResponse())
         {
-            return .pending(.recursors(pending))
+            return .pending(.recursors(pending, receipt))
         }
-        let lookup = Lookup(query: query, transport: transport, sender: sender, seed: seeds.next())
-        return answer(lookup, in: zone)
+        let lookup = Lookup(
+            query: query,
+            transport: transport,
+            receipt: receipt,
+            seed: seeds.next()
+        )
+        return answer(lookup, in: zone, began: began)
     }
 
-    private func answer(_ lookup: Lookup, in zone: Zone) -> Answer {
+    private func answer(_ lookup: Lookup, in zone: Zone, began: Int64) -> Answer {
         let (query, transport) = (lookup.query, lookup.transport)
-        let began = now
         var resolver = resolver(for: lookup, in: zone)
         var response = isServing ? resolver.answer(query, zone) : .failure
         // One round for the name, and one for each step of its aliases.
         if !resolver.missing.isEmpty, lookup.roundCount <= settings.limits.aliasDepthMax {
-            return .pending(.catalog(resolver.missing, lookup))
+            var next = lookup
+            next.receipt.workedMicroseconds += now - began
+            return .pending(.catalog(resolver.missing, next))
         }
-        defer { counts.add(UInt64(max(0, now - began)), zone) }
         response.offersRecursion = recursors != nil
         response.isCompressed = settings.isCompressed
-        if let pending = pending(query, by: transport, resolver.recursion, response) {
-            return .pending(.recursors(pending))
-        }
+        let pending = pending(query, by: transport, resolver.recursion, response)
+        let message = pending == nil ? response.message(to: query, by: transport, settings) : []
+        let ended = now
+        counts.add(UInt64(max(0, ended - began)), zone)
+        var receipt = lookup.receipt
+        receipt.service = resolver.namedService
+        receipt.workedMicroseconds += ended - began
+        if let pending { return .pending(.recursors(pending, receipt)) }
         counts.add(response.code)
-        return .ready(response.message(to: query, by: transport, settings))
+        count(receipt, sentBytes: message.count, at: ended)
+        return .ready(message)
     }
 
     private var isServing: Bool {
@@ -226,7 +291,7 @@ package final class DNSLoop {
             domain: domain,
             isRecursive: recursors != nil,
             subnet: lookup.query.edns?.subnet,
-            sender: lookup.sender
+            sender: lookup.receipt.sender
         )
     }
 
@@ -247,26 +312,35 @@ package final class DNSLoop {
         return PendingResponse(query, transport, response, targets, recursors, settings)
     }
 
-    /// Completes a response that has to wait.
+    /// Completes a response that has to wait. One read or confirmation can end the wait of
+    /// thousands, so they go on in turns.
     /// - Parameter send: gets the message for the client.
     func complete(_ wait: Wait, send: @escaping ([UInt8]) -> Void) {
         switch wait {
-        case .recursors(let pending):
+        case .recursors(let pending, let receipt):
             pending.complete { message, code in
                 self.counts.add(code)
+                self.count(receipt, sentBytes: message.count, at: self.now)
                 send(message)
             }
-        case .leader(let confirmation, let query, let transport, let sender):
+        case .leader(let confirmation, let query, let transport, let receipt):
             confirmation.wait { [self] isConfirmed in
-                guard isConfirmed else { return send(failure(of: query, by: transport)) }
-                deliver(answer(query, by: transport, from: sender), send: send)
+                senders.perform(for: receipt.sender) { [self] in
+                    guard isConfirmed else {
+                        return send(failure(of: query, by: transport, receipt))
+                    }
+                    deliver(answer(query, by: transport, receipt, began: now), send: send)
+                }
             }
         case .catalog(let questions, let lookup):
             catalog.fetch(questions, for: lookup) { [self] answers in
                 var next = lookup
                 next.fetched.merge(answers) { _, new in new }
                 next.roundCount += 1
-                deliver(answer(next, in: Zone(of: next.query.name, settings)), send: send)
+                senders.perform(for: next.receipt.sender) { [self, next] in
+                    let zone = Zone(of: next.query.name, settings)
+                    deliver(answer(next, in: zone, began: now), send: send)
+                }
             }
         }
     }
@@ -279,9 +353,10 @@ package final class DNSLoop {
         }
     }
 
-    /// Counts a query that was dropped, since the client has not read earlier responses.
-    func dropped() {
+    /// Counts a datagram that was dropped, since too many queries or responses wait.
+    func dropped(byteCount: Int, from sender: SocketAddress) {
         counts.dropped &+= 1
+        count(Receipt(sender: sender, byteCount: byteCount, arrivedAt: 0), sentBytes: 0, at: 0)
     }
 
     func log(_ error: any Error) {
@@ -299,34 +374,6 @@ package final class DNSLoop {
 
     var now: Int64 { clock.microseconds() }
 
-    var hasWaiting: Bool { !waiting.isEmpty }
-
-    /// Queues a connection behind those that wait already. The event loop serves its sockets
-    /// between turns: a task due at once would run before them.
-    func enqueue(_ stream: StreamConnection) {
-        waiting.append(stream)
-        scheduleTurn()
-    }
-
-    private func scheduleTurn() {
-        guard turn == nil, !waiting.isEmpty else { return }
-        let pause = TimeAmount.milliseconds(settings.limits.turnPauseMilliseconds)
-        turn = eventLoop.assumeIsolated().scheduleTask(in: pause) { [weak self] in
-            self?.takeTurns()
-        }
-    }
-
-    private func takeTurns() {
-        turn = nil
-        let end = now + settings.limits.turnMicroseconds
-        // Connections with further queries go to the end of the queue.
-        for _ in 0..<waiting.count {
-            waiting.popFirst()?.takeTurn()
-            if now >= end { break }
-        }
-        scheduleTurn()
-    }
-
     package var connectionCount: Int { streams.count }
 
     func insert(_ stream: StreamConnection) { streams[ObjectIdentifier(stream)] = stream }
@@ -337,6 +384,7 @@ package final class DNSLoop {
     /// dropped.
     package func retire() {
         for stream in Array(streams.values) { stream.close(.all) }
+        senders.removeAll()
         switch catalog {
         case .state(let state): state.stop()
         case .mirror(let mirror): mirror.removeAll()

@@ -137,8 +137,15 @@ package struct DNSLimits: Sendable {
     /// Datagrams read at once, and their longest size: a query is at most 271 bytes plus EDNS.
     package var datagramsPerRead = 32
     package var datagramBytesMax = 1_536
-    /// The socket's receive buffer, as far as the kernel allows.
+    /// The socket's receive buffer, as far as the kernel allows, and the memory of one sender's
+    /// datagrams that wait for its turn. Further ones are dropped.
     package var datagramsKeptBytes = 1 << 20
+    /// The memory of a waiting query beside its bytes.
+    static let waitingQueryBytes = 400
+    /// Senders that wait in shares of their own; further ones take one turn together.
+    package var waitingSendersMax = 8
+    /// Addresses for which an event loop keeps a `LoadClient`.
+    package var knownSendersMax = 16_384
     /// Unsent response bytes; above it queries are dropped.
     package var unsentBytesMax = 1 << 20
     /// Queries of one event loop that wait for the leader's confirmation; others fail.
@@ -147,11 +154,6 @@ package struct DNSLimits: Sendable {
     package var confirmationMilliseconds: Int64 = 2_000
     /// Queries per TCP connection, as in Consul's library.
     package var queriesPerConnectionMax = 128
-    /// Queries answered and time spent in one turn of a connection, and the pause until the next
-    /// turn, in which the event loop serves its sockets.
-    package var queriesPerTurnMax = 8
-    package var turnMicroseconds: Int64 = 1_000
-    package var turnPauseMilliseconds: Int64 = 1
     /// How long a TCP connection may be idle before its first query and between queries, as in
     /// Consul's library.
     package var firstQueryMilliseconds: Int64 = 2_000

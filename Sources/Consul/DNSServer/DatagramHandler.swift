@@ -1,8 +1,10 @@
 import DNSProtocol
+import Fairness
 package import NIOCore
 package import NIOPosix
 
-/// Answers queries over UDP. All clients share one socket.
+/// Answers queries over UDP. All clients share one socket, so a saturated loop goes on reading it,
+/// and the queries wait in `Senders`.
 package final class DatagramHandler: ChannelInboundHandler {
     package typealias InboundIn = AddressedEnvelope<ByteBuffer>
     package typealias OutboundOut = AddressedEnvelope<ByteBuffer>
@@ -11,6 +13,11 @@ package final class DatagramHandler: ChannelInboundHandler {
     private lazy var loop = findLoop()
     private let findLoop: () -> DNSLoop
     private let unsentBytes: (any Channel) throws -> Int
+    /// For reading, and for the queries that are answered at once.
+    private let lane = Lane(share: Senders.commonShare)
+    /// From the first datagram of a read to its end.
+    private var turn: LoopTurns.Turn?
+    private var isRemoved = false
 
     /// - Parameter unsentBytes: the bytes of a channel that the kernel has not accepted yet.
     package init(
@@ -32,9 +39,47 @@ package final class DatagramHandler: ChannelInboundHandler {
         let envelope = unwrapInboundIn(data)
         // Sending to port 0 fails, and the kernel reports that as an error of the socket.
         guard envelope.remoteAddress.port != 0 else { return }
-        guard context.channel.isWritable || hasRoom(context) else { return loop.dropped() }
-        let source = envelope.remoteAddress
-        switch loop.answer(envelope.data.readableBytesSpan, by: .datagram, from: source) {
+        let turns = loop.turns
+        if turn == nil { turns.socketRead(of: lane) }
+        var current = turn ?? turns.begin(at: turns.now)
+        let mayAnswer =
+            !loop.senders.isWaiting(envelope.remoteAddress)
+            && turns.allowsByClock(&current, of: lane)
+        turn = current
+        if mayAnswer {
+            answer(envelope, arrivedAt: nil, context)
+        } else {
+            postpone(envelope, context)
+        }
+    }
+
+    private func postpone(_ envelope: InboundIn, _ context: ChannelHandlerContext) {
+        let (source, byteCount) = (envelope.remoteAddress, envelope.data.readableBytes)
+        guard loop.senders.hasRoom(for: source) else {
+            return loop.dropped(byteCount: byteCount, from: source)
+        }
+        // A slice would keep the buffer of a whole read.
+        let copy = envelope.reply(with: ByteBuffer(bytes: envelope.data.readableBytesView))
+        let job = Senders.Job(byteCount: byteCount, channel: context.channel) { [now = loop.now] in
+            if !self.isRemoved { self.answer(copy, arrivedAt: now, context) }
+        }
+        loop.senders.append(job, of: source)
+    }
+
+    package func handlerRemoved(context: ChannelHandlerContext) { isRemoved = true }
+
+    private func answer(_ envelope: InboundIn, arrivedAt: Int64?, _ context: ChannelHandlerContext)
+    {
+        let (source, query) = (envelope.remoteAddress, envelope.data)
+        guard context.channel.isWritable || hasRoom(context) else {
+            return loop.dropped(byteCount: query.readableBytes, from: source)
+        }
+        switch loop.answer(
+            query.readableBytesSpan,
+            by: .datagram,
+            from: source,
+            arrivedAt: arrivedAt
+        ) {
         case .nothing: return
         case .ready(let answer):
             let buffer = context.channel.allocator.buffer(bytes: answer)
@@ -65,6 +110,9 @@ package final class DatagramHandler: ChannelInboundHandler {
 
     package func channelReadComplete(context: ChannelHandlerContext) {
         context.flush()
+        guard let turn = turn.take() else { return }
+        loop.turns.end(turn, of: lane, at: loop.turns.now)
+        loop.turns.socketReadCompleted(of: lane)
     }
 
     /// Errors of one client's datagrams do not affect the others.

@@ -27,6 +27,8 @@ struct Resolver {
     var recursion = Recursion.nothing
     /// What must still be fetched. The response takes it as failed.
     var missing: [CatalogQuestion] = []
+    /// The service that the query itself names.
+    var namedService: ByteString?
 
     /// What recursors must be asked to complete the response.
     enum Recursion {
@@ -90,6 +92,7 @@ struct Resolver {
         switch subject {
         case .node(let node): return self.node(node, name, type, depth)
         case .service(let service, let tag):
+            if depth == settings.limits.aliasDepthMax { namedService = service }
             return self.service(service, tag, name, type, depth)
         case .query(let query): return prepared(query, name, type, depth)
         case .address(let address):
@@ -173,7 +176,7 @@ struct Resolver {
         _ type: RecordType,
         _ depth: Int
     ) -> DNSResponse {
-        let client = subnet?.first ?? sender?.ipAddress.flatMap { IPAddress(ByteString($0)) }
+        let client = subnet?.first ?? sender?.senderAddress
         let answer = read(.query(query, client: client))
         guard case .prepared(let found) = answer else { return absent(answer) }
         let asked = ServiceLookup(

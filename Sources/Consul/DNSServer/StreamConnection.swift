@@ -1,4 +1,5 @@
 import DNSProtocol
+import Fairness
 package import NIOCore
 
 /// One client over TCP: messages with two bytes of length before each (RFC 1035, 4.2.2), answered
@@ -12,6 +13,7 @@ package final class StreamConnection: ChannelInboundHandler {
     package typealias OutboundOut = ByteBuffer
 
     private let loop: DNSLoop
+    private let lane = Lane(share: Senders.commonShare)
     private var context: ChannelHandlerContext?
     private var intake = ByteBuffer()
     private var queryCount = 0
@@ -23,7 +25,6 @@ package final class StreamConnection: ChannelInboundHandler {
     private var isReading = true
     /// The client has closed its side.
     private var isEnded = false
-    private var isWaiting = false
     /// The last query waits for recursors or servers. The next ones wait for it, since responses
     /// have their queries' order.
     private var isPending = false
@@ -37,12 +38,14 @@ package final class StreamConnection: ChannelInboundHandler {
 
     package func handlerAdded(context: ChannelHandlerContext) {
         self.context = context
+        lane.share = loop.senders.client(at: context.remoteAddress).share
         loop.insert(self)
         wait(loop.settings.limits.firstQueryMilliseconds)
     }
 
     package func handlerRemoved(context: ChannelHandlerContext) {
         timeout?.cancel()
+        lane.cancel()
         self.context = nil
         loop.remove(self)
     }
@@ -51,7 +54,12 @@ package final class StreamConnection: ChannelInboundHandler {
         if isClosing { return }
         var more = unwrapInboundIn(data)
         intake.writeBuffer(&more)
-        if loop.hasWaiting { waitForTurn() } else { takeTurn() }
+        loop.turns.socketRead(of: lane)
+        if lane.isWaiting { read(false, context) } else { takeTurn() }
+    }
+
+    package func channelReadComplete(context: ChannelHandlerContext) {
+        loop.turns.socketReadCompleted(of: lane)
     }
 
     /// Queries wait while the client does not read its responses.
@@ -60,16 +68,16 @@ package final class StreamConnection: ChannelInboundHandler {
     }
 
     private func waitForTurn() {
-        guard !isWaiting, !isPending, !isClosing else { return }
-        isWaiting = true
-        loop.enqueue(self)
+        guard !isPending, !isClosing else { return }
+        loop.turns.wait(in: lane) { [weak self] in self?.takeTurn() }
     }
 
-    /// Answers up to `queriesPerTurnMax` of the received queries.
-    func takeTurn() {
-        isWaiting = false
+    private func takeTurn() {
         guard let context, !isPending, !isClosing else { return }
-        answerSome(context)
+        let turns = loop.turns
+        var turn = turns.begin(at: turns.now)
+        defer { turns.end(turn, of: lane, at: turns.now) }
+        answerSome(in: &turn, context)
         context.flush()
         guard !isClosing else { return }
         if intake.readerIndex > Self.consumedBytesMax { intake.discardReadBytes() }
@@ -84,11 +92,10 @@ package final class StreamConnection: ChannelInboundHandler {
         }
     }
 
-    private func answerSome(_ context: ChannelHandlerContext) {
+    private func answerSome(in turn: inout LoopTurns.Turn, _ context: ChannelHandlerContext) {
         let limits = loop.settings.limits
-        let end = loop.now + limits.turnMicroseconds
-        for _ in 0..<limits.queriesPerTurnMax {
-            guard context.channel.isWritable, let query = nextQuery() else { return }
+        while hasQuery, context.channel.isWritable {
+            guard loop.turns.allowsByClock(&turn, of: lane), let query = nextQuery() else { return }
             heardAt = loop.eventLoop.now
             queryCount += 1
             switch loop.answer(query.readableBytesSpan, by: .stream, from: context.remoteAddress) {
@@ -99,7 +106,6 @@ package final class StreamConnection: ChannelInboundHandler {
                 return loop.complete(response) { [weak self] in self?.resume(with: $0) }
             }
             if queryCount >= limits.queriesPerConnectionMax { return close() }
-            if loop.now >= end { return }
         }
     }
 
@@ -178,7 +184,7 @@ package final class StreamConnection: ChannelInboundHandler {
         let idle = (loop.eventLoop.now - heardAt).nanoseconds / 1_000_000
         let timeout =
             queryCount == 0 ? limits.firstQueryMilliseconds : limits.idleMilliseconds
-        if isWaiting || isPending {
+        if lane.isWaiting || isPending {
             wait(limits.idleMilliseconds)
         } else if idle >= timeout, isLate {
             // This node was paused, so queries may have arrived unread.

@@ -1,6 +1,8 @@
 import Bytes
 import DNSProtocol
 import DNSServer
+import Fairness
+import Listeners
 import LogCommands
 import Logging
 import NIOCore
@@ -30,7 +32,8 @@ private final class TestAgent {
                 isMultiplexed: { self.isMultiplexed },
                 send: { self.send($0, reply: $1) }
             ),
-            DNSLoop.Clock(microseconds: { 0 }, wallMilliseconds: { 0 })
+            DNSLoop.Clock(microseconds: { 0 }, wallMilliseconds: { 0 }),
+            turns: LoopTurns(on: eventLoop)
         ),
         eventLoop: eventLoop,
         settings: settings,

@@ -1,9 +1,11 @@
 import Bytes
 import DNSServer
+import Fairness
 import Foundation
 import LogCommands
 import NIOCore
 import NIOEmbedded
+import Replica
 import Testing
 import VirtualReplica
 
@@ -33,6 +35,7 @@ struct StateCatalogTests {
 
     /// The last byte of the address in the response; nil if there is none.
     private func told(_ name: String, by node: TestNode) throws -> UInt8? {
+        node.replica.port.turns.socketsPolled()
         let channel = try node.connect()
         let question = try TestNode.framed(ByteString("\(name).service.consul"))
         try channel.writeInbound(ByteBuffer(bytes: question))

@@ -1,6 +1,7 @@
 import Bytes
 import DNSProtocol
 import DNSServer
+import Fairness
 import Foundation
 import LogCommands
 import Logging
@@ -60,6 +61,11 @@ final class TestNode {
         return channel
     }
 
+    /// Lets a saturated loop serve its queue once.
+    func runPass() {
+        replica.eventLoop.advanceTime(by: .microseconds(FairnessLimits.pauseMicroseconds))
+    }
+
     /// A query as clients send it over TCP.
     static func framed(
         _ name: ByteString,
@@ -112,12 +118,7 @@ struct StreamTests {
         var bytes: [UInt8] = []
         for id in 1...200 { bytes += try TestNode.framed("web.node.consul", id: UInt16(id)) }
         try channel.writeInbound(ByteBuffer(bytes: bytes))
-        // Each turn handles a few, so that the loop can serve its sockets in between.
-        #expect(try answers(channel).count == 8)
-        try node.replica.settle()
-        #expect(try answers(channel).isEmpty)
-        for _ in 0..<15 { try node.replica.advance(milliseconds: 1) }
-        #expect(try answers(channel) == (9...128).map { [$0, 0] })
+        #expect(try answers(channel) == (1...128).map { [$0, 0] })
         #expect(!channel.isActive)
         try node.replica.settle()
         #expect(node.loop.connectionCount == 0)
@@ -131,11 +132,13 @@ struct StreamTests {
         node.replica.microsecondsPerLook = 1_000
         for channel in [first, second] { try channel.writeInbound(ByteBuffer(bytes: bytes)) }
         var counts = [[try answers(first).count, try answers(second).count]]
-        for _ in 0..<5 {
-            try node.replica.advance(milliseconds: 1)
+        for _ in 0..<4 {
+            node.runPass()
             counts.append([try answers(first).count, try answers(second).count])
         }
-        #expect(counts == [[1, 0], [1, 0], [0, 1], [1, 0], [0, 1], [0, 1]])
+        // The second was quiet until then, so its first query does not wait.
+        #expect(counts.prefix(3) == [[1, 1], [1, 0], [0, 1]])
+        #expect(Set(counts.suffix(2)) == [[1, 0], [0, 1]])
     }
 
     @Test("who says nothing is closed after two seconds, who has asked after eight")

@@ -1,5 +1,6 @@
 import AgentState
 import DNSServer
+import HTTPServing
 import Listeners
 import Logging
 import NIOCore
@@ -40,7 +41,7 @@ final class AgentDNS {
             wallMilliseconds: wallMilliseconds
         )
         return DNSLoop(
-            source: .servers(servers, clock),
+            source: .servers(servers, clock, turns: agent.serving.turns),
             eventLoop: agent.eventLoop,
             settings: settings,
             logger: agent.logger,
