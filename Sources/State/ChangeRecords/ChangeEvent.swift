@@ -71,7 +71,7 @@ public struct KeyChange: Equatable, Sendable {
 /// A znode after a change, or when it was deleted.
 public struct ZnodeVersion: Equatable, Sendable {
     public var path: ByteString
-    /// nil: ZooKeeper's null, or deleted.
+    /// nil: ZooKeeper's null, deleted, or left out.
     public var data: [UInt8]?
     public var stat: Stat
     /// With the hashes of digests, which decide who may read it.
@@ -79,6 +79,9 @@ public struct ZnodeVersion: Equatable, Sendable {
     /// The mzxid of the version before; 0 if there was none.
     public var previousIndex: UInt64
     public var previous: PreviousValue?
+
+    /// Whether the znode had data that the record leaves out, as that of a new access list may.
+    public var lacksData: Bool { data == nil && stat.dataLength > 0 }
 }
 
 /// What a whole entry did to one instance of a service.

@@ -8,7 +8,7 @@ internal import LogCommands
 /// record   UInt32 bytes that follow; UInt8 version, 1; UInt8 kept, 1 or 0; index varint;
 ///          the leader's time in milliseconds, zig-zag; UInt32 bytes of the author; author;
 ///          if kept: items; else for keys, znodes and services: nullable, the common prefix of
-///          the names that changed
+///          the names that changed; then perhaps guarded items
 /// author   UInt8 marks: 1 IPv4, 2 IPv6, 4 token, 8 session, 16 identities
 ///          [1] UInt32 [2] 16 bytes, and the port UInt16; [4] accessor, 16 bytes; [8] Int64;
 ///          [16] `IdentityList`
@@ -29,6 +29,10 @@ internal import LogCommands
 /// row      CreateIndex, ModifyIndex: varints; UInt32 bytes that follow; `Definition`
 /// nullable varint length + 1 and the bytes, or 0
 /// ```
+///
+/// A new access list of a znode with long data has null for the data, and the true length in its
+/// stat. Versions up to 0.15.0 would rewind the znode to that null, so the item is guarded: they
+/// stop reading after the prefixes, and see a gap at this path. Later versions count it as kept.
 enum RecordFormat {
     static let version: UInt8 = 1
     static let lengthBytes = 4

@@ -7,6 +7,8 @@ public struct RecordLimits: Equatable, Sendable {
     /// A batch's records. From half of it on previous values are left out; beyond it entries are
     /// not kept.
     public var batchBytesMax = 128 << 20
+    /// The data in the record of a new access list. Longer data is left out.
+    public static let unchangedBytesMax = 256
 
     public static let standard = RecordLimits()
 

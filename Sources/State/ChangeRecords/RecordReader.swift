@@ -187,11 +187,22 @@ struct EntryHead {
         _ = try reader.integer(as: UInt8.self)
         let kept: UInt8 = try reader.integer()
         guard kept <= 1 else { throw .badTag(offset: 1, tag: UInt64(kept)) }
-        isKept = kept == 1
         index = try reader.varint()
         timeMilliseconds = try reader.signedVarint()
         let byteCount = try reader.section().byteCount
         author = (reader.offset - byteCount)..<reader.offset
+        isKept = kept == 1 ? true : try Self.skipGuard(&reader)
+    }
+
+    /// - Returns: whether guarded items follow the prefixes. If not, the reader stays before those.
+    @_lifetime(reader: copy reader)
+    private static func skipGuard(_ reader: inout SpanReader) throws(BytesError) -> Bool {
+        var ahead = reader
+        _ = try CommonPrefixes(from: &ahead)
+        if ahead.isAtEnd { return false }
+        let byteCount = ahead.offset - reader.offset
+        _ = try reader.bytes(byteCount)
+        return true
     }
 }
 

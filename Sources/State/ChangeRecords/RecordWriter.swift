@@ -19,6 +19,8 @@ public struct RecordWriter {
         var previousBytes = 0
         /// Set once it is too large to be kept.
         var lost: CommonPrefixes?
+        /// Whether older versions must not read its items; see `RecordFormat`.
+        var isGuarded = false
     }
 
     /// What `rollBack` restores.
@@ -84,6 +86,11 @@ public struct RecordWriter {
             writer.bytes.removeSubrange(open.itemsStart...)
             writer.bytes[open.start + RecordFormat.keptOffset] = 0
             lost.encode(into: &writer)
+        } else if open.isGuarded {
+            var prefixes = ByteWriter()
+            names(from: open.itemsStart).encode(into: &prefixes)
+            writer.bytes.insert(contentsOf: prefixes.bytes, at: open.itemsStart)
+            writer.bytes[open.start + RecordFormat.keptOffset] = 0
         }
         writer.endSection(from: open.start + RecordFormat.lengthBytes)
     }
@@ -142,6 +149,7 @@ public struct RecordWriter {
             case .acl: .znodeACL
             case .delete: .znodeDelete
             }
+        if action == .acl, data == nil, stat.dataLength > 0 { entry?.isGuarded = true }
         let size =
             RecordFormat.statBytesMax + 2 * ByteWriter.varintBytesMax + (data?.byteCount ?? 0)
         let isKept = beginChange(tag, name: path, scope: accessList, bytesMax: size) { output in

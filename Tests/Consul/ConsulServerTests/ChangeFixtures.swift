@@ -24,11 +24,12 @@ final class HistoryNode {
     private let scratch: Scratch
 
     init(
+        services: ServerServices = .unavailable,
         znodes: ZnodeSettings = ZnodeSettings(),
         configure: (inout ConsulSettings) -> Void = { _ in }
     ) throws {
         scratch = try Scratch()
-        node = try TestNode(znodes: znodes, configure: configure)
+        node = try TestNode(services: services, znodes: znodes, configure: configure)
         try node.raiseLevel()
         try node.keepHistory(in: scratch)
     }

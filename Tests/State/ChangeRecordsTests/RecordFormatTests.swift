@@ -19,6 +19,39 @@ import Testing
         if writer.beginPrevious(flags: 4, byteCount: 1) { writer.appendPrevious(old.rawSpan) }
     }
 
+    @Test func `an access list without its data is a gap at its path to older versions`() throws {
+        let path = Array("/a".utf8)
+        let stat = Stat(
+            czxid: 1,
+            mzxid: 1,
+            ctimeMilliseconds: 0,
+            mtimeMilliseconds: 0,
+            version: 0,
+            cversion: 0,
+            aversion: 1,
+            ephemeralOwner: 0,
+            dataLength: 999,
+            childCount: 0,
+            pzxid: 1
+        )
+        var writer = RecordWriter()
+        writer.beginEntry(index: 7, header: CommandHeader())
+        writer.changeZnode(
+            .acl,
+            path: path.rawSpan,
+            data: nil,
+            stat: stat,
+            accessList: RawSpan(),
+            previousIndex: 1
+        )
+        writer.endEntry()
+        let records = writer.records
+        let notKept: [UInt8] = [1, 0, 7, 0, 0, 0, 0, 1, 0, 0, 3, 0x2f, 0x61, 0]
+        #expect(records[4...].starts(with: notKept))
+        let events = try RecordReader.events(in: records.rawSpan)
+        #expect(events.map(\.action) == [.acl])
+    }
+
     @Test func `a record has the bytes of its diagram`() {
         var writer = RecordWriter()
         let header = CommandHeader(timeMilliseconds: 5, client: .ipv4(0x0a00_0007, port: 80))

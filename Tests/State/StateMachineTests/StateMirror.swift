@@ -94,7 +94,8 @@ struct StateMirror: Equatable {
         try #require((change.previous != nil) == isCarried)
         if isCarried { try #require(change.previous?.value == old?.data) }
         if action == .delete { try #require(change.accessList == old?.accessList) }
-        let new = Znode(data: change.data, stat: change.stat, accessList: change.accessList)
+        let data = action == .acl && change.lacksData ? old?.data : change.data
+        let new = Znode(data: data, stat: change.stat, accessList: change.accessList)
         znodes[change.path] = action == .delete ? nil : new
     }
 }

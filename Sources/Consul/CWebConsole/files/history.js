@@ -224,7 +224,10 @@ export function historyView(tree, path, current, mayWrite) {
         if (change.Action === 'restore') return restoreRow(change);
         const key = `${tree.link(path)} ${change.Index}.${change.Ordinal}`;
         const older = changes[index + 1] || last || undefined;
-        const before = replaced(change, older);
+        const written = [...changes.slice(index + 1), last].find(
+          (one) => one && (one.Action !== 'acl' || 'Value' in one),
+        );
+        const before = replaced(change, written || undefined);
         if (!unfolded.has(key)) unfolded.set(key, index < 3);
         const isOpen = unfolded.get(key);
         const isCurrent = current && change === changes.find(({ Index }) => Index === current.index);

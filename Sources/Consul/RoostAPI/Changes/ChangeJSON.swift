@@ -86,7 +86,7 @@ extension JSONWriter {
     private mutating func members(of version: ZnodeVersion, exists: Bool, showsValue: Bool) {
         member("Path", version.path)
         if exists {
-            if showsValue { member("Value", nullable: version.data) }
+            if showsValue, !version.lacksData { member("Value", nullable: version.data) }
             name("Stat")
             stat(version.stat)
         }

@@ -12,6 +12,8 @@ struct PastVersion {
     var index: UInt64?
     /// Nil while it is still to be looked up.
     var content: PreviousValue?
+    /// Only the znode's access list has changed since, by records that lack its data.
+    var isDataUnchanged = false
     /// A session held the key, or owned the znode.
     var isOfSession = false
     /// The last change since.
@@ -53,6 +55,7 @@ struct PastVersions {
         case .entry(let index): try gather(entry: index, in: view)
         case .selection(let selector, let moment): try gather(selector, since: moment, in: view)
         }
+        try readUnchangedData(in: view)
         try lookUpContents(in: view)
         if kind == .znode { try lookUpLists(in: view) }
     }
@@ -157,6 +160,12 @@ struct PastVersions {
         if let user, !user.isManagement { try user.requireReading(by: try change.accessList()) }
         var past = try byName[name] ?? version(before: change)
         past.changedAt = change.index
+        if past.isDataUnchanged, change.action != .acl,
+            case .znode(let replacing) = try change.decoded().subject
+        {
+            (past.isDataUnchanged, past.content) = (false, replacing.previous)
+            try hold(bytes: past.byteCount)
+        }
         guard change.action == .delete else { return byName[name] = past }
         if kind == .znode { byName[ZnodePaths.parent(of: name)]?.childDeletedAt = change.index }
         guard past.index != nil else {
@@ -178,10 +187,12 @@ struct PastVersions {
             past.isOfSession = change.wasLocked
         case .znode(let znode) where change.action != .create:
             (past.index, past.content) = (znode.previousIndex, znode.previous)
-            if change.action == .acl {
-                past.content = PreviousValue(value: znode.data, flags: 0)
-            } else {
+            if change.action != .acl {
                 past.accessList = znode.accessList
+            } else if znode.lacksData {
+                past.isDataUnchanged = true
+            } else {
+                past.content = PreviousValue(value: znode.data, flags: 0)
             }
             past.isOfSession = znode.stat.isOfEphemeral
         default: break
@@ -199,6 +210,16 @@ struct PastVersions {
     }
 
     // MARK: Older versions
+
+    private mutating func readUnchangedData(in view: borrowing StateView) throws {
+        for name in byName.filter(\.value.isDataUnchanged).keys {
+            let path = name.bytes
+            guard let znode = try view.znode(path.rawSpan) else { continue }
+            try hold(bytes: znode.dataBytes)
+            let data = try view.data(of: znode)
+            byName[name]?.content = PreviousValue(value: data, flags: 0)
+        }
+    }
 
     /// Finds the values that no change has carried, in the changes that wrote them.
     private mutating func lookUpContents(in view: borrowing StateView) throws {

@@ -53,13 +53,14 @@ extension ApplyTransaction {
         identities: RawSpan
     ) throws(StateError) {
         guard recorder != nil else { return }
-        var pieces = ByteWriter(reserving: record.dataBytes)
-        try forEachStoredPiece(key: key) { pieces.append($0) }
+        let hasData = record.dataBytes <= RecordLimits.unchangedBytesMax
+        var pieces = ByteWriter()
+        if hasData { try forEachStoredPiece(key: key) { pieces.append($0) } }
         let data = pieces.bytes
         try recordZnode(
             .acl,
             path: path,
-            data: Self.nullable(data.rawSpan, isNull: record.dataIsNull),
+            data: Self.nullable(data.rawSpan, isNull: record.dataIsNull || !hasData),
             record: record,
             previousIndex: record.mzxid,
             identities: identities
