@@ -94,7 +94,7 @@ ROUTES = [
     ("GET POST PUT DELETE", "/v1/operator/keyring", "", "relay-factor local-only"),
     ("PUT", "/v1/roost/agents/alive", "", "node node-id"),
     ("GET", "/v1/roost/changes", "", "key prefix service znode exact values index"),
-    ("GET", "/v1/roost/history", "", "key prefix service znode exact values limit before"),
+    ("GET", "/v1/roost/history", "", "key prefix service znode exact values limit before client accessor session"),
     ("GET PUT", "/v1/roost/undo", "", "entry cas values limit dry-run"),
     ("GET PUT", "/v1/roost/rewind", "", "key prefix znode exact to cas values limit"),
     ("GET", "/v1/roost/search", "", "q kind after limit"),

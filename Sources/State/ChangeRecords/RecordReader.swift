@@ -76,6 +76,11 @@ public struct EntryView: ~Escapable {
     /// false: its changes exceeded `RecordLimits`, and it has none.
     public var isKept: Bool { head.isKept }
 
+    public func author() throws(RecordError) -> ChangeAuthor {
+        var fields = SpanReader(reader.span.extracting(head.author))
+        do throws(BytesError) { return try fields.author() } catch { throw .malformed(error) }
+    }
+
     /// Whether it was not kept, and may have changed something that the selector matches.
     public func hasLostChanges(of selector: ChangeSelector) throws(RecordError) -> Bool {
         guard !isKept, let prefix = try lostNames()[selector.kind] else { return false }

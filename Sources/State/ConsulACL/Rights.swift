@@ -56,6 +56,11 @@ public final class Rights: Hashable, Sendable {
         return match(for: right)?.level.allows(right.access) ?? allowsByDefault
     }
 
+    /// For what the default policy does not grant.
+    public func allowsByRule(_ right: AccessRight) -> Bool {
+        allows(right) && match(for: right) != nil
+    }
+
     /// For the rows of a list: allocates nothing.
     public func allows(
         _ access: AccessRight.Access,

@@ -34,10 +34,7 @@ struct SessionPages {
         }
     }
 
-    private var zooKeeperID: SessionID? {
-        guard let text = id?.text, text.hasPrefix("0x") else { return nil }
-        return UInt64(text.dropFirst(2), radix: 16).map { SessionID(Int64(bitPattern: $0)) }
-    }
+    private var zooKeeperID: SessionID? { id.flatMap(SessionID.init(text:)) }
 
     func requirement(of request: Request) -> Requirement {
         isOfZooKeeper ? ZnodeClient.requirement(of: request) : .rows(of: .session)
@@ -228,5 +225,16 @@ extension Page {
         json.string(name)
         itemCount += 1
         return .next
+    }
+}
+
+extension SessionID {
+    /// Reads `description`.
+    init?(text: ByteString) {
+        let text = text.text
+        guard text.hasPrefix("0x"), let bits = UInt64(text.dropFirst(2), radix: 16) else {
+            return nil
+        }
+        self.init(Int64(bitPattern: bits))
     }
 }

@@ -16,6 +16,7 @@ struct ChangeAccess {
     private let secret: ByteString?
     /// As of the last `check`.
     private var rights = Rights.none
+    private var accessor: ByteString?
     /// Milliseconds since 1970.
     private(set) var expiresAt = Int64.max
     private var znodes: ZnodeClient?
@@ -46,8 +47,34 @@ struct ChangeAccess {
         }
     }
 
-    /// Whether the client is told who has made a change.
-    var showsAuthors: Bool { secret == nil || rights.allows(AccessRight(.operator, .read)) }
+    /// Whether the client is told who has made a change. The default policy does not grant that.
+    private var showsAuthors: Bool {
+        secret == nil || rights.allowsByRule(AccessRight(.operator, .read))
+    }
+
+    private func shows(token: UUIDValue) -> Bool {
+        secret == nil || rights.allows(AccessRight(.acl, .read))
+            || [accessor?.lowercased, TokenDefinition.anonymous].contains(ByteString(token.text))
+    }
+
+    /// What the client is told of an author; nil: nothing.
+    func shown(_ author: ChangeAuthor) -> ChangeAuthor? {
+        guard showsAuthors else { return nil }
+        var author = author
+        if let token = author.token, !shows(token: token) { author.token = nil }
+        return author
+    }
+
+    /// A filter would reveal what `shown` hides. Call it after `check`.
+    func admit(_ filter: AuthorFilter?) throws(StreamEnd) {
+        guard let filter else { return }
+        guard showsAuthors else {
+            throw .denied(ErrorTexts.denied(accessor, lacks: AccessRight(.operator, .read)))
+        }
+        if let token = filter.token, !shows(token: token) {
+            throw .denied(ErrorTexts.denied(accessor, lacks: AccessRight(.acl, .read)))
+        }
+    }
 
     /// Looks the token up again. Call it in each snapshot, before `shows`.
     mutating func check(on loop: ConsulLoop) throws(StreamEnd) {
@@ -76,6 +103,7 @@ struct ChangeAccess {
             return ErrorTexts.unknownToken
         }
         expiresAt = token.expiresAt ?? .max
+        accessor = token.accessor
         let found = token.rights
         if found === rights, found !== Rights.none { return nil }
         if znodes != nil { token = Self.withoutDefaultPolicy(token) }

@@ -4,6 +4,8 @@ import ConsulProtocol
 import ConsulServer
 import GoFormats
 import HTTP
+import IPAddresses
+import LogCommands
 
 /// The parameters that streams and history have in common.
 struct ChangeSelection {
@@ -81,6 +83,7 @@ struct StreamRequest {
 /// A request for /v1/roost/history.
 struct HistoryRequest {
     let selection: ChangeSelection
+    let authors: AuthorFilter?
     let consistency: Consistency
     let countMax: Int
     /// Only changes before it are wanted; nil: the newest.
@@ -89,6 +92,7 @@ struct HistoryRequest {
     init(_ request: Request, on loop: ConsulLoop) throws(Response) {
         let (parameters, limits) = (request.parameters, loop.limits)
         selection = try ChangeSelection(parameters, limits: limits)
+        authors = try AuthorFilter(parameters)
         consistency = try QueryRequest.decodeOptions(request, on: loop).consistency
         countMax = try ChangeSelection.itemsMax(in: parameters, limits: limits)
         let text = parameters.first("before")
@@ -97,5 +101,33 @@ struct HistoryRequest {
             throw Response.text(400, "invalid ?before=: must be an index, or a page's Next")
         }
         before = position.map { StreamPosition(index: $0.index, ordinal: $0.ordinal ?? 0) }
+    }
+}
+
+/// `?client=`, `?accessor=` and `?session=`. An author must match all that are given.
+struct AuthorFilter {
+    let address: IPAddress?
+    let token: UUIDValue?
+    let session: SessionID?
+
+    /// Nil if none is given.
+    init?(_ parameters: QueryParameters) throws(Response) {
+        func value<Value>(_ name: String, _ form: String, _ parse: (ByteString) -> Value?)
+            throws(Response) -> Value?
+        {
+            guard parameters.has(name) else { return nil }
+            if let parsed = parse(ByteString(parameters.first(name)).lowercased) { return parsed }
+            throw .text(400, "invalid ?\(name)=: must be \(form)")
+        }
+        address = try value("client", "an IP address") { IPAddress($0) }
+        token = try value("accessor", "a token's accessor ID") { UUIDValue($0.bytes) }
+        session = try value("session", "0x and hexadecimal digits") { SessionID(text: $0) }
+        if address == nil, token == nil, session == nil { return nil }
+    }
+
+    func matches(_ author: ChangeAuthor) -> Bool {
+        (address == nil || address == author.client.ip?.unmapped)
+            && (token == nil || token == author.token)
+            && (session == nil || session == author.session)
     }
 }

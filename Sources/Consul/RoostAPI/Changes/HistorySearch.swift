@@ -23,6 +23,7 @@ final class HistorySearch {
     /// Gets the page.
     var response: DeferredResponse?
     private var access: ChangeAccess
+    private let authors: AuthorFilter?
     /// The changes from here on have been looked at. It has an ordinal.
     private var before: StreamPosition
     private var current: SliceMatches?
@@ -41,6 +42,7 @@ final class HistorySearch {
     init(_ request: HistoryRequest, _ access: ChangeAccess, on loop: ConsulLoop) throws(StateError)
     {
         self.access = access
+        authors = request.authors
         itemsLeft = request.countMax
         deadline = loop.replica.clock.monotonic() + loop.limits.historySearchMillisecondsMax
         applied = try loop.appliedIndex()
@@ -75,6 +77,7 @@ final class HistorySearch {
         var next = Next.end
         do throws(StreamEnd) {
             try access.check(on: loop)
+            try access.admit(authors)
             next = try read(from: &streams.slices, on: loop)
         } catch {
             response.send(error.response)
@@ -103,7 +106,13 @@ final class HistorySearch {
         case .fetching: return .history
         case .slice(let slice):
             let (selector, count) = (access.selection.selector, loop.limits.historyItemsMax)
-            let matches = SliceMatches(slice, of: selector, before: before, countMax: count)
+            let matches = SliceMatches(
+                slice,
+                of: selector,
+                by: authors,
+                before: before,
+                countMax: count
+            )
             return try read(matches, &slices, on: loop)
         }
     }
@@ -187,7 +196,7 @@ final class HistorySearch {
         itemsLeft -= 1
         json.beginObject()
         json.members(of: event, showsValues: access.selection.showsValues)
-        if access.showsAuthors { json.who(event.author) }
+        if let author = access.shown(event.author) { json.who(author) }
         if access.selection.showsValues { json.previous(of: event) }
         json.endObject()
     }

@@ -21,6 +21,7 @@ struct SliceMatches {
     private var matches = Deque<Match>()
     private let records: [UInt8]
     private let selector: ChangeSelector
+    private let authors: AuthorFilter?
     private let before: StreamPosition
     private let countMax: Int
     /// Where the pass goes on.
@@ -28,11 +29,17 @@ struct SliceMatches {
     private var bookmark: EntryBookmark?
 
     /// - Parameter before: later changes are left out.
-    init(_ slice: HistorySlice, of selector: ChangeSelector, before: StreamPosition, countMax: Int)
-    {
+    init(
+        _ slice: HistorySlice,
+        of selector: ChangeSelector,
+        by authors: AuthorFilter?,
+        before: StreamPosition,
+        countMax: Int
+    ) {
         records = slice.records
         start = StreamPosition(index: slice.after + 1, ordinal: 0)
         self.selector = selector
+        self.authors = authors
         self.before = before
         self.countMax = countMax
     }
@@ -50,11 +57,13 @@ struct SliceMatches {
                 notKept.append((entry.index, try entry.isRestore()))
             }
             if let bookmark = bookmark.take() { entry.resume(at: bookmark) }
+            var isWanted = true
+            if let authors { isWanted = authors.matches(try entry.author()) }
             var previous = entry
             while let change = try entry.next() {
                 let place = StreamPosition(index: change.index, ordinal: change.ordinal)
                 guard place < before else { break }
-                if selector.matches(change) {
+                if isWanted, selector.matches(change) {
                     add(Match(place: place, entryOffset: offset, bookmark: previous.bookmark))
                 }
                 previous = entry

@@ -61,8 +61,7 @@ struct ReversalRights: Sendable {
 
     /// The default policy grants nothing of znodes.
     static func mayWriteZnodes(_ rights: Rights) -> Bool {
-        let decision = rights.decision(on: ofZnodes)
-        return decision.isAllowed && decision.rule != nil
+        rights.allowsByRule(ofZnodes)
     }
 
     func znodeUser() throws(Response) -> ZnodeUser {

@@ -37,6 +37,8 @@ extension Version {
 struct HistoryClient {
     let client: ConsulClient
     let subject: Subject
+    /// The parameters that select changes by who made them.
+    var authors: [(String, String?)] = []
     /// Whether the restore of a snapshot is passed on as a change of its own.
     var listsRestores = false
     var onPage: (Page<ChangeRecord>) -> Void = { _ in }
@@ -53,6 +55,7 @@ struct HistoryClient {
         var next = index.map { "\($0)" }
         repeat {
             var query = subject.query + [("limit", "\(min(pageItems, CommandLimits.pageItemsMax))")]
+            query += authors
             if let next { query.append(("before", next)) }
             let response: ConsulClient.Response
             do throws(CommandFailure) {

@@ -8,7 +8,8 @@ struct HistoryCommand: AsyncParsableCommand {
         abstract: "List past changes of keys, znodes or a service; show or restore a version.",
         discussion: """
             Lists the changes that the server keeps, newest first. A version is named by its \
-            index. WHO needs a token with operator read.
+            index. WHO, --client, --accessor and --session need a token with a rule for \
+            operator read, and other tokens' accessors also acl read.
 
             --restore writes the old value, and a key's flags, as a new version, unless somebody \
             else writes at the same moment. With --cas it also fails if the value has changed \
@@ -21,6 +22,7 @@ struct HistoryCommand: AsyncParsableCommand {
               roost history app/mode
               roost history app/ --prefix --limit 100
               roost history /app/config --znode
+              roost history / --znode --recursive --client 10.0.0.7
               roost history app/mode --show 30 >old.txt
               roost history app/mode --diff 42               what change 42 did
               roost history app/mode --diff 42 --from 17
@@ -32,6 +34,12 @@ struct HistoryCommand: AsyncParsableCommand {
     @Option(parsing: .unconditional, help: "Maximum number of changes to list.") var limit = 20
     @Option(parsing: .unconditional, help: index("List only changes before this index."))
     var before: UInt64?
+    @Option(help: ArgumentHelp("List only changes from this IP address.", valueName: "address"))
+    var client: String?
+    @Option(help: ArgumentHelp("List only changes by this token.", valueName: "id"))
+    var accessor: String?
+    @Option(help: ArgumentHelp("List only changes by this ZooKeeper session.", valueName: "id"))
+    var session: String?
     @Option(parsing: .unconditional, help: index("Print this version's value.")) var show: UInt64?
     @Option(parsing: .unconditional, help: index("Compare this version with the one before it."))
     var diff: UInt64?
@@ -50,6 +58,10 @@ struct HistoryCommand: AsyncParsableCommand {
         ArgumentHelp(help, valueName: "index")
     }
 
+    private var authors: [(String, String?)] {
+        [("client", client), ("accessor", accessor), ("session", session)].filter { $0.1 != nil }
+    }
+
     func validate() throws {
         let actions = [show, diff, restore].count { $0 != nil }
         if actions > 1 { throw ValidationError("use only one of --show, --diff and --restore") }
@@ -57,6 +69,9 @@ struct HistoryCommand: AsyncParsableCommand {
             throw ValidationError(
                 "--show, --diff and --restore are for one key or znode, and take no --before"
             )
+        }
+        if actions == 1, !authors.isEmpty {
+            throw ValidationError("--client, --accessor and --session are only for listing")
         }
         if from != nil, diff == nil { throw ValidationError("--from requires --diff") }
         if cas != nil, restore == nil { throw ValidationError("--cas requires --restore") }
@@ -127,7 +142,8 @@ struct HistoryCommand: AsyncParsableCommand {
         let pageItems = min(limit, CommandLimits.pageItemsMax) + 1
         var history = history
         var oldest: UInt64 = 0
-        history.listsRestores = true
+        history.listsRestores = authors.isEmpty
+        history.authors = authors
         history.onPage = { oldest = $0.oldestIndex ?? 0 }
         let isComplete = try await history.scan(before: before, pageItems: pageItems) { change in
             guard count < limit || change.index == last else { return false }
@@ -137,8 +153,9 @@ struct HistoryCommand: AsyncParsableCommand {
         }
         guard let last else {
             let reach = oldest == 0 ? "" : ", which begins after index \(oldest),"
+            let subject = "\(target.subject)" + (authors.isEmpty ? "" : " by that client")
             throw CommandFailure.conditionNotMet(
-                "the history\(reach) has no changes of \(target.subject)\(otherSubjects)"
+                "the history\(reach) has no changes of \(subject)\(otherSubjects)"
             )
         }
         if !options.json { table.print(isComplete: isComplete) }
