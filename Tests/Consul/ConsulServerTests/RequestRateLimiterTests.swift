@@ -20,6 +20,17 @@ import Testing
         #expect(admitted(isWrite: false, atMilliseconds: 3_600_000) == 200)
     }
 
+    @Test func `renewals and heartbeats are served at any rate`() throws {
+        limiter.configure(mode: .enforcing, readRate: 0, writeRate: 0)
+        var services = ServerServices.unavailable
+        services.rates = limiter
+        let client = try TestNode(services: services).connect()
+        for path in ["session/renew/\(HistoryNode.secret)", "agent/check/pass/a", "kv/a"] {
+            let status = try client.ask("PUT", "/v1/\(path)").status
+            #expect((status == 429) == (path == "kv/a"), "\(path)")
+        }
+    }
+
     @Test func `a reload with the same rate gives no new burst`() {
         for expected in [10, 0] {
             limiter.configure(mode: .enforcing, readRate: -1, writeRate: 1)

@@ -58,7 +58,7 @@ enum ClusterEndpoints {
             flags: .writesDefinitions, metric: .sessionWrites),
         Row("/v1/session/destroy/", methods: .put, about: .sessions, rate: .write("Session.Apply"),
             agents: .passed, audit: .path, caching: .never, body: .unused, metric: .sessionWrites),
-        Row("/v1/session/renew/", methods: .put, about: .sessions, rate: .write("Session.Renew"),
+        Row("/v1/session/renew/", methods: .put, about: .sessions, rate: .exempt,
             agents: .passed, audit: .read, caching: .never, body: .unused,
             flags: .liveness, metric: .sessionRenewals),
         Row("/v1/session/info/", methods: .get, about: .sessions, rate: .read("Session.Get"),
