@@ -62,6 +62,7 @@ public enum CommandKind: UInt8, CaseIterable, Sendable {
     }
 
     /// Whether the command's own size limits the work of applying it, whatever the state holds.
+    /// Removing a value counts towards the command that wrote it, since it happens once.
     public var isBounded: Bool {
         switch self {
         case .expireZnode: true
@@ -70,9 +71,10 @@ public enum CommandKind: UInt8, CaseIterable, Sendable {
         case .createSession, .attachSession, .createZnode, .deleteZnode, .setData, .setACL,
             .checkVersion, .multi, .deleteContainer, .setKey, .setKeyIfUnchanged, .lockKey,
             .unlockKey, .deleteKey, .deleteKeyIfUnchanged, .createConsulSession, .initializeTokens,
-            .bootstrapTokens, .setToken, .deleteToken, .setPolicy, .setAuthMethod,
-            .setBindingRule, .deleteObject:
+            .bootstrapTokens, .setToken, .deleteToken, .deleteObject:
             true
+        // They decode stored objects of any size, also when they fail.
+        case .setPolicy, .setAuthMethod, .setBindingRule: false
         case .beginRestore, .stageRestore, .finishRestore, .abandonRestore: false
         // Work grows with a session's ephemerals or locks, a tree, a node's services, old
         // tombstones.

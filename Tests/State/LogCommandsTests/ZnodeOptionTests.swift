@@ -21,9 +21,9 @@ import Testing
         .checkMissing(CheckOperation(path: "/a", version: 2)),
     ]
 
-    private func isBounded(_ command: Command) -> Bool {
+    private func touchesOnlyWhatItNames(_ command: Command) -> Bool {
         let payload = command.encode(CommandHeader())
-        return Command.isBounded(payload.rawSpan)
+        return Command.touchesOnlyWhatItNames(payload.rawSpan)
     }
 
     @Test func `they are read as written, and refused if cut`() throws {
@@ -35,13 +35,16 @@ import Testing
     }
 
     @Test func `what walks a subtree is not bounded`() {
-        #expect(isBounded(.multi(Self.steps, .none)))
+        #expect(touchesOnlyWhatItNames(.multi(Self.steps, .none)))
+        let multi = Command.multi(Self.steps, .none).encode(CommandHeader())
+        let isCharged = !Command.isBounded(multi.rawSpan)
+        #expect(isCharged)
         let tree = DeleteTreeOperation(path: "/a", countMax: 7)
-        #expect(!isBounded(.multi(Self.steps + [.deleteTree(tree)], .none)))
-        #expect(!isBounded(.deleteZnodeTree(tree, .none)))
+        #expect(!touchesOnlyWhatItNames(.multi(Self.steps + [.deleteTree(tree)], .none)))
+        #expect(!touchesOnlyWhatItNames(.deleteZnodeTree(tree, .none)))
         let usage = CreateOperation(path: "/zookeeper/quota/a/zookeeper_stats", data: [])
-        #expect(!isBounded(.createZnode(usage, .none)))
-        #expect(!isBounded(.multi([.create(usage)], .none)))
-        #expect(isBounded(.createZnode(CreateOperation(path: "/a", data: []), .none)))
+        #expect(!touchesOnlyWhatItNames(.createZnode(usage, .none)))
+        #expect(!touchesOnlyWhatItNames(.multi([.create(usage)], .none)))
+        #expect(touchesOnlyWhatItNames(.createZnode(CreateOperation(path: "/a", data: []), .none)))
     }
 }

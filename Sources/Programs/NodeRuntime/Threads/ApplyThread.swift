@@ -101,6 +101,6 @@ extension Entry {
     fileprivate var isSmall: Bool {
         guard kind == .normal else { return true }
         return payload.count <= RuntimeLimits.inlineApplyBytesMax
-            && Command.isBounded(payload.rawSpan)
+            && Command.touchesOnlyWhatItNames(payload.rawSpan)
     }
 }

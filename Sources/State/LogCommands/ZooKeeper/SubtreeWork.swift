@@ -4,9 +4,14 @@ extension Command {
     /// The last name of the znode in which a quota counts. Its creation counts the whole subtree.
     public static let quotaUsageName: ByteString = "zookeeper_stats"
 
-    /// Whether the command's own size limits the work of applying it: `CommandKind.isBounded`,
-    /// unless one of its operations walks a subtree of znodes.
+    /// Whether the command's own size limits the work of applying it. A multi that fails puts back
+    /// the values that it has removed, and can be sent again.
     public static func isBounded(_ payload: RawSpan) -> Bool {
+        CommandKind(of: payload) != .multi && touchesOnlyWhatItNames(payload)
+    }
+
+    /// `CommandKind.isBounded`, unless one of the operations walks a subtree of znodes.
+    public static func touchesOnlyWhatItNames(_ payload: RawSpan) -> Bool {
         guard let kind = CommandKind(of: payload), kind.isBounded else { return false }
         guard kind == .createZnode || kind == .multi else { return true }
         var reader = SpanReader(payload)
