@@ -158,6 +158,13 @@ public struct ConsulLimits: Sendable {
     public var sessionTTLMillisecondsMax: Int64 = 86_400_000
     /// `check_output_max_size`.
     public var checkOutputBytesMax = 4_096
+    /// `check_update_interval`; 0: a TTL check's new output is written at once.
+    public var outputDelayMilliseconds: Int64 = 300_000
+    /// Outputs of TTL checks that a server holds back. Further ones are written at once.
+    public static let heldOutputsMax = 10_000
+    public static let heldOutputsPerSweep = 200
+    /// Until the catalog is expected to show a held output that was sent, or a TTL's expiry.
+    public static let heldOutputGraceMilliseconds: Int64 = 1_000
     /// Lower values of `deregister_critical_service_after` are raised to this.
     public var deregisterAfterMillisecondsMin: Int64 = 60_000
     /// How often a server checks that it is in the catalog; once a minute in Consul.

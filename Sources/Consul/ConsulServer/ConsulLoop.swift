@@ -123,6 +123,7 @@ package final class ConsulLoop {
         sweep = eventLoop.assumeIsolated().scheduleTask(in: interval) { [weak self] in
             self?.dropStalled()
             if let self { apiExtension.sweep(self) }
+            if let self { services.outputs.writeDue(on: self) }
             self?.start()
         }
     }
@@ -131,6 +132,7 @@ package final class ConsulLoop {
     /// Blocking queries end with the current result.
     package func retire() {
         isRetiring = true
+        services.outputs.writeDue(on: self)
         for handler in connections.handlers { handler.retire() }
         queries.respondToAll(on: self)
         for connection in connections.all { connection.retire() }

@@ -19,6 +19,7 @@ package struct ServerServices: Sendable {
     package var requests: RequestWatch
     /// Nil: off.
     package var audit: AuditLog?
+    let outputs = HeldOutputs()
     package var rates: RequestRateLimiter
     package var workers: WorkerPool
     package var pending: PendingChanges

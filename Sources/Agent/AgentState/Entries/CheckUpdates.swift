@@ -23,8 +23,7 @@ extension LocalState {
         return changes + [FileChange(memory, isDurable: isNew)]
     }
 
-    /// Records a result. A new status or a first output is due in the catalog at once, another
-    /// output later.
+    /// Records a result. `OutputDelay` says when it is due in the catalog.
     mutating func update(
         _ id: ByteString,
         _ status: CheckStatus,
@@ -48,19 +47,19 @@ extension LocalState {
         )
         let hadStatus = check.definition.status == status
         let hadOutput = check.definition.output == output
-        let isFirstOutput = check.definition.output.bytes.isEmpty && !hadOutput
+        let delay = OutputDelay(milliseconds: limits.outputMilliseconds)
+        let isHeld = delay.holds(status, after: check.definition)
         if hadStatus, hadOutput { return [] }
         check.revision = nextRevision()
         check.definition.status = status
         check.definition.output = output
         if status != .critical { check.criticalSince = nil }
         if status == .critical, check.criticalSince == nil { check.criticalSince = now.monotonic }
-        if !hadStatus || isFirstOutput || limits.outputMilliseconds == 0 {
+        if !isHeld {
             check.isInSync = false
             check.outputDueAt = nil
         } else if check.outputDueAt == nil {
-            let spread = Int64(random() % UInt64(limits.outputMilliseconds))
-            check.outputDueAt = now.monotonic + limits.outputMilliseconds / 2 + spread
+            check.outputDueAt = now.monotonic + delay.pause(random: random())
         }
         checks[id] = check
         // A new output of a probe is not worth a write: the next run finds it again.

@@ -6,6 +6,7 @@ extension ConsulLimits {
         valueBytesMax = settings.number(.kvMaxValueSize)
         transactionBytesMax = settings.number(.txnMaxReqLen)
         znodeRequestBytesMax = settings.number(.juteMaxBuffer)
+        outputDelayMilliseconds = Int64(settings.number(.checkUpdateMilliseconds))
         validatesKeys = settings.bool(.validateKeys)
     }
 }

@@ -48,7 +48,7 @@ struct AgentCatalog: AgentStore {
 
     func checks() throws(StateError) -> [ListedCheck] {
         let all = try loop.replica.read { view throws(StateError) in try view.checks(node: node) }
-        return all.map(\.definition).filter { $0.id != AgentHandler.ownCheck }
+        return all.map(loop.services.outputs.newest).filter { $0.id != AgentHandler.ownCheck }
             .map { ListedCheck($0, probe: $0.decodedProbe) }
     }
 
@@ -67,8 +67,10 @@ struct AgentCatalog: AgentStore {
         let all = try loop.replica.read { view throws(StateError) in
             try view.checks(node: place, services: services)
         }
-        return (all.ofNode + services.flatMap { all.of(service: $0) }).map(\.definition)
-            .filter { $0.id != AgentHandler.ownCheck }
+        return (all.ofNode + services.flatMap { all.of(service: $0) }).map(
+            loop.services.outputs.newest
+        )
+        .filter { $0.id != AgentHandler.ownCheck }
     }
 
     /// The catalog compares IDs without regard to case.

@@ -136,7 +136,7 @@ struct AgentChanges {
         return .propose(payloads, .agentWrite)
     }
 
-    /// An update that changes nothing is a heartbeat to the leader, and no log entry.
+    /// An update that keeps the status is usually a heartbeat to the leader, and no log entry.
     private func update(
         _ old: CheckDefinition,
         status: CheckStatus,
@@ -151,7 +151,9 @@ struct AgentChanges {
                 return .propose([move.encode(request.definitionHeader(loop))], .agentWrite)
             }
         }
-        if old.status == status, old.output == output { return .respond(.empty(200)) }
+        if loop.services.outputs.hold(status, output, of: old, on: loop) {
+            return .respond(.empty(200))
+        }
         let command = UpdateCheck(node: old.node, checkID: old.id, status: status, output: output)
         return .propose([command.encode(request.commandHeader)], .agentWrite)
     }

@@ -1,4 +1,4 @@
-internal import Bytes
+public import Bytes
 public import LogCommands
 
 /// Rules for health checks (Consul's ensureCheckTxn, deleteCheckTxn).
@@ -137,14 +137,18 @@ extension ApplyTransaction {
         if summary.level >= .two, check.id == CheckDefinition.ofAgent {
             return "Agent not live or unreachable"
         }
-        if check.output.bytes.isEmpty { return CheckDefinition.expiryText }
-        let follows = Array(" (last output before timeout follows): ".utf8)
-        return ByteString(CheckDefinition.expiryText.bytes + follows + check.output.bytes)
+        return CheckDefinition.expiryOutput(after: check.output)
     }
 }
 
 extension CheckDefinition {
     fileprivate static let expiryText: ByteString = "TTL expired"
+
+    public static func expiryOutput(after last: ByteString) -> ByteString {
+        if last.bytes.isEmpty { return expiryText }
+        let follows = Array(" (last output before timeout follows): ".utf8)
+        return ByteString(expiryText.bytes + follows + last.bytes)
+    }
 
     /// Whether its TTL has expired since its last update.
     public var isExpired: Bool {

@@ -1,0 +1,19 @@
+import Bytes
+package import LogCommands
+
+/// When a check's result is due in the catalog, at agents and servers: a new status or a first
+/// output at once, another output after about `check_update_interval`.
+package struct OutputDelay: Equatable, Sendable {
+    package var milliseconds: Int64
+
+    package init(milliseconds: Int64) { self.milliseconds = milliseconds }
+
+    package func holds(_ status: CheckStatus, after old: CheckDefinition) -> Bool {
+        milliseconds > 0 && status == old.status && !old.output.bytes.isEmpty
+    }
+
+    /// From half the interval to one and a half, as in Consul, so that checks spread out.
+    package func pause(random: UInt64) -> Int64 {
+        milliseconds / 2 + Int64(random % UInt64(max(1, milliseconds)))
+    }
+}

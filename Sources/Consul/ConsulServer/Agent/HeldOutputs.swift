@@ -1,0 +1,133 @@
+import Bytes
+import ConsulProtocol
+import LogCommands
+import Logging
+import Replica
+import StateMachine
+import Synchronization
+import Watches
+
+/// The outputs of TTL checks that a server has accepted and not yet written, so that heartbeats do
+/// not wake a service's watchers; see `OutputDelay`. All event loops share it.
+///
+/// An output is written on the condition that its check is unchanged, so it never brings an old
+/// status back. Times are monotonic milliseconds.
+final class HeldOutputs: Sendable {
+    private struct Held {
+        let status: CheckStatus
+        /// The catalog's output when this one came.
+        var stored: ByteString
+        /// An earlier output that may be on its way to the catalog.
+        var sent: ByteString?
+        var output: ByteString
+        var dueAt: Int64
+        /// When to look whether the TTL has expired, since the text for that quotes the output.
+        var expiredAt = Int64.max
+
+        /// The output that the check should have: its own if another result has come since.
+        func output(of check: CheckDefinition) -> ByteString {
+            let older = [stored, sent ?? stored]
+            if check.status == status, older.contains(check.output) { return output }
+            let quotesOlder =
+                check.isExpired && older.map(CheckDefinition.expiryOutput).contains(check.output)
+            return quotesOlder ? CheckDefinition.expiryOutput(after: output) : check.output
+        }
+    }
+
+    private let held = Mutex<[CheckKey: Held]>([:])
+
+    /// Takes a heartbeat's result.
+    /// - Parameter old: from the newest state.
+    /// - Returns: false if the result must be written now.
+    func hold(
+        _ status: CheckStatus,
+        _ output: ByteString,
+        of old: CheckDefinition,
+        on loop: ConsulLoop
+    ) -> Bool {
+        let delay = OutputDelay(milliseconds: loop.limits.outputDelayMilliseconds)
+        let (key, now) = (CheckKey(node: old.node, check: old.id), loop.replica.clock.monotonic())
+        let isSame = old.status == status && old.output == output
+        return held.withLock { held in
+            var known = held.removeValue(forKey: key)
+            if known?.stored != old.output || known?.status != status { known = nil }
+            // Only an entry starts the TTL of an expired check again.
+            guard delay.holds(status, after: old), !old.isExpired, known != nil || !isSame,
+                held.count < ConsulLimits.heldOutputsMax
+            else { return isSame }
+            let dueAt = now + delay.pause(random: loop.random())
+            var entry =
+                known ?? Held(status: status, stored: old.output, output: output, dueAt: dueAt)
+            entry.output = output
+            entry.expiredAt = now + old.ttlMilliseconds + ConsulLimits.heldOutputGraceMilliseconds
+            held[key] = entry
+            return true
+        }
+    }
+
+    /// The check as /v1/agent/ shows it.
+    func newest(_ record: CheckRecord) -> CheckDefinition {
+        var check = record.definition
+        let key = CheckKey(node: check.node, check: check.id)
+        if let entry = held.withLock({ $0[key] }) { check.output = entry.output(of: check) }
+        return check
+    }
+
+    /// Proposes the outputs that are due; all of them if the server is about to stop.
+    func writeDue(on loop: ConsulLoop) {
+        let now = loop.replica.clock.monotonic()
+        let horizon = loop.isRetiring ? Int64.max : now
+        let due = held.withLock { held in
+            held.compactMap { min($1.dueAt, $1.expiredAt) <= horizon ? $0 : nil }
+        }
+        guard !due.isEmpty, loop.replica.status.knowsLeader, loop.beginReading() else { return }
+        defer { loop.replica.end() }
+        let slot = loop.replica.attach(UnheardProposer())
+        defer { loop.replica.detach(slot) }
+        var header = CommandHeader()
+        header.level = loop.level
+        do throws(StateError) {
+            for key in due.prefix(loop.isRetiring ? .max : ConsulLimits.heldOutputsPerSweep) {
+                let record = try loop.replica.read { view throws(StateError) in
+                    try view.check(node: key.node, id: key.check)
+                }
+                guard let write = write(of: key, over: record, dueBy: horizon, now: now) else {
+                    continue
+                }
+                loop.replica.propose(write.encode(header), from: slot, tag: 0)
+            }
+        } catch {
+            loop.logger.error("failed to read the catalog", metadata: ["error": "\(error)"])
+        }
+    }
+
+    /// An output stays until the catalog has it, so a write that is lost is repeated.
+    private func write(
+        of key: CheckKey,
+        over record: CheckRecord?,
+        dueBy horizon: Int64,
+        now: Int64
+    ) -> Transaction? {
+        held.withLock { held in
+            guard var entry = held.removeValue(forKey: key), let record else { return nil }
+            var check = record.definition
+            check.output = entry.output(of: check)
+            guard check.output != record.definition.output else { return nil }
+            defer { held[key] = entry }
+            if entry.expiredAt <= now { entry.expiredAt = .max }
+            guard entry.dueAt <= horizon || record.definition.isExpired else { return nil }
+            if let sent = entry.sent, sent == record.definition.output { entry.stored = sent }
+            entry.sent = entry.output
+            entry.dueAt = now + ConsulLimits.heldOutputGraceMilliseconds
+            return Transaction([.check(.setIfUnchanged, check, index: record.modifyIndex)])
+        }
+    }
+}
+
+/// The sender of proposals whose results are read from the state.
+private final class UnheardProposer: LoopClient {
+    func completed(tag: UInt32, _ completion: Completion) {}
+    func watchFired(_ event: ZnodeWatchEvent) {}
+    func sessionEnded(_ reason: SessionEnd) {}
+    func flush() {}
+}
