@@ -44,7 +44,7 @@ enum RoostRoutes {
     private static func znodes(_ settings: ZnodeSettings) -> [Route] {
         let znodes = ZnodeHandler(settings: settings)
         return [
-            Route("/v1/roost/znodes", needs: .read(.operator), respond: znodes.page),
+            Route("/v1/roost/znodes", needs: .read(.operator), handler: znodes.page),
             Route("/v1/roost/znode", needs: .readOrWrite(.operator), decode: znodes.decode,
                 handler: ZnodeHandler.handle),
             Route("/v1/roost/znode/children", needs: .read(.operator), decode: znodes.decodeRead,

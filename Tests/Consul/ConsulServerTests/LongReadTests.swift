@@ -114,6 +114,26 @@ private final class HeldThreads: Sendable {
         #expect(try response(of: asker).body == "[]")
     }
 
+    @Test(arguments: ["roost/znodes", "roost/znode/children?path=/", "agent/members"])
+    func `a read that cannot block goes to a worker too`(path: String) throws {
+        let expected = try response(of: send(path))
+        try makeAllLong()
+        threads.hold()
+        let client = try send(path)
+        #expect(threads.count == 1 && expected.status == 200)
+        threads.release()
+        #expect(try response(of: client).body == expected.body)
+    }
+
+    @Test func `a page is withheld from a token that is deleted meanwhile`() throws {
+        try makeAllLong()
+        threads.hold()
+        let client = try send("roost/locks", token: Self.secret)
+        try write("acl/token/\(Self.accessor)", "", method: "DELETE")
+        threads.release()
+        #expect(try response(of: client).status == 403)
+    }
+
     @Test func `a worker gives the response that the loop gives`() throws {
         try write("query", #"{"Name":"q","Service":{"Service":"web"}}"#, method: "POST")
         try write("session/create", "{}")

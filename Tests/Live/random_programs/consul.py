@@ -335,7 +335,7 @@ class ConsulConversation:
 
 
 class PromptConsul(Consul):
-    """The real server, which tells the catalog of a check's output at once, as Roost does, and not within 5 minutes."""
+    """The real server, which tells the catalog of a check's output at once, and not within 5 minutes."""
 
     def __init__(self, directory: Path) -> None:
         super().__init__(directory)
@@ -347,7 +347,8 @@ class ConsulComparison(Comparison):
     real_name = "Consul"
 
     def __init__(self, directory: Path) -> None:
-        super().__init__(PromptConsul(directory / "consul"), Roost(directory / "roost"))
+        roost = Roost(directory / "roost", arguments=["--check-update-milliseconds=0"])
+        super().__init__(PromptConsul(directory / "consul"), roost)
 
     def start(self) -> None:
         super().start()

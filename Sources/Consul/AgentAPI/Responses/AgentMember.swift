@@ -30,7 +30,7 @@ package struct AgentMember {
 }
 
 /// What the tags of all members say of their cluster.
-package struct MemberTags {
+package struct MemberTags: Sendable {
     let datacenter: ByteString
     let hasACLs: Bool
     let hasOneServer: Bool

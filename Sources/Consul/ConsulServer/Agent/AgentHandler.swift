@@ -151,7 +151,7 @@ enum AgentHandler {
         case .join(let address): AgentMembership.join(address, on: loop)
         case .forceLeave: try AgentMembership.forceLeave(request, on: loop)
         case .members(let isWAN, let filter):
-            .respond(try AgentMembers.list(isWAN: isWAN, filter: filter, for: request, on: loop))
+            try AgentMembers.list(isWAN: isWAN, filter: filter, for: request, on: loop)
         case .setToken(let kind, let secret):
             loop.settings.tokens.isEnabled
                 ? .setToken(kind: kind, secret: secret)

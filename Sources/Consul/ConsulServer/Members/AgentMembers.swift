@@ -18,19 +18,23 @@ enum AgentMembers {
         }
     }
 
+    /// For encoding a member with its tags.
+    private static let stepsPerMember = 1_000
+
     /// Lists Raft's members, not the instances of the service "consul", which anybody may register.
     static func list(
         isWAN: Bool,
         filter: Filter?,
         for request: Request,
         on loop: ConsulLoop
-    ) throws(StateError) -> Response {
-        let roll = Roll(loop)
-        let members = try loop.replica.read { view throws(StateError) in
-            try Self.members(isWAN: isWAN, of: roll, in: view)
+    ) throws(StateError) -> HandlerAction {
+        let (roll, caller, limits) = (Roll(loop), request.caller, loop.limits)
+        let tags = tags(loop.settings, hasOneServer: loop.status.servers.count == 1)
+        return try request.respondWithinBudget(on: loop) { view throws(StateError) in
+            let members = try Self.members(isWAN: isWAN, of: roll, in: view)
+            try view.spend(steps: members.count * stepsPerMember)
+            return tags.list(members, isWAN: isWAN, filter: filter, for: caller, limits: limits)
         }
-        return tags(loop.settings, hasOneServer: loop.status.servers.count == 1)
-            .list(members, isWAN: isWAN, filter: filter, for: request.caller, limits: loop.limits)
     }
 
     static func members(isWAN: Bool, of roll: Roll, in view: borrowing StateView) throws(StateError)

@@ -3,7 +3,6 @@ import ConsulProtocol
 import ConsulServer
 import HTTP
 import JSON
-import Replica
 import StateMachine
 
 /// `?limit=` and `?after=`.
@@ -85,14 +84,10 @@ extension Request {
     func read(
         _ consistency: Consistency,
         on loop: ConsulLoop,
-        respond: (borrowing StateView) throws(StateError) -> Response
+        respond: @escaping @Sendable (borrowing StateView) throws(StateError) -> Response
     ) throws(StateError) -> HandlerAction {
         if let wait = wait(for: consistency, on: loop) { return wait }
-        return try loop.replica.read { view throws(StateError) in
-            var response = try respond(view)
-            response.head.metadata = loop.metadata(index: max(1, try view.summary.clientIndex))
-            return HandlerAction.respond(response)
-        }
+        return try respondWithinBudget(on: loop, showsIndex: true, respond)
     }
 }
 

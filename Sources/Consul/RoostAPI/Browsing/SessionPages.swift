@@ -49,8 +49,9 @@ struct SessionPages {
                 try zooKeeperSessions(for: client, in: view)
             }
         }
+        let keys = VisibleKeys(request, on: loop)
         return try request.read(consistency, on: loop) { view throws(StateError) in
-            try consulSessions(keys: VisibleKeys(request, on: loop), in: view)
+            try consulSessions(keys: keys, in: view)
         }
     }
 
@@ -59,11 +60,11 @@ struct SessionPages {
         guard id != nil || !prefix.isEmpty else {
             return .respond(.text(400, "missing ?id=: name the session, or give ?prefix="))
         }
-        var page = Page(range)
         if isOfZooKeeper {
             return try request.readZnodes(consistency, settings: settings, on: loop) {
                 client,
                 view throws(StateError) in
+                var page = Page(range)
                 let next = try view.scanEphemerals(of: zooKeeperID, from: range.start) {
                     path throws(StateError) in
                     var isVisible = path.starts(with: prefix)
@@ -75,6 +76,7 @@ struct SessionPages {
         }
         let keys = VisibleKeys(request, on: loop)
         return try request.read(consistency, on: loop) { view throws(StateError) in
+            var page = Page(range)
             var owner: ByteString?
             if let id {
                 guard let session = try view.consulSession(id),
@@ -134,7 +136,7 @@ struct SessionPages {
     }
 
     private func zooKeeperSessions(
-        for client: ZnodeClient,
+        for client: ZnodeReader,
         in view: borrowing StateView
     ) throws(StateError) -> Response {
         var page = Page(range)
@@ -177,7 +179,7 @@ struct SessionPages {
 
     private static func add(
         _ session: ZooKeeperSession,
-        for client: ZnodeClient,
+        for client: ZnodeReader,
         in view: borrowing StateView,
         to page: inout Page
     ) throws(StateError) {

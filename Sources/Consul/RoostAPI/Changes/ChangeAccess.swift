@@ -115,7 +115,7 @@ struct ChangeAccess {
             return "the token is no longer a management token; connect again"
         }
         rights = found
-        znodes?.isManagement = token.isManagement
+        znodes?.reader.isManagement = token.isManagement
         return nil
     }
 
@@ -191,7 +191,7 @@ struct ChangeAccess {
             guard rights.allows(.read, .service, named: change.name) else { return false }
             return rights.allows(.read, .node, named: change.nodeName)
         case .znode:
-            guard let znodes, znodes.allows(.read, by: try change.accessList()) else {
+            guard let znodes, znodes.reader.allows(.read, by: try change.accessList()) else {
                 return false
             }
             if znodes.isManagement { return true }
@@ -248,7 +248,7 @@ struct ChangeAccess {
         if let known = verdicts[number] { return known }
         let encoded = deleted.lists[number]
         do throws(BytesError) {
-            let verdict = znodes.allows(.read, by: try ACLCodec.decodeAll(encoded.rawSpan))
+            let verdict = znodes.reader.allows(.read, by: try ACLCodec.decodeAll(encoded.rawSpan))
             verdicts[number] = verdict
             return verdict
         } catch {
@@ -272,7 +272,7 @@ struct ChangeAccess {
         guard let znodes else { return false }
         return try loop.replica.read { view throws(StateError) in
             guard let znode = try view.znode(path.rawSpan) else { return true }
-            return try znodes.allows(.read, by: znode.acl, in: view)
+            return try znodes.reader.allows(.read, by: znode.acl, in: view)
         }
     }
 }

@@ -98,7 +98,7 @@ struct ReversalHandler: Sendable {
         on loop: ConsulLoop
     ) -> HandlerAction {
         guard job.rights.isCurrent(on: loop) else {
-            return .respond(.text(403, "Permission denied: the token's rights changed meanwhile"))
+            return .respond(.rightsChanged)
         }
         switch result {
         case .failure(let refusal): return .respond(refusal)

@@ -36,19 +36,13 @@ package struct ZnodeSettings: Sendable {
 /// It has the identities that it proves. ZooKeeper's super users are ordinary ones here: only a
 /// management token passes all lists.
 struct ZnodeClient {
-    var isManagement: Bool
+    var reader: ZnodeReader
     let address: ClientAddress
     private var authentication: ClientAuthentication
     private let rules: CurrentAuthenticationRules
     private var rulesGeneration: Int
-    private let lists: Lists
 
-    /// The verdicts of one snapshot, for the many znodes of a page.
-    private final class Lists {
-        var check: AccessCheck
-
-        init(_ check: AccessCheck) { self.check = check }
-    }
+    var isManagement: Bool { reader.isManagement }
 
     private static let header = "X-Roost-Znode-Auth"
 
@@ -60,8 +54,11 @@ struct ZnodeClient {
         // The loopback address of an agent's machine is not this one's.
         let isForeign = request.origin.isLoopback && !request.client.isLoopback
         address = isForeign ? .none : request.origin
-        isManagement = request.authorizer?.isManagement ?? false
-        lists = Lists(AccessCheck(identities: authentication.identities, client: address))
+        reader = ZnodeReader(
+            isManagement: request.authorizer?.isManagement ?? false,
+            identities: authentication.identities,
+            address: address
+        )
         if isManagement { return }
         guard settings.hasPort else {
             throw Response.text(
@@ -83,7 +80,11 @@ struct ZnodeClient {
 
     /// Whether the rules of now admit it, for a request that lasts. Call it in each snapshot.
     mutating func isStillAdmitted() -> Bool {
-        lists.check = AccessCheck(identities: authentication.identities, client: address)
+        reader = ZnodeReader(
+            isManagement: isManagement,
+            identities: authentication.identities,
+            address: address
+        )
         let generation = rules.generation
         if generation != rulesGeneration {
             rulesGeneration = generation
@@ -106,39 +107,6 @@ struct ZnodeClient {
         return IdentityList(
             authentication.identities.identities + [Identity(scheme: "super", id: "")]
         )
-    }
-
-    /// Whether it has any of the `wanted` permissions.
-    func allows(_ wanted: Permissions, by entries: [ACLEntry]) -> Bool {
-        isManagement
-            || entries.allows(wanted, identities: authentication.identities, client: address)
-    }
-
-    func allows(
-        _ wanted: Permissions,
-        by acl: ACLID,
-        in view: borrowing StateView
-    ) throws(StateError) -> Bool {
-        if isManagement { return true }
-        return try lists.check.allows(wanted, by: acl, in: view)
-    }
-
-    /// Whether the znode exists and may be read.
-    func mayRead(_ path: [UInt8], in view: borrowing StateView) throws(StateError) -> Bool {
-        guard let znode = try view.znode(path.rawSpan) else { return false }
-        return try allows(.read, by: znode.acl, in: view)
-    }
-
-    /// Whether it could find the znode by listing its parent, and read it.
-    func mayFind(_ path: [UInt8], in view: borrowing StateView) throws(StateError) -> Bool {
-        if isManagement { return true }
-        guard try mayRead(ZnodeWalk.parent(of: path), in: view) else { return false }
-        return try mayRead(path, in: view)
-    }
-
-    /// Password hashes are shown only to clients that may change the list.
-    func shown(_ entries: [ACLEntry]) -> [ACLEntry] {
-        allows(.admin, by: entries) ? entries : entries.map(\.masked)
     }
 
     /// See `ProvableLists`.

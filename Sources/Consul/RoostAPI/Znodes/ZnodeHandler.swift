@@ -5,8 +5,6 @@ import GoFormats
 import HTTP
 import JSON
 import LogCommands
-import Logging
-import Replica
 import StateMachine
 
 /// /v1/roost/znode and /v1/roost/znodes.
@@ -40,25 +38,20 @@ struct ZnodeHandler {
 
     /// One page of a subtree. It shows what a ZooKeeper client without credentials can see: stat
     /// and children of the znodes that everybody may read, and the name of the others.
-    func page(_ request: Request, on loop: ConsulLoop) -> Response {
+    func page(_ request: Request, on loop: ConsulLoop) throws(StateError) -> HandlerAction {
         do throws(Response) {
             _ = try ZnodeClient(request, settings: settings, on: loop)
         } catch {
-            return error
+            return .respond(error)
         }
         let page: Subtree
         do throws(DecodeError) {
             page = try Subtree(request.parameters, loop.limits)
         } catch {
-            return .text(400, error.text)
+            return .respond(.text(400, error.text))
         }
-        do throws(StateError) {
-            return try loop.replica.read { view throws(StateError) in
-                try Self.respond(page, in: view)
-            }
-        } catch {
-            loop.logger.error("failed to read the state", metadata: ["error": "\(error)"])
-            return .text(500, "failed to read the state: \(error)")
+        return try request.respondWithinBudget(on: loop) { view throws(StateError) in
+            try Self.respond(page, in: view)
         }
     }
 
@@ -111,7 +104,7 @@ struct ZnodeHandler {
         var next: [UInt8]? = page.walk.root
         if page.after != nil { next = try step(page.walk, path: last, in: view) }
         var count = 0
-        while let path = next, count < page.countMax {
+        while let path = next, count < page.countMax, json.bytes.count < ConsulLimits.pageBytesMax {
             guard let isOpen = try write(path, in: view, to: &json) else {
                 return .text(404, "znode \(String(decoding: path, as: UTF8.self)) not found")
             }
@@ -135,6 +128,7 @@ struct ZnodeHandler {
         var end = walk.root.count
         while true {
             let ancestor = Array(path[..<end])
+            try view.spend(steps: end)
             var descends = false
             if let znode = try view.znode(ancestor.rawSpan) {
                 descends = znode.acl.isWorldReadable

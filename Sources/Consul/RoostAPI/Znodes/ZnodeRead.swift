@@ -96,7 +96,8 @@ extension Request {
         _ consistency: Consistency,
         settings: ZnodeSettings,
         on loop: ConsulLoop,
-        respond: (ZnodeClient, borrowing StateView) throws(StateError) -> Response
+        respond:
+            @escaping @Sendable (ZnodeReader, borrowing StateView) throws(StateError) -> Response
     ) throws(StateError) -> HandlerAction {
         let client: ZnodeClient
         do throws(Response) {
@@ -104,8 +105,16 @@ extension Request {
         } catch {
             return .respond(error)
         }
+        let (isManagement, identities, address) = (
+            client.isManagement, client.identities, client.address
+        )
         return try read(consistency, on: loop) { view throws(StateError) in
-            try respond(client, view)
+            let reader = ZnodeReader(
+                isManagement: isManagement,
+                identities: identities,
+                address: address
+            )
+            return try respond(reader, view)
         }
     }
 }

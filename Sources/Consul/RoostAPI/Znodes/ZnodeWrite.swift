@@ -148,7 +148,7 @@ struct ZnodeWrite {
                 let above = try view.znode(parent.rawSpan)
             else { return .failed(.noNode) }
             let acl = isDelete ? above.acl : znode.acl
-            guard try client.allows(isDelete ? .delete : .write, by: acl, in: view) else {
+            guard try client.reader.allows(isDelete ? .delete : .write, by: acl, in: view) else {
                 return .failed(.noAuth)
             }
             guard znode.stat.mzxid == modifyIndex else { return .failed(.badVersion) }

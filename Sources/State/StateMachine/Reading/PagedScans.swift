@@ -111,6 +111,7 @@ extension StateView {
         var isPlaced = try seek(&cursor, atOrAfter: first.rawSpan)
         var previous: [UInt8]?
         while isPlaced, cursor.key.hasPrefix(prefix.rawSpan) {
+            try spend(rowBytes: cursor.value.byteCount)
             switch try body(cursor.key, cursor.value) {
             case .next: break
             case .stop: return cursor.key.copiedBytes()
