@@ -115,7 +115,12 @@ final class ConsulConnection: LoopClient, RequestReceiver {
     }
 
     /// Counts work that was done for the request.
-    func charge(steps: Int) { record.load.charge(steps: steps, in: loop.replica.load) }
+    func charge(steps: Int) {
+        if record.load.charge(steps: steps, in: loop.replica.load) { return }
+        if phase.demand == .nothingForLong {
+            record.load.count(from: client, in: loop.replica.load)
+        }
+    }
 
     /// Calls `body` if it is this client's turn, and else `retry` when it is.
     func inTurn(orLater retry: @escaping () -> Void, _ body: () -> Void) {

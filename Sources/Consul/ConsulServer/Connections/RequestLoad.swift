@@ -15,7 +15,7 @@ struct RequestNotes {
 }
 
 /// Who has made a connection's present request, and what it has cost. A request is counted when it
-/// ends, also if its client has left.
+/// ends or begins to block, also if its client has left.
 struct RequestLoad {
     /// Nil before the first request.
     private var known: (client: LoadClient, accessor: ByteString?)?
@@ -78,9 +78,11 @@ struct RequestLoad {
     }
 
     /// Work after the response belongs to the request that it has ended.
-    mutating func charge(steps: Int, in table: LoadTable) {
-        if counts.requests == 0, table.add(LoadCounts(steps: steps), at: place) { return }
+    /// - Returns: false if the steps wait for the next `count`.
+    mutating func charge(steps: Int, in table: LoadTable) -> Bool {
+        if counts.requests == 0, table.add(LoadCounts(steps: steps), at: place) { return true }
         counts.steps += steps
+        return false
     }
 
     /// - Returns: the request's row.
@@ -93,7 +95,9 @@ struct RequestLoad {
             operation: operation,
             subject: subject.rawSpan.extracting(first: operation.space == .none ? 0 : .max)
         )
-        if subject.count > FairnessLimits.nameBytesMax { subject = [] }
+        if subject.count > FairnessLimits.nameBytesMax {
+            subject = Array(subject.prefix(FairnessLimits.nameBytesMax))
+        }
         return place
     }
 }

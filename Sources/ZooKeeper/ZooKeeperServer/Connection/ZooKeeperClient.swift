@@ -35,6 +35,12 @@ final class ZooKeeperClient {
         )
     }
 
+    /// For the workers' few threads, of which made-up digests must not get one each.
+    var verifiedShare: ShareID {
+        let isVerified = share == LoadClient(load.name).share
+        return isVerified ? share : LoadClient(LoadClient.Name(address: load.name.address)).share
+    }
+
     var audit: ClientAudit { ClientAudit(client: self) }
 
     func connected(from address: SocketAddress?) {

@@ -58,7 +58,7 @@ struct FourLetterRequest {
             + facts.dump.ephemerals.reduce(facts.dump.sessions.count) { $0 + $1.paths.count }
         guard count > loop.limits.reportedItemsMax else { return send(report: text()) }
         connection.reportJob = loop.settings.workers.submit(
-            for: client.share,
+            for: client.verifiedShare,
             lane: .long,
             on: loop.eventLoop,
             work: { _ in text() },

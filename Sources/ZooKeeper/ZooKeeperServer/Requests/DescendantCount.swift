@@ -62,7 +62,7 @@ final class DescendantCount {
         -> FrameResult
     {
         let (client, loop) = (connection.client, connection.loop)
-        let read = LongRead(of: loop.reads, for: client.share) {
+        let read = LongRead(of: loop.reads, for: client.verifiedShare) {
             view throws(StateError) in
             try Self.countDescendants(of: path.bytes.rawSpan, in: view)
         } finish: { [weak self, weak connection] result, steps in

@@ -243,7 +243,7 @@ final class ZnodeWrites {
     {
         let (encoder, bytes) = (multiEncoder, body.copiedBytes())
         let job = loop.settings.workers.submit(
-            for: client.share,
+            for: client.verifiedShare,
             on: loop.eventLoop,
             work: { _ in encoder.encode(bytes.rawSpan) },
             finish: { [weak self, weak connection] in
