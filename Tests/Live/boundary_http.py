@@ -60,6 +60,7 @@ ROUTES = [
     *[("GET", f"/v1/internal/ui/{path}", "", READ) for path in ("services", "nodes", "catalog-overview")],
     ("GET", "/v1/internal/ui/node/", "n1", READ),
     ("GET", "/v1/roost/overview", "", ""),
+    ("GET", "/v1/roost/load", "", "by sort seconds limit depth client path space local"),
     ("GET PUT", "/v1/operator/autopilot/configuration", "", "cas stale"),
     *[("GET", f"/v1/operator/autopilot/{path}", "", "") for path in ("health", "state")],
     ("DELETE", "/v1/operator/raft/peer", "", "id address"),

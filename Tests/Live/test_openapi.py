@@ -44,6 +44,8 @@ REQUESTS = [
     *[(method, "rewind?prefix=app/&to=1", None, 200) for method in ("GET", "PUT")],
     *[(method, "undo?entry=1", None, 404) for method in ("GET", "PUT")],
     ("PUT", "rewind?znode=/lock&to=1&cas=1", None, 409),
+    *[("GET", f"load?{query}", None, 200) for query in ("by=client", "by=path&sort=size", "by=operation")],
+    ("GET", "load?by=x", None, 400),
     ("GET", "changes", None, 400),
     ("GET", "changes?key=a&index=999999999", None, 409),
     ("PUT", "log-level?level=debug&duration=1s", None, 200),

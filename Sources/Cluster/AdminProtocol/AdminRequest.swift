@@ -28,6 +28,8 @@ package enum MemberRequest: Hashable, Sendable {
     case roundTrip
     /// The next page of changes in the member's table of coordinates.
     case coordinates(tableID: UInt64, afterSequence: UInt64)
+    /// The member's `LoadReport`, for the text of a `LoadQuery`.
+    case load(query: String)
     /// A step of a keyring command.
     case keyMessage(sealed: [UInt8])
 }

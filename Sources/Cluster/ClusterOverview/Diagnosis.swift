@@ -5,7 +5,7 @@ import LogCommands
 /// Something that is wrong, and what to do about it.
 struct Finding: Equatable, Sendable {
     enum Severity: String, Sendable {
-        case warning, critical
+        case info, warning, critical
     }
 
     /// For programs.
@@ -53,6 +53,21 @@ struct Diagnosis {
     var findings: [Finding] {
         [otherCluster, lostMajority ?? leadership, twoVoters].compactMap { $0 }
             + cluster.members.flatMap(findings(of:))
+    }
+
+    /// What an operator should know, although the cluster is well.
+    var notices: [Finding] {
+        cluster.members.flatMap { member in
+            (member.report?.heldClients ?? []).map { client in
+                Finding(
+                    "client-held-back",
+                    .info,
+                    member: member.name,
+                    text: "\(member.name) holds back \(client), which sends more than its share.",
+                    advice: "Other clients get their turns. See what it does: roost top clients"
+                )
+            }
+        }
     }
 
     // MARK: The cluster

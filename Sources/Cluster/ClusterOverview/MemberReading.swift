@@ -116,6 +116,8 @@ package struct OwnReport: Equatable, Sendable {
     package var foreignAddresses: [String] = []
     /// A sentence for each port that allows a stranger more than its others.
     package var openPorts: [String] = []
+    /// The names of the clients that it holds back.
+    package var heldClients: [String] = []
 
     package init() {}
 
@@ -150,6 +152,9 @@ package struct OwnReport: Equatable, Sendable {
         if case .array(let texts)? = whole.value(of: "OpenPorts") {
             for case .string(let text) in texts { openPorts.append(text.text) }
         }
+        if case .array(let names)? = whole.value(of: "HeldClients") {
+            for case .string(let name) in names { heldClients.append(name.text) }
+        }
         guard case .object(let members)? = whole.value(of: "Failures") else { return }
         for member in members {
             if case .string(let reason) = member.value { failures[member.name] = reason.text }
@@ -168,6 +173,8 @@ package struct OwnReport: Equatable, Sendable {
         json.texts(foreignAddresses.map { ByteString($0) })
         json.name("OpenPorts")
         json.texts(openPorts.map { ByteString($0) })
+        json.name("HeldClients")
+        json.texts(heldClients.map { ByteString($0) })
         json.name("Failures")
         json.beginObject()
         for (check, reason) in failures.sorted(by: <) {

@@ -92,6 +92,10 @@ package struct Overview: Sendable {
         json.beginArray()
         for finding in findings { finding.write(to: &json) }
         json.endArray()
+        json.name("Notices")
+        json.beginArray()
+        for notice in Diagnosis(self).notices { notice.write(to: &json) }
+        json.endArray()
         json.member("AsSeenBy", ByteString(viewer))
         json.member("Leader", ByteString(leader))
         json.member("Term", term)

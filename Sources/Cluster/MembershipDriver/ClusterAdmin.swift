@@ -34,6 +34,7 @@ package final class ClusterAdmin: Sendable {
     private struct Responders {
         var ownReport: (@Sendable () async -> AdminResponse?)?
         var coordinates: (@Sendable (_ tableID: UInt64, _ afterSequence: UInt64) -> [UInt8])?
+        var load: (@Sendable (_ query: String) async -> AdminResponse?)?
         var keyring: (@Sendable (_ sealed: [UInt8]) async -> AdminResponse?)?
     }
 
@@ -202,6 +203,12 @@ package final class ClusterAdmin: Sendable {
         return await ask(node, for: request)?.response.content
     }
 
+    /// Nil if the member does not respond. Up to 0.15.0 it responds as to a request for the list of
+    /// members.
+    package func load(of node: NodeID, query: String) async -> AdminResponse? {
+        await ask(node, for: .load(query: query))?.response
+    }
+
     /// Another member's response to a sealed message about keys.
     package func send(keyMessage: [UInt8], to node: NodeID) async -> AdminResponse {
         guard let member = members[node], let address = PeerAddress(member) else {
@@ -228,6 +235,11 @@ package final class ClusterAdmin: Sendable {
         responders.withLock { $0.ownReport = report }
     }
 
+    /// Sets what responds to the other members' `load`.
+    package func serveLoad(_ report: @escaping @Sendable (String) async -> AdminResponse?) {
+        responders.withLock { $0.load = report }
+    }
+
     /// Sets what responds to the other members' `coordinates`.
     package func serveCoordinates(
         _ page: @escaping @Sendable (_ tableID: UInt64, _ afterSequence: UInt64) -> [UInt8]
@@ -251,6 +263,7 @@ package final class ClusterAdmin: Sendable {
         case .roundTrip: return responders.coordinates == nil ? starting : .done
         case .coordinates(let tableID, let sequence):
             return responders.coordinates.map { .content($0(tableID, sequence)) } ?? starting
+        case .load(let query): return await responders.load?(query) ?? starting
         case .keyMessage(let sealed):
             return await responders.keyring?(sealed) ?? .failure(.unavailable("node is starting"))
         }

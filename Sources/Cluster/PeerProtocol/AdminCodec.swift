@@ -7,13 +7,14 @@ import Bytes
 ///     response: | code varint | body |
 ///
 /// The argument names a member; only `reconfigure` and `keyMessage` have a payload. A node closes
-/// the connection at a verb that it does not know. So four requests are spelled as arguments of
+/// the connection at a verb that it does not know. So five requests are spelled as arguments of
 /// `members`, to which every release responds, if only with the list or an error:
 ///
 ///     ownReport     "self"
 ///     roundTrip     "coordinates probe"
 ///     coordinates   "coordinates TABLE SEQUENCE"
 ///     canStop       "stop MEMBER"
+///     load          "load QUERY"
 enum AdminCodec {
     /// 8 and 14 to 17 are reserved: no release sends them, but those up to 0.9.0 may decode them.
     private enum Verb: UInt8 {
@@ -53,6 +54,7 @@ enum AdminCodec {
     private static let ownReportArgument = "self"
     private static let coordinatesPrefix = "coordinates "
     private static let stopPrefix = "stop "
+    private static let loadPrefix = "load "
     private static let changedBody = Array("true".utf8)
     private static let notLeaderBody = Array("not the leader; retry".utf8)
 
@@ -80,6 +82,7 @@ enum AdminCodec {
         case .roundTrip: Fields(verb: .members, argument: coordinatesPrefix + "probe")
         case .coordinates(let tableID, let sequence):
             Fields(verb: .members, argument: coordinatesPrefix + "\(tableID) \(sequence)")
+        case .load(let query): Fields(verb: .members, argument: loadPrefix + query)
         case .keyMessage(let sealed): Fields(verb: .keyMessage, payload: sealed)
         }
     }
@@ -124,6 +127,9 @@ enum AdminCodec {
         if argument == ownReportArgument { return .ownReport }
         if argument.hasPrefix(stopPrefix) {
             return .leader(.canStop(member: String(argument.dropFirst(stopPrefix.count))))
+        }
+        if argument.hasPrefix(loadPrefix) {
+            return .load(query: String(argument.dropFirst(loadPrefix.count)))
         }
         guard argument.hasPrefix(coordinatesPrefix) else { return .leader(.members) }
         let words = argument.dropFirst(coordinatesPrefix.count).split(separator: " ")

@@ -7,11 +7,14 @@ package enum MisplacedToken {
 
     /// The name with an ellipsis for all that follows `token=`, in any case.
     package static func cut(from name: String) -> String {
-        let bytes = Array(name.utf8)
+        String(decoding: cut(bytes: Array(name.utf8)), as: UTF8.self)
+    }
+
+    package static func cut(bytes: [UInt8]) -> [UInt8] {
         let start = bytes.indices.first { index in
             bytes[index...].starts(with: mark) { $0.lowercased == $1 }
         }
-        guard let start else { return name }
-        return String(decoding: bytes[..<(start + mark.count)], as: UTF8.self) + "…"
+        guard let start else { return bytes }
+        return bytes[..<(start + mark.count)] + Array("…".utf8)
     }
 }

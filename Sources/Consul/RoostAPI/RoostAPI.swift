@@ -13,21 +13,28 @@ package import NIOCore
 ///
 /// Map: `RoostRoutes` (one row per endpoint), `Znodes` (reads and writes), `Browsing` (pages of
 /// keys, sessions and locks), `Catalog` (pages of services, nodes and checks), `Changes` (change
-/// streams and history), `Undo` (undo and rewind), `Search`.
+/// streams and history), `Undo` (undo and rewind), `Search`, `Load` (who causes it).
 package final class RoostLoop {
     /// For the `ConsulLoop` of the same event loop.
     package let api: APIExtension
     private let streams: ChangeStreams
 
     /// Call it on the event loop.
-    package init(eventLoop: any EventLoop, limits: ConsulLimits, znodes: ZnodeSettings) {
+    package init(
+        eventLoop: any EventLoop,
+        limits: ConsulLimits,
+        znodes: ZnodeSettings,
+        load: @escaping LoadReporting = { _, _, _, respond in respond(nil) }
+    ) {
         streams = ChangeStreams(limits, authentication: znodes.authentication)
         let handler = NIOLoopBound(
             ChangeHandler(streams: streams, settings: znodes),
             eventLoop: eventLoop
         )
         api = APIExtension(
-            routes: RoostRoutes.all(settings: znodes, handler: handler),
+            routes: RoostRoutes.all(settings: znodes, handler: handler) + [
+                RoostRoutes.load(LoadHandler(settings: znodes, collect: load))
+            ],
             sweep: streams.sweep,
             annotate: { audit, request, loop in
                 audit.describeZnode(of: request, settings: znodes, on: loop)

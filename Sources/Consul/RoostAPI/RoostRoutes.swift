@@ -15,6 +15,10 @@ enum RoostRoutes {
         ].flatMap { $0 }
     }
 
+    static func load(_ handler: LoadHandler) -> Route {
+        Route("/v1/roost/load", needs: .read(.operator), handler: handler.handle)
+    }
+
     private static func reversals(_ settings: ZnodeSettings) -> [Route] {
         let need = Need<ReversalRequest>.decoded { wanted, request, _ throws(StateError) in
             wanted.requirement(of: request)

@@ -29,7 +29,13 @@ extension ServerServices {
     ) {
         let (tokens, modes, keyring) = (shared.tokens, shared.aclModes, shared.keyring)
         let networks = ContainerNetworks.current(advertised: address)
-        let overview = OverviewCollector(engine, collector, shared.nodeStatus, configuration)
+        let overview = OverviewCollector(
+            engine,
+            collector,
+            shared.nodeStatus,
+            shared.load,
+            configuration
+        )
         engine.admin.serveOwnReport { [weak overview] in await overview?.ownReport() }
         self.init(
             process: HostProcess.parts,

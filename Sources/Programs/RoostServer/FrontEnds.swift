@@ -35,6 +35,7 @@ struct FrontEnds {
     struct Services {
         let nodeStatus: NodeStatusService
         let requests: RequestWatch
+        let load: LoadCollector
         let reload: Reload
         let controls: RequestControls
         let tokens: ServerTokens
@@ -65,11 +66,11 @@ struct FrontEnds {
         let ports = ClientPorts(configuration, security: security)
         let (zooKeeper, zooKeeperListener) = try await ports.bindZooKeeper(
             zooKeeperSettings(engine, configuration, shared),
-            probes: probes(of: engine, in: configuration.dataDirectory),
+            probes: probes(of: engine, shared.load.namespaces, in: configuration.dataDirectory),
             on: engine.loops,
             logger: logger
         )
-        let consulLoops = ConsulLoops(configuration.protection, znodeSettings(configuration))
+        let consulLoops = makeConsulLoops(configuration, shared.load)
         let (consulListener, agents) =
             try await ports.bindConsul(consulLoops, of: engine, logger: logger)
         let dnsLoops = DNSLoops()
@@ -140,11 +141,37 @@ struct FrontEnds {
         return settings
     }
 
-    private static func probes(of engine: Engine, in directory: String) -> NodeProbes {
+    private static func probes(
+        of engine: Engine,
+        _ namespaces: NamespaceMetrics,
+        in directory: String
+    ) -> NodeProbes {
         NodeProbes(
             usage: { ProcessProbe.usage(dataDirectory: directory) },
-            node: { [counters = engine.counters] in NodeReport(counters) }
+            node: { [counters = engine.counters] in
+                var report = NodeReport(counters)
+                report.namespaces = namespaces.current
+                return report
+            }
         )
+    }
+
+    static func loadCollector(
+        _ engine: Engine,
+        _ configuration: ServerConfiguration,
+        logger: Logger
+    ) -> LoadCollector {
+        let znodes = znodeSettings(configuration)
+        return LoadCollector(engine, NamespaceMetrics { znodes.admitsStrangers }, logger: logger)
+    }
+
+    private static func makeConsulLoops(_ configuration: ServerConfiguration, _ load: LoadCollector)
+        -> ConsulLoops
+    {
+        let report: LoadReporting = { query, isLocal, reader, respond in
+            Task { respond(await load.report(query, isLocal: isLocal, for: reader)) }
+        }
+        return ConsulLoops(configuration.protection, znodeSettings(configuration), load: report)
     }
 
     private static func znodeSettings(_ configuration: ServerConfiguration) -> ZnodeSettings {

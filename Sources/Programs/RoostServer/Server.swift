@@ -93,14 +93,14 @@ package struct Server: Sendable {
         try await engine.start()
         let nodeStatus = NodeStatusService(engine, logLevel, logger)
         let requests = engine.requestReports(settings, tracer: tracer)
-        let aclModes = ACLModeWatch(configuration.protection, engine, logger: logger)
         let shared = FrontEnds.Services(
             nodeStatus: nodeStatus,
             requests: requests.watch,
+            load: FrontEnds.loadCollector(engine, configuration, logger: logger),
             reload: reload,
             controls: controls,
             tokens: tokens,
-            aclModes: aclModes,
+            aclModes: ACLModeWatch(configuration.protection, engine, logger: logger),
             keyring: KeyringService(engine, configuration, security.peerKeys.local, logger: logger),
             exporter: Exporter(engine, logger: logger),
             restorer: Restorer(engine, logger: logger),
@@ -169,7 +169,7 @@ package struct Server: Sendable {
                 checks: shared.checks,
                 logger: logger
             ),
-            frontEnds.collector, frontEnds.consul,
+            frontEnds.collector, shared.load, frontEnds.consul,
             frontEnds.zooKeeper, shared.aclModes, frontEnds.coordinates, shared.keyring,
             ConfiguredServices(
                 engine,

@@ -9,6 +9,7 @@ package struct EventMetrics: Sendable {
     private let installed: Counter
     private let installTime: Timer
     private let slow: Counter
+    private let held: Timer
     private let aboveQuota: Counter
     private let refusedByQuota: Counter
     private let backups: Counter
@@ -46,6 +47,10 @@ package struct EventMetrics: Sendable {
         takenBytes = Gauge(label: "roost.snapshot.bytes", dimensions: [], factory: registry)
         installed = counter("roost.snapshot.installed_total", "Snapshots installed from a leader.")
         slow = counter("roost.slow_operations_total", "Requests logged as slow.")
+        held = timer(
+            "roost.clients.held_seconds",
+            "Time within 2 s in which a client waited for its turn."
+        )
         aboveQuota = counter("roost.quota.exceeded_total", "Writes of znodes above a quota.")
         refusedByQuota = counter("roost.quota.refused_total", "Writes that a quota refused.")
         installTime = timer(Self.installTimeName, "Time to install a snapshot from a leader.")
@@ -68,6 +73,8 @@ package struct EventMetrics: Sendable {
     package func snapshotFailed() { failed.increment() }
 
     package func slowOperation() { slow.increment() }
+
+    package func clientHeld(microseconds: Int64) { held.recordMicroseconds(microseconds) }
 
     package func quotaExceeded(isRefused: Bool) {
         (isRefused ? refusedByQuota : aboveQuota).increment()

@@ -32,10 +32,13 @@ final class MetricsPage: Sendable {
             pairs.map { Metric($0, kind, $0, [Metric.Sample(.real(Double($1) ?? .nan))]) }
         }
         let report = facts.report
-        let summaries = report.monitorSummaries.map { summary in
+        var summaries: [Metric] = []
+        for summary in report.monitorSummaries {
             let scale: Metric.Scale = summary.isTime ? .microsecondsAsMilliseconds : .whole
             let sample = Metric.Sample(.distribution(summary.values, scale), labels: summary.labels)
-            return Metric(summary.name, .summary, summary.name, [sample])
+            // Prometheus rejects a page that declares a name twice.
+            let others = summaries.last?.name == summary.name ? summaries.removeLast().samples : []
+            summaries.append(Metric(summary.name, .summary, summary.name, others + [sample]))
         }
         let all =
             metrics(facts.isServing ? report.monitorGauges : [], .gauge)

@@ -36,6 +36,15 @@ import Testing
         #expect(cluster().failureTolerance == 1)
     }
 
+    @Test func `a client that is held back is named, and is no problem`() {
+        var (overview, report) = (cluster(), OwnReport())
+        report.heldClients = ["10.0.0.7"]
+        overview.members[2].report = OwnReport(json: report.json)
+        let text = String(decoding: overview.json, as: UTF8.self)
+        #expect(text.contains("n3 holds back 10.0.0.7") && text.contains("3 of 3 servers"))
+        #expect(overview.findings == [])
+    }
+
     @Test func `a member is unreachable only if the leader does not hear it`() {
         #expect(kinds { ($0.hasResponded, $0.report) = (false, nil) } == [])
         #expect(kinds { $0.silenceMilliseconds = 2_000 } == [])

@@ -103,8 +103,8 @@ import Testing
         "DNSProtocol",
         "Filters", "GoFormats", "HCL", "HTTP", "IPAddresses", "JSON", "LMDB", "LogCommands",
         "LoginRules", "Membership", "MetricTypes", "Platform", "PolicyLanguage", "Raft",
-        "RaftStore", "Replica", "Retries", "Settings", "StateMachine", "Watches", "Zlib",
-        "ZnodeAccess", "ZooKeeperAuth", "ZooKeeperFiles", "ZooKeeperProtocol",
+        "LoadReports", "RaftStore", "Replica", "Retries", "Settings", "StateMachine", "Watches",
+        "Zlib", "ZnodeAccess", "ZooKeeperAuth", "ZooKeeperFiles", "ZooKeeperProtocol",
     ])
     func `a pure module imports no NIO, Foundation or Dispatch`(_ module: String) throws {
         let imported = try tree.files(ofModules: [module]).flatMap(\.importedModules)

@@ -79,6 +79,8 @@ enum RoostEndpoints {
             flags: [.local, .stateless]),
         Row("/v1/roost/overview", methods: .get, about: .members, rate: .exempt, agents: .passed,
             audit: .path, caching: .byClient, body: .unused, flags: .admin),
+        Row("/v1/roost/load", methods: .get, about: .members, rate: .exempt, agents: .passed,
+            audit: .path, caching: .byClient, body: .unused, flags: .admin),
         Row("/v1/roost/services", methods: .get, about: .catalog,
             rate: .read("Internal.ServiceDump"), agents: .passed, audit: .path, caching: .byClient,
             body: .unused, flags: [.catalogRead, .refusesFilter]),

@@ -27,6 +27,12 @@ package struct DeferredResponse {
     /// Call it once, while `isWanted`.
     package func send(_ response: Response) { connection.end(with: response) }
 
+    /// In place of `send`: goes on with what `next` decides, in an open snapshot.
+    package func resume(_ next: @escaping (ConsulLoop) -> HandlerAction) {
+        connection.phase.postpone(.continued(next))
+        connection.flush()
+    }
+
     /// In place of `send`: reads the newest snapshot on a worker, then goes on with what `next`
     /// decides, in an open snapshot. The read stops if the client leaves.
     package func read<Value: Sendable>(

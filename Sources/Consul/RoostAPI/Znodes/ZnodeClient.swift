@@ -19,6 +19,12 @@ package struct ZnodeSettings: Sendable {
 
     package init() {}
 
+    /// Whether those ports now serve a client that proves no identity.
+    package var admitsStrangers: Bool {
+        hasPort && !needsCertificate
+            && ClientAuthentication(rules: authentication.forHTTP, subject: nil).isAdmitted
+    }
+
     package init(
         _ settings: ResolvedSettings,
         authentication: CurrentAuthenticationRules,

@@ -19,7 +19,7 @@ import Synchronization
 ///
 /// Map: `Probes/` has health and the cluster's overview. `Access/` has a server's rate
 /// limits and audit log, the members' ACL modes, and the keyring's commands. `CoordinateExchange`
-/// measures the distances between servers.
+/// measures the distances between servers. `Load/` collects who causes the load.
 package final class NodeStatusService: Sendable {
     private let engine: Engine
     private let logLevel: SharedLogLevel

@@ -14,6 +14,7 @@ package actor OverviewCollector {
     private let engine: Engine
     private let metrics: MetricsCollector
     private let nodeStatus: NodeStatusService
+    private let load: LoadCollector
     private let configuration: ServerConfiguration
     /// `began`: monotonic milliseconds.
     private var latest: (began: Int64, json: Task<[UInt8], Never>)?
@@ -22,10 +23,12 @@ package actor OverviewCollector {
         _ engine: Engine,
         _ metrics: MetricsCollector,
         _ nodeStatus: NodeStatusService,
+        _ load: LoadCollector,
         _ configuration: ServerConfiguration
     ) {
         self.configuration = configuration
         self.engine = engine
+        self.load = load
         self.metrics = metrics
         self.nodeStatus = nodeStatus
     }
@@ -50,6 +53,7 @@ package actor OverviewCollector {
         report.enforced = configuration.protection.enforced
         report.openPorts = AccessReport(configuration).openPorts.map(\.text)
         report.foreignAddresses = engine.members.foreignAddresses
+        report.heldClients = await load.heldClients
         return .content(report.json)
     }
 

@@ -14,10 +14,16 @@ package final class ConsulLoops: Sendable {
     private let roostLoops = LoopTable<RoostLoop>()
     private let protection: ServerProtection
     private let znodes: ZnodeSettings
+    private let load: LoadReporting
 
-    package init(_ protection: ServerProtection, _ znodes: ZnodeSettings) {
+    package init(
+        _ protection: ServerProtection,
+        _ znodes: ZnodeSettings,
+        load: @escaping LoadReporting
+    ) {
         self.protection = protection
         self.znodes = znodes
+        self.load = load
     }
 
     package func open(
@@ -28,7 +34,12 @@ package final class ConsulLoops: Sendable {
         _ logger: Logger
     ) {
         replica.observeProtection(protection.adopt)
-        let roost = RoostLoop(eventLoop: eventLoop, limits: settings.limits, znodes: znodes)
+        let roost = RoostLoop(
+            eventLoop: eventLoop,
+            limits: settings.limits,
+            znodes: znodes,
+            load: load
+        )
         let loop = ConsulLoop(
             port: replica,
             eventLoop: eventLoop,

@@ -98,7 +98,7 @@ extension StateView {
         }
     }
 
-    private func scanPage(
+    func scanPage(
         _ prefix: [UInt8],
         in table: Table,
         from start: [UInt8],

@@ -47,6 +47,18 @@ package struct NodeReport: Equatable, Sendable {
     /// TLS handshakes of clients that failed, and that were one too many.
     package var failedHandshakeCount: UInt64 = 0
     package var crowdedHandshakeCount: UInt64 = 0
+    package var namespaces: [Namespace] = []
+
+    /// The bytes of the requests within one top-level znode.
+    package struct Namespace: Equatable, Sendable {
+        fileprivate let key: String
+        fileprivate let reads: Distribution
+        fileprivate let writes: Distribution
+
+        package init(key: String, reads: Distribution, writes: Distribution) {
+            (self.key, self.reads, self.writes) = (key, reads, writes)
+        }
+    }
 
     package init() {}
 }
@@ -232,7 +244,7 @@ extension ServerReport {
         ].map { Summary(name: $0, values: $1, hasPercentiles: true) }
     }
 
-    /// The names of znodes are not for a port without authentication, so all are one namespace.
+    /// The namespace `all` has every request, also those for znodes without one of their own.
     private var usageSummaries: [Summary] {
         let events = [
             ("created", usage.createdEvents), ("deleted", usage.deletedEvents),
@@ -241,16 +253,20 @@ extension ServerReport {
             let values = Distribution(count: count, sum: count)
             return Summary(name: "node_\(kind)_watch_count", values: values, isTime: false)
         }
-        return events
-            + [("read", usage.reads), ("write", usage.writes)].map { kind, amount in
-                let values = Distribution(count: amount.count, sum: amount.bytes)
-                return Summary(
-                    name: "\(kind)_per_namespace",
-                    values: values,
-                    isTime: false,
-                    key: "all"
-                )
+        let all = NodeReport.Namespace(
+            key: "all",
+            reads: Distribution(count: usage.reads.count, sum: usage.reads.bytes),
+            writes: Distribution(count: usage.writes.count, sum: usage.writes.bytes)
+        )
+        func summaries(_ name: String, _ values: (NodeReport.Namespace) -> Distribution)
+            -> [Summary]
+        {
+            ([all] + node.namespaces).map {
+                Summary(name: name, values: values($0), isTime: false, key: $0.key)
             }
+        }
+        return events + summaries("read_per_namespace", \.reads)
+            + summaries("write_per_namespace", \.writes)
     }
 
     private var nodeSummaries: [Summary] {

@@ -1,0 +1,61 @@
+/// Keeps what clients have asked of a server in the last minutes, and reports it by client, path
+/// and operation. The module is pure. Its memory must never grow with the number of clients or
+/// paths.
+///
+/// Map: `LoadHistory` turns the event loops' rows into `LoadCell`s, of a `ClientLabel` and a
+/// `LoadPath`, and `CellFolding` limits their number. `HeldClients` finds who is held back.
+/// `LoadWindow` responds to a `LoadQuery` with a `LoadReport`, which `ReportCodec` carries between
+/// servers and `ReportJSON` to clients. `ClientHoldings` and `SubtreeSizes` add what is held and
+/// stored. `NamespaceCounts` has ZooKeeper's metrics for each top-level znode.
+package enum LoadLimits {
+    /// The interval in which the event loops' rows are taken.
+    package static let tickSeconds = 2
+    package static let windowSecondsMax = 900
+    /// Intervals that are older than `age` are joined to ones of `length`; both are ticks.
+    static let tiers = [(age: 30, length: 5), (age: 150, length: 15)]
+    /// Cells of an interval, of about 100 bytes and a path. There are about 80 intervals.
+    static let clientCellsMax = 1_280
+    static let joinedClientCellsMax = 512
+    static let pathCellsMax = 256
+    static let operationCellsMax = 96
+    /// Samples that are used in one tick, beside one of each row.
+    static let samplesMax = 2_048
+    package static let depthMax = 6
+
+    package static let rowsMax = 200
+    /// A server reports so many more rows than are asked for, since servers rank them differently
+    /// and some may be hidden.
+    static let spareRows = 100
+    static let pointsMax = 60
+    static let sessionsMax = 20
+    /// A connection is named if it leads its client's others by one part in so many of the load.
+    static let busiestDivisor = 8
+    /// A larger number from another server is cut, so that sums cannot overflow.
+    static let numberMax = 1 << 50
+
+    /// Clients of an interval whose waits are kept.
+    static let waitsMax = 128
+    /// A share is heavy with one part in so many of all steps, or so many times their mean.
+    static let heavyFactor = 8
+    /// Clients that a server names in its log and in the overview.
+    package static let namedClientsMax = 3
+    package static let logMilliseconds: Int64 = 60_000
+
+    /// Subtrees of each depth that are kept for their bytes, and as many for their entries.
+    static let subtreesMax = 512
+    static let namespacesMax = 100
+    /// Rows of the state that one job of a worker counts.
+    package static let walkRowsMax = 20_000
+    /// A walk's result is used for so long, and for so many times what the walk has taken.
+    package static let walkAgeMilliseconds: Int64 = 10_000
+    package static let walkAgeFactor: Int64 = 30
+    /// How long a request waits for the walk of all paths, and for that of the ephemeral znodes.
+    package static let sizesWaitMilliseconds: Int64 = 3_000
+    package static let ephemeralsWaitMilliseconds: Int64 = 400
+    /// Timeout of the requests to the servers.
+    package static let responseMilliseconds: Int64 = 1_500
+    /// Requests in work, of one address and of all. They begin at least so far apart.
+    package static let requestsPerAddressMax = 16
+    package static let requestsMax = 256
+    package static let requestGapMilliseconds: Int64 = 25
+}

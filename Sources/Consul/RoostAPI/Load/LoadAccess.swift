@@ -1,0 +1,121 @@
+import Bytes
+import ConsulACL
+import ConsulProtocol
+import ConsulServer
+import Fairness
+import HTTP
+import LoadReports
+import LogCommands
+import Replica
+import StateMachine
+
+/// Which names of a `LoadReport` a client may see, in the open snapshot.
+struct LoadAccess {
+    private let keys: VisibleKeys
+    /// Nil: ZooKeeper's ports would not serve it.
+    private var znodes: ZnodeClient?
+
+    /// - Throws: the response to a client that may not ask, or not about this path. The load of a
+    ///   path that it has guessed would tell that the path is in use.
+    init(_ given: Request, to path: LoadPath, settings: ZnodeSettings, on loop: ConsulLoop)
+        throws(Response)
+    {
+        var request = given
+        request.authorizer = try Self.token(of: given, on: loop)
+        keys = VisibleKeys(request, on: loop)
+        do throws(Response) {
+            znodes = try ZnodeClient(request, settings: settings, on: loop)
+        } catch {
+            if error.head.status != 403 || path.space == .znode { throw error }
+        }
+        if path.bytes.isEmpty { return }
+        var named = [path]
+        if path.space == .key, path.bytes.last != LoadPath.slash {
+            named.append(LoadPath(.key, path.bytes + [LoadPath.slash]))
+        }
+        for path in named {
+            let shown = try Self.read(on: loop) { view throws(StateError) in
+                try visible(path, in: view).path
+            }
+            guard shown == path else {
+                throw .text(
+                    403,
+                    "Permission denied: ?path= is hidden, or lies below a missing znode"
+                )
+            }
+        }
+    }
+
+    var showsUsers: Bool { znodes != nil }
+    var showsTokens: Bool { keys.rights.allows(AccessRight(.acl, .read)) }
+
+    func json(of report: LoadReport, for query: LoadQuery, on loop: ConsulLoop) throws(Response)
+        -> [UInt8]
+    {
+        try Self.read(on: loop) { view throws(StateError) in
+            var report = report
+            try report.restrict(for: query) { path throws(StateError) in try visible(path, in: view)
+            }
+            var descriptions: [String: [UInt8]] = [:]
+            for accessor in report.clients.map(\.accessor) where !accessor.isEmpty {
+                descriptions[accessor] = try view.token(accessor: ByteString(accessor))?.definition
+                    .description.bytes
+            }
+            return report.json(for: query, descriptions: descriptions)
+        }
+    }
+
+    /// With the default policy, which counts for keys and services, but not for the route.
+    private static func token(of request: Request, on loop: ConsulLoop) throws(Response)
+        -> Authorizer?
+    {
+        guard let secret = request.authorizer?.secret else {
+            if loop.settings.tokens.isEnabled { throw .text(500, ConsulLoop.protectionHasRisen) }
+            return nil
+        }
+        let token: Authorizer?
+        do throws(StateError) { token = try Authorizer.resolve(secret: secret, on: loop) } catch {
+            throw failure(error)
+        }
+        guard let token else { throw .text(403, ErrorTexts.unknownToken) }
+        let right = AccessRight(.operator, .read)
+        guard token.rights.allowsByRule(right) else {
+            throw .text(403, ErrorTexts.denied(token.accessor, lacks: right))
+        }
+        return token
+    }
+
+    /// The longest prefix that the client may see. It sees the name of a znode if it may list all
+    /// above that; a znode that is gone may have been closed, and so hides what was below it.
+    private func visible(_ path: LoadPath, in view: borrowing StateView) throws(StateError) -> (
+        path: LoadPath, showsSize: Bool
+    ) {
+        let prefixes = (0..<path.depth).map { path.prefix(depth: $0 + 1) }
+        switch path.space {
+        case .none: return (.unknown, false)
+        case .key: return (prefixes.last { keys.contains(ByteString($0.bytes)) } ?? .unknown, true)
+        case .service:
+            let right = AccessRight(.service, .read, on: ByteString(path.bytes))
+            return (keys.rights.allows(right) ? path : .unknown, false)
+        case .znode:
+            guard let znodes = znodes?.reader else { return (.unknown, false) }
+            if znodes.isManagement { return (path, true) }
+            guard try znodes.mayRead([LoadPath.slash], in: view) else { return (.unknown, false) }
+            for prefix in prefixes where try !znodes.mayRead(prefix.bytes, in: view) {
+                return (prefix, false)
+            }
+            return (path, true)
+        }
+    }
+
+    private static func read<Value>(
+        on loop: ConsulLoop,
+        _ body: (borrowing StateView) throws(StateError) -> Value
+    ) throws(Response) -> Value {
+        do throws(StateError) { return try loop.replica.read(body) } catch { throw failure(error) }
+    }
+
+    private static func failure(_ error: StateError) -> Response {
+        .text(500, "failed to read the state: \(error)")
+    }
+}

@@ -1,0 +1,71 @@
+import Fairness
+import LoadReports
+import MembershipDriver
+import NIOCore
+import NodeRuntime
+import Replica
+import StateMachine
+import Workers
+
+/// Walks the state on the workers, when somebody asks and the last result is old.
+actor CachedWalk<Walk: StateWalk> {
+    private let start: Walk
+    private let loops: ClientLoops
+    private var latest: Walk?
+    private var running: Task<Void, Never>?
+    /// When the next walk may begin; monotonic milliseconds.
+    private var due: Int64 = 0
+
+    init(_ start: Walk, on loops: ClientLoops) {
+        self.start = start
+        self.loops = loops
+    }
+
+    /// The last result, if a new one takes longer; nil: there is none yet.
+    func result(withinMilliseconds milliseconds: Int64) async -> Walk? {
+        if running == nil, HostClock.monotonic() >= due { running = Task { await walk() } }
+        if let running { await withTimeLimit(milliseconds: milliseconds) { await running.value } }
+        return latest
+    }
+
+    func stop() async {
+        due = .max
+        running?.cancel()
+        await running?.value
+    }
+
+    private func walk() async {
+        let began = HostClock.monotonic()
+        var walk = start
+        while !walk.isComplete, !Task.isCancelled, let next = await advanced(walk) { walk = next }
+        if walk.isComplete { latest = walk }
+        let now = HostClock.monotonic()
+        due = max(
+            due,
+            now + max(LoadLimits.walkAgeMilliseconds, (now - began) * LoadLimits.walkAgeFactor)
+        )
+        running = nil
+    }
+
+    /// Nil if the workers are too busy, or the state cannot be read.
+    private func advanced(_ walk: Walk) async -> Walk? {
+        let (loops, loop) = (loops, loops.contexts[0].loop)
+        let promise = loop.makePromise(of: Walk?.self)
+        loop.execute {
+            let state = loops.replica(on: loop).stateSource
+            let job = WorkerPool.shared.submit(for: .server, on: loop) { _ in
+                try? state.read { view throws(StateError) in
+                    var next = walk
+                    try next.advance(in: view)
+                    return next
+                }
+            } finish: {
+                promise.succeed($0)
+            }
+            guard let job else { return promise.succeed(nil) }
+            // A job that is released gives no result.
+            promise.futureResult.assumeIsolated().whenComplete { _ in withExtendedLifetime(job) {} }
+        }
+        return try? await promise.futureResult.get()
+    }
+}

@@ -1,0 +1,191 @@
+import AdminProtocol
+package import Daemon
+import Fairness
+package import IPAddresses
+package import LoadReports
+package import Logging
+import MembershipDriver
+import MetricTypes
+import NIOCore
+package import NodeRuntime
+import Raft
+import Replica
+import ServerMetrics
+import StateMachine
+
+/// Takes the event loops' load in each tick, and makes reports of this server and of the cluster.
+/// All work for each row or connection is in `LoadReports`, which is optimised.
+package actor LoadCollector: Service {
+    private let engine: Engine
+    package nonisolated let namespaces: NamespaceMetrics
+    private let logger: Logger
+    private var history: LoadHistory
+    /// The end of the last tick; milliseconds since 1970.
+    private var end = HostClock.wall()
+    private let sizes: CachedWalk<SubtreeSizes>
+    private let ephemerals: CachedWalk<EphemeralCounts>
+    /// Nil until a report needs them in this tick.
+    private var holdings: Task<ClientHoldings, Never>?
+    private var isStopped = false
+    private var lines = LogLineLimiter(linesMax: 1, milliseconds: LoadLimits.logMilliseconds)
+    /// The senders of the requests in work, and when the next may begin (monotonic milliseconds).
+    private var readers: [IPAddress?] = []
+    private var nextStart: Int64 = 0
+
+    private static let tickMilliseconds = Int64(LoadLimits.tickSeconds) * 1_000
+
+    package init(_ engine: Engine, _ namespaces: NamespaceMetrics, logger: Logger) {
+        self.engine = engine
+        self.namespaces = namespaces
+        self.logger = logger
+        history = LoadHistory(
+            tick: Int(HostClock.wall() / Self.tickMilliseconds),
+            naming: .ofFrontEnds
+        )
+        sizes = CachedWalk(SubtreeSizes(naming: .ofFrontEnds), on: engine.loops)
+        ephemerals = CachedWalk(EphemeralCounts(), on: engine.loops)
+    }
+
+    /// Nothing uses the event loops once it has returned.
+    package func run(until shutdown: Shutdown) async throws {
+        engine.admin.serveLoad { [weak self] in await self?.response(toQuery: $0) }
+        await shutdown.cancelling { await self.tick() }
+        isStopped = true
+        await sizes.stop()
+        await ephemerals.stop()
+        _ = await holdings?.value
+    }
+
+    /// Without users and tokens, which not every reader of the log or the overview may see.
+    var heldClients: [String] {
+        history.held.clients.prefix(LoadLimits.namedClientsMax).map { $0.anonymous.name() }
+    }
+
+    // MARK: Ticks
+
+    private func tick() async {
+        let length = Self.tickMilliseconds
+        var last = HostClock.monotonic() - HostClock.wall() % length
+        while (try? await Task.sleep(for: .milliseconds(length - HostClock.wall() % length))) != nil
+        {
+            let now = HostClock.monotonic()
+            let count = (now - last + length / 2) / length
+            guard count > 0 else { continue }
+            last = now
+            await take(tickCount: Int(count))
+        }
+    }
+
+    private func take(tickCount: Int) async {
+        let taken = await onEachLoop {
+            (load: LoopLoad(rows: $0.load.take(), waits: $0.takeWaits()), state: $0.stateSource)
+        }
+        history.add(taken.map(\.load), tickCount: tickCount)
+        end = HostClock.wall()
+        if let state = taken.first?.state { namespaces.add(taken.map(\.load), state: state) }
+        for wait in history.held.waits { engine.counters.rare.clientHeld(microseconds: wait) }
+        if !history.held.clients.isEmpty, lines.admit(now: HostClock.monotonic()) != nil {
+            for name in heldClients {
+                logger.notice(
+                    "holding back a client that sends more than its share",
+                    metadata: ["client": "\(name)", "see": "roost top clients"]
+                )
+            }
+        }
+        _ = await holdings.take()?.value
+    }
+
+    private func onEachLoop<Value: Sendable>(_ body: @escaping @Sendable (ReplicaHandle) -> Value)
+        async -> [Value]
+    {
+        let loops = engine.loops
+        let futures = loops.contexts.map(\.loop).map { loop in
+            loop.submit { body(loops.replica(on: loop)) }
+        }
+        var values: [Value] = []
+        for future in futures {
+            if let value = try? await future.get() { values.append(value) }
+        }
+        return values
+    }
+
+    // MARK: This server
+
+    private func response(toQuery text: String) async -> AdminResponse {
+        if isStopped { return .failure(.unavailable("node is stopping")) }
+        guard let query = try? LoadQuery(text: text) else {
+            return .failure(.malformed("its version does not know this query"))
+        }
+        guard query.grouping == .client else { return .content(history.report(query).encoded) }
+        let task = holdings ?? Task { await findHoldings() }
+        holdings = task
+        let found = await task.value
+        return .content(history.report(query, holdings: found).encoded)
+    }
+
+    private func findHoldings() async -> ClientHoldings {
+        let connections = await onEachLoop { replica in
+            var all: [LoadHolding] = []
+            replica.forEachHolder { all.append($0) }
+            return all
+        }
+        let counts = await ephemerals.result(
+            withinMilliseconds: LoadLimits.ephemeralsWaitMilliseconds
+        )
+        return ClientHoldings(connections.flatMap { $0 }, ephemerals: counts)
+    }
+
+    // MARK: The cluster
+
+    /// - Returns: nil if too many requests are in work.
+    package func report(_ query: LoadQuery, isLocal: Bool, for reader: IPAddress?) async
+        -> LoadReport?
+    {
+        guard readers.count < LoadLimits.requestsMax,
+            readers.count(where: { $0 == reader }) < LoadLimits.requestsPerAddressMax
+        else { return nil }
+        readers.append(reader)
+        defer { if let place = readers.firstIndex(of: reader) { readers.remove(at: place) } }
+        let now = HostClock.monotonic()
+        let start = max(now, nextStart)
+        nextStart = start + LoadLimits.requestGapMilliseconds
+        if start > now { try? await Task.sleep(for: .milliseconds(start - now)) }
+        return await collect(query, isLocal: isLocal)
+    }
+
+    private func collect(_ query: LoadQuery, isLocal: Bool) async -> LoadReport {
+        async let stored =
+            query.needsSizes
+            ? sizes.result(withinMilliseconds: LoadLimits.sizesWaitMilliseconds) : nil
+        let (admin, own, text, end) = (engine.admin, engine.node, query.text, end)
+        let others = engine.sharedStatus.current.servers.filter { !isLocal && $0.node != own }
+        let servers =
+            [(node: own, name: engine.nodeName)] + others.map { (node: $0.node, name: $0.name) }
+        let responses = await ClusterAdmin.responses(
+            of: servers.map(\.node),
+            withinMilliseconds: LoadLimits.responseMilliseconds
+        ) { node in
+            node == own
+                ? await self.response(toQuery: text) : await admin.load(of: node, query: text)
+        }
+        let reports = responses.compactMapValues { $0.content.flatMap(LoadReport.init(encoded:)) }
+        var report = LoadReport(
+            joining: servers.compactMap { reports[$0.node.rawValue] },
+            sizes: await stored,
+            for: query
+        )
+        report.endMilliseconds = Int(end)
+        report.servers = servers.sorted { $0.name < $1.name }.map { node, name in
+            (name, reports[node.rawValue] == nil ? Self.error(of: responses[node.rawValue]) : "")
+        }
+        return report
+    }
+
+    private static func error(of response: AdminResponse?) -> String {
+        switch response {
+        case nil: "it does not respond"
+        case .failure(let error): error.text
+        default: "its version does not count load"
+        }
+    }
+}

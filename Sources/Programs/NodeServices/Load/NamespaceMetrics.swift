@@ -1,0 +1,51 @@
+import Bytes
+import Fairness
+import LoadReports
+import LogCommands
+import MetricTypes
+import Replica
+import StateMachine
+import Synchronization
+package import ZooKeeperProtocol
+
+/// ZooKeeper's metrics for each top-level znode. Their ports need no authentication, so they name
+/// only the znodes that a client without an identity could list and read.
+package final class NamespaceMetrics: Sendable {
+    private let counts = Mutex(NamespaceCounts())
+    private let admitsStrangers: @Sendable () -> Bool
+
+    /// - Parameter admitsStrangers: whether ZooKeeper's ports now serve such a client.
+    package init(admitsStrangers: @escaping @Sendable () -> Bool) {
+        self.admitsStrangers = admitsStrangers
+    }
+
+    package var current: [NodeReport.Namespace] {
+        func sizes(_ count: Int, bytes: Int) -> Distribution {
+            Distribution(count: UInt64(clamping: count), sum: UInt64(clamping: bytes))
+        }
+        return counts.withLock { $0 }.all.map {
+            NodeReport.Namespace(
+                key: $0.label,
+                reads: sizes($0.reads.requests, bytes: $0.reads.receivedBytes + $0.reads.sentBytes),
+                writes: sizes($0.writes.writes, bytes: $0.writes.receivedBytes)
+            )
+        }
+    }
+
+    /// Only one task calls it. An interval in which the state cannot be read is not counted.
+    func add(_ loops: [LoopLoad], state: StateSource) {
+        var next = counts.withLock { $0 }
+        try? state.read { view throws(StateError) in
+            let isListed = try admitsStrangers() ? Self.isPublic([LoadPath.slash], in: view) : false
+            next.add(loops) { isListed ? (try? Self.isPublic($0, in: view)) == true : false }
+        }
+        counts.withLock { $0 = next }
+    }
+
+    private static func isPublic(_ path: [UInt8], in view: borrowing StateView) throws(StateError)
+        -> Bool
+    {
+        guard let znode = try view.znode(path.rawSpan) else { return false }
+        return znode.acl.isWorldReadable
+    }
+}
