@@ -219,6 +219,23 @@ def test_top_outlives_its_server(launch, terminal):
     assert screen.ended() == 0 and screen.is_as_it_was()
 
 
+@pytest.mark.roost_only
+def test_top_names_a_client_with_its_path_and_operation(consul, terminal):
+    for number in range(10):
+        requests.put(f"{consul.http}/v1/kv/flood/jobs/{number}", data="x", timeout=30).raise_for_status()
+    only = ["--path", "flood", "--seconds", "120"]
+    screen = terminal([BINARY, "top", "clients", "--interval", "0.2", *only], consul)
+    assert "First: 127.0.0.1" in screen.shows("on key flood/jobs")
+    screen.press(b"q")
+    assert screen.ended() == 0 and screen.is_as_it_was()
+
+    def writes():
+        done = run(consul, "top", "paths", "--json", "--depth", "1", "--client", "127.0.0.1", *only)
+        return [row["Writes"] for row in map(json.loads, done.stdout.splitlines())]
+    eventually(lambda: writes() == [10], 30, "all writes are counted", pause=0.5)
+    assert "First: PUT /v1/kv/" in run(consul, "top", "operations", *only).stdout
+
+
 def test_without_a_terminal_top_prints_one_frame(consul):
     done = run(consul, "top")
     assert done.returncode == 0 and "leader" in done.stdout and "\x1b" not in done.stdout

@@ -10,7 +10,7 @@ import Platform
 ///
 /// Map: `Running` starts a server or agent and checks its settings; `TLS` creates certificates.
 /// `Import` makes a data directory from other servers' files, and compares with those servers.
-/// The commands in `Keys`, `Znodes`, `Catalog`, `Watch`, `History`, `Undo`, `Locks`, `ACL`,
+/// The commands in `Keys`, `Znodes`, `Catalog`, `Watch`, `History`, `Undo`, `Locks`, `ACL`, `Top`,
 /// `Cluster` and `Snapshots` are clients over `Client`, which has HTTP, TLS and tokens, and
 /// explains empty results. `Output` prints, and escapes what it prints. `Invocation` finds the
 /// command in the words, `InputFile` stands in for standard input. `CommandFailure` has all errors
@@ -34,7 +34,7 @@ struct Roost: AsyncParsableCommand {
               roost lock jobs/backup backup --full
               roost tree /app
               roost status
-              roost top
+              roost top clients
               roost members
               roost snapshot save monday.snap
               roost import consul consul.snap --data-dir /var/lib/roost
@@ -55,8 +55,9 @@ struct Roost: AsyncParsableCommand {
 
             --json prints one JSON value per line, and no line for an empty list. Members are \
             capitalized as in the HTTP API (Key, ModifyIndex), and values of keys and znodes are \
-            base64. The exceptions: watch, status, top, raft, snapshot, config, tls, import and \
-            export have members in lower case; Result is a string; kv export prints Consul's array.
+            base64. The exceptions: watch, status, plain top, raft, snapshot, config, tls, import \
+            and export have members in lower case; Result is a string; kv export prints Consul's \
+            array.
 
             EXIT CODES
               0   success

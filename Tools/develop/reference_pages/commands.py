@@ -104,7 +104,10 @@ def section(words: str, command: Command, shared: list[Option]) -> Iterator[str]
     yield f"{'##' if words.count(' ') == 1 else '###'} {words}"
     aliases = f" Also called {codes(command['aliases'])}." if command.get("aliases") else ""
     yield paragraph(prose(command.get("abstract", "")) + aliases)
-    yield overview(words, command) if children(command) else synopsis(words, command)
+    if children(command):
+        yield overview(words, command)
+    if own_arguments(command) or not children(command):
+        yield synopsis(words, command)
     yield from discussion(command.get("discussion", ""))
     options = [option(argument) for argument in own_arguments(command)]
     if own := [row for row in options if row not in shared]:

@@ -17,7 +17,7 @@ struct NodeReport: Encodable {
     /// What is wrong with the cluster, the worst first; nil if the server does not tell.
     var findings: [Finding]?
 
-    /// One of the problems of /v1/roost/overview.
+    /// One of the problems or notices of /v1/roost/overview.
     struct Finding: Codable {
         var kind: String
         var severity: String
@@ -117,14 +117,19 @@ struct NodeReport: Encodable {
     private static func findings(_ client: ConsulClient) async -> [Finding]? {
         struct Overview: Decodable {
             var findings: [Finding]
+            var notices: [Finding]?
 
-            enum CodingKeys: String, CodingKey { case findings = "Problems" }
+            enum CodingKeys: String, CodingKey {
+                case findings = "Problems"
+                case notices = "Notices"
+            }
         }
         let what = "reading the overview"
         guard let response = try? await client.send(.get, "/v1/roost/overview", what: what) else {
             return nil
         }
-        return (try? ConsulClient.decode(Overview.self, response, what: what))?.findings
+        let overview = try? ConsulClient.decode(Overview.self, response, what: what)
+        return overview.map { $0.findings + ($0.notices ?? []) }
     }
 
     private struct Agent: Decodable {

@@ -18,7 +18,8 @@ struct NodeScreen {
         if let problems = report.problems { lines.append(row("ready", ready(problems))) }
         for finding in report.findings ?? [] {
             let colour: Paint.Colour = finding.severity == "critical" ? .red : .yellow
-            lines.append(row("problem", paint(colour, finding.text)))
+            let label = finding.severity == "info" ? "notice" : "problem"
+            lines.append(row(label, paint(colour, finding.text)))
             if !finding.advice.isEmpty { lines.append(row("", plain: finding.advice)) }
         }
         if report.members == nil {

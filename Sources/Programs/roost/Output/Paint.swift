@@ -58,6 +58,16 @@ enum Figure {
             : String(format: "%.1f", value)
     }
 
+    /// "0.4", "123", "1.2k", "45M"
+    static func compact(_ given: Double) -> String {
+        var (value, units) = (given, ["", "k", "M", "G", "T"][...])
+        while value >= 999.5, units.count > 1 {
+            (value, units) = (value / 1_000, units.dropFirst())
+        }
+        let hasFraction = value < 9.95 && value != value.rounded()
+        return String(format: hasFraction ? "%.1f" : "%.0f", value) + (units.first ?? "")
+    }
+
     static func milliseconds(seconds: Double) -> String {
         String(format: "%.2f ms", seconds * 1_000)
     }

@@ -25,6 +25,9 @@ enum Terminal {
 
     static var isOutput: Bool { isatty(STDOUT_FILENO) == 1 }
 
+    /// The terminal's width, or 80 without one.
+    static var columns: Int { isOutput ? TerminalSize.output.columns : 80 }
+
     static func line(_ text: String) { paintedLine(PrintableText.escaping(text)) }
 
     /// Prints a line with colours. The caller has escaped what `Paint` has not.
@@ -67,6 +70,19 @@ enum Terminal {
             let text = cells.joined(separator: "  ")
             return String(text.reversed().drop { $0 == " " }.reversed())
         }
+    }
+
+    /// The escaped lines of a text, broken at spaces where it has some.
+    static func wrapped(_ text: String, columns: Int) -> [String] {
+        let width = max(1, columns)
+        var rest = PrintableText.escaping(text)[...]
+        var lines: [String] = []
+        while !rest.dropFirst(width).isEmpty {
+            let end = rest.prefix(width + 1).lastIndex(of: " ") ?? rest.prefix(width).endIndex
+            lines.append(String(rest[..<end]))
+            rest = rest[end...].drop { $0 == " " }
+        }
+        return lines + [String(rest)]
     }
 
     /// The beginning of a text that is too long for a table.

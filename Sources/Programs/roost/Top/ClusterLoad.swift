@@ -1,0 +1,137 @@
+/// The response of /v1/roost/load.
+struct ClusterLoad: Decodable {
+    /// The time that the sums cover; 0 just after a start.
+    var seconds: Double
+    var servers: [Server]
+    var total: Row
+    var others: Row
+    var rows: [Row]
+
+    enum CodingKeys: String, CodingKey {
+        case seconds = "Seconds"
+        case servers = "Servers"
+        case total = "Total"
+        case others = "Others"
+        case rows = "Rows"
+    }
+
+    struct Server: Decodable {
+        var name: String
+        /// Why its load is missing; empty if it is not.
+        var error: String
+
+        enum CodingKeys: String, CodingKey {
+            case name = "Name"
+            case error = "Error"
+        }
+    }
+
+    struct Client: Codable {
+        var id = ""
+        var name = ""
+        var address = ""
+        var agent = ""
+        var user = ""
+        var accessor = ""
+
+        enum CodingKeys: String, CodingKey {
+            case id = "ID"
+            case name = "Name"
+            case address = "Address"
+            case agent = "Agent"
+            case user = "User"
+            case accessor = "Accessor"
+        }
+    }
+
+    struct Connection: Codable {
+        var port: Int
+        var session: String
+
+        enum CodingKeys: String, CodingKey {
+            case port = "Port"
+            case session = "Session"
+        }
+    }
+
+    /// Of client, operation and path, one is the row's key, and the others are its busiest.
+    struct Row: Codable {
+        var client: Client?
+        var operation: String?
+        var space: String?
+        var path: String?
+        var requests = 0.0
+        var writes = 0.0
+        var receivedBytes = 0.0
+        var sentBytes = 0.0
+        var processorMicroseconds = 0.0
+        var waitedMicroseconds = 0.0
+        var notifications = 0.0
+        var heldMicroseconds: Double?
+        var connections: Double?
+        var watches: Double?
+        var ephemerals: Double?
+        var entries: Double?
+        var storedBytes: Double?
+        var isHeldBack: Bool?
+        var busiest: Connection?
+        var sessions: [String]?
+        /// The report's time, which the command adds so that a line of JSON stands alone.
+        var seconds: Double?
+
+        enum CodingKeys: String, CodingKey {
+            case client = "Client"
+            case operation = "Operation"
+            case space = "Space"
+            case path = "Path"
+            case requests = "Requests"
+            case writes = "Writes"
+            case receivedBytes = "ReceivedBytes"
+            case sentBytes = "SentBytes"
+            case processorMicroseconds = "ProcessorMicroseconds"
+            case waitedMicroseconds = "WaitedMicroseconds"
+            case notifications = "Notifications"
+            case heldMicroseconds = "HeldMicroseconds"
+            case connections = "Connections"
+            case watches = "Watches"
+            case ephemerals = "Ephemerals"
+            case entries = "Entries"
+            case storedBytes = "StoredBytes"
+            case isHeldBack = "IsHeldBack"
+            case busiest = "Busiest"
+            case sessions = "Sessions"
+            case seconds = "Seconds"
+        }
+    }
+
+    /// A sentence for each server whose load is missing.
+    var gaps: [String] {
+        servers.filter { !$0.error.isEmpty }.map {
+            "The load of \($0.name) is missing: \($0.error)"
+        }
+    }
+
+    /// The client that a person means by its ID or name, or else by its address or identity.
+    func client(named text: String) throws(CommandFailure) -> Client {
+        let all = rows.compactMap(\.client)
+        var found = all.filter { [$0.id, $0.name].contains(text) }
+        if found.isEmpty {
+            found = all.filter { [$0.address, $0.user, $0.accessor].contains(text) }
+        }
+        guard let first = found.first else {
+            // The server also knows the IDs of clients beyond these rows.
+            if UInt64(text, radix: 16) != nil { return Client(id: text) }
+            throw .conditionNotMet(
+                "'\(text)' is not among the busiest clients; raise --seconds, or give "
+                    + "its ID from roost top clients --json"
+            )
+        }
+        guard found.count == 1 else {
+            throw .usage(
+                "\(found.count) clients match '\(text)'; "
+                    + "for \(first.name) use --client '\(first.id)'"
+            )
+        }
+        return first
+    }
+}

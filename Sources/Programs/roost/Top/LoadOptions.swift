@@ -1,0 +1,84 @@
+import ArgumentParser
+import LoadReports
+
+/// Which part of the load to show.
+struct LoadOptions: ParsableArguments {
+    enum Space: String, CaseIterable, ExpressibleByArgument {
+        case znode, key, service
+    }
+
+    static let discussion = """
+        With ACLs it needs operator = "read". See Load.md.
+
+        CPU% is of one processor. REQ/S, WR/S and B/S are requests, writes and bytes per second, \
+        and MS is the mean time to a response in milliseconds. --json prints whole names, and \
+        sums over Seconds in place of rates. Press q to quit; without a terminal it prints once.
+        """
+
+    @Option(parsing: .unconditional, help: "Seconds to look back, 2 to 900.") var seconds = 10
+    @Option(parsing: .unconditional, help: "Maximum number of rows.") var limit = 15
+    @Option(help: "Only this client: its name, address, identity or ID.") var client: String?
+    @Option(help: "Only this path and what is below it.") var path: String?
+    @Option(help: "What --path names. [default: znode if it begins with /, else key]")
+    var space: Space?
+    @Flag(help: "Only the load of the server that responds.") var local = false
+
+    func validate() throws {
+        try Self.check(
+            "--seconds",
+            seconds,
+            in: LoadLimits.tickSeconds...LoadLimits.windowSecondsMax
+        )
+        try Self.check("--limit", limit, in: 1...LoadLimits.rowsMax)
+        if space != nil, path == nil { throw ValidationError("--space needs --path") }
+        if client == "" { throw ValidationError("--client must not be empty") }
+    }
+
+    static func check(_ flag: String, _ value: Int, in range: ClosedRange<Int>) throws {
+        if range.contains(value) { return }
+        throw ValidationError("\(flag) must be \(range.lowerBound) to \(range.upperBound)")
+    }
+
+    /// The parameters that choose the time and the servers.
+    var window: [(String, String?)] {
+        [("seconds", "\(seconds)")] + (local ? [("local", nil)] : [])
+    }
+
+    var pathFilter: [(String, String?)] {
+        guard let path else { return [] }
+        return [
+            ("path", path), ("space", (space ?? (path.hasPrefix("/") ? .znode : .key)).rawValue),
+        ]
+    }
+}
+
+enum LoadSort: String {
+    case processor, requests, writes, bytes, waiting, notifications
+    case held, connections, watches, ephemerals
+    case size, entries
+}
+
+/// What a row stands for.
+enum LoadGrouping: String, CaseIterable {
+    case client, path, operation
+
+    var sorts: [LoadSort] {
+        let traffic: [LoadSort] = [
+            .processor, .requests, .writes, .bytes, .waiting, .notifications,
+        ]
+        return switch self {
+        case .client: traffic + [.held, .connections, .watches, .ephemerals]
+        case .path: traffic + [.size, .entries]
+        case .operation: traffic
+        }
+    }
+
+    private var sortNames: String { sorts.map(\.rawValue).joined(separator: ", ") }
+
+    var sortHelp: ArgumentHelp { ArgumentHelp("One of \(sortNames). [default: processor]") }
+
+    func sort(named name: String) throws -> LoadSort {
+        if let sort = LoadSort(rawValue: name), sorts.contains(sort) { return sort }
+        throw ValidationError("use one of \(sortNames)")
+    }
+}

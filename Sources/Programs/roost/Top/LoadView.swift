@@ -1,0 +1,84 @@
+import LoadReports
+
+/// Reads the load for a subcommand of `roost top`.
+struct LoadView: TopView {
+    private let grouping: LoadGrouping
+    private let options: LoadOptions
+    private let sort: LoadSort
+    private let depth: Int?
+    /// The ID of the client that --client names, once it is found.
+    private var clientID: String?
+
+    private static let what = "reading the load"
+
+    init(_ grouping: LoadGrouping, _ options: LoadOptions, sort: LoadSort?, depth: Int? = nil) {
+        (self.grouping, self.options) = (grouping, options)
+        (self.sort, self.depth) = (sort ?? .processor, depth)
+    }
+
+    var title: String {
+        let filters = [options.client.map { " of \($0)" }, options.path.map { " in \($0)" }]
+        return "roost top \(grouping.rawValue)s" + filters.compactMap { $0 }.joined()
+    }
+
+    mutating func nextLines(_ client: ConsulClient) async throws(CommandFailure) -> [String] {
+        let report = try await read(client)
+        return LoadScreen(
+            report: report,
+            grouping: grouping,
+            sort: sort,
+            width: Terminal.columns,
+            paint: .output
+        ).lines
+    }
+
+    func printOnce(_ client: ConsulClient, asJSON: Bool) async throws {
+        var view = self
+        guard asJSON else {
+            for line in try await view.nextLines(client) { Terminal.paintedLine(line) }
+            return
+        }
+        let report = try await view.read(client)
+        for gap in report.gaps { Terminal.printError(gap) }
+        for var row in report.rows {
+            row.seconds = report.seconds
+            try Terminal.json(row)
+        }
+    }
+
+    private mutating func read(_ client: ConsulClient) async throws(CommandFailure) -> ClusterLoad {
+        if let name = options.client, clientID == nil {
+            let all = try await report(client, [("limit", "\(LoadLimits.rowsMax)")])
+            clientID = try all.client(named: name).id
+        }
+        var query = options.pathFilter
+        query += [
+            ("by", grouping.rawValue), ("sort", sort.rawValue), ("limit", "\(options.limit)"),
+        ]
+        if let depth { query.append(("depth", "\(depth)")) }
+        if let clientID { query.append(("client", clientID)) }
+        return try await report(client, query)
+    }
+
+    private func report(_ client: ConsulClient, _ query: [(String, String?)])
+        async throws(CommandFailure) -> ClusterLoad
+    {
+        let response = try await client.send(
+            .get,
+            "/v1/roost/load",
+            options.window + query,
+            what: Self.what,
+            accepted: [403, 404]
+        )
+        if response.status == 200 {
+            return try ConsulClient.decode(ClusterLoad.self, response, what: Self.what)
+        }
+        let rights = #"operator = "read""# + (options.path == nil ? "" : " and access to the path")
+        let advice = "give a token with \(rights) by --token-file or CONSUL_HTTP_TOKEN"
+        let text =
+            response.status == 403
+            ? "\(response.text); \(advice)"
+            : "this server does not count its load; that needs a Roost newer than 0.15.0"
+        throw .refused(status: response.status, text: text, what: Self.what)
+    }
+}
