@@ -21,6 +21,7 @@ pytestmark = pytest.mark.roost_only
 SETTINGS = "keys/shop/checkout/settings.json"
 VIEWS = {
     "overview": ["Members", "leader", "free", "Requests a second", "connection refused"],
+    "load": ["Processor time by client", "127.0.0.1", "Who holds most", "key shop/checkout"],
     "services": ["checkout", "3 of 4 passing", "public"],
     "services?show=checks": ["HTTP health", "429 Too Many Requests"],
     "services/checkout": ["checkout-3", "10.0.1.13:8443", "connection refused"],
@@ -221,6 +222,19 @@ def test_a_session_is_found_from_its_key_and_ended(scene, reader):
     confirm(reader, "End session")
     reader.sees("There is no such session")
     assert "Session" not in stored(scene.server, "jobs/import")
+
+
+def test_a_path_leads_to_its_client_and_that_to_its_sessions_and_changes(scene, reader):
+    client = scene.zookeeper()
+    client.retry(client.ensure_path, f"/busy/{MARKUP}")
+    page = reader.open(scene.server, "load/znode//busy")
+    reader.sees(f"/busy/{MARKUP}")
+    page.get_by_role("link", name="127.0.0.1", exact=True).first.click()
+    expect(page.locator("section", has_text="Changes from 127.0.0.1")).to_contain_text(f"/busy/{MARKUP}")
+    assert reader.findings() == []
+    page.locator(".bar").get_by_role("link", name=f"{client.client_id[0]:x}").click()
+    reader.sees("Timeout40 s")
+    assert page.evaluate("window.wasRun") is None
 
 
 def test_an_edit_that_loses_a_race_shows_both_versions(scene, reader):

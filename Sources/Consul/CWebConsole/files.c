@@ -78,6 +78,9 @@ static const unsigned char keys_js[] = {
 static const unsigned char live_js[] = {
 #embed "files/live.js"
 };
+static const unsigned char load_js[] = {
+#embed "files/load.js"
+};
 static const unsigned char log_js[] = {
 #embed "files/log.js"
 };
@@ -173,6 +176,7 @@ const struct console_file console_files[] = {
     ROW("index.html", index_html),
     ROW("keys.js", keys_js),
     ROW("live.js", live_js),
+    ROW("load.js", load_js),
     ROW("log.js", log_js),
     ROW("main.js", main_js),
     ROW("members.js", members_js),

@@ -7,7 +7,7 @@ const [WIDTH, HEIGHT] = [300, 64];
 /** A chart that has just begun is not stretched further than this. */
 const SPAN_MILLISECONDS_MIN = 20000;
 
-/** @typedef {{label: string, points: [time: number, value: number][]}} Series */
+/** @typedef {{label: import('./dom.js').Child, points: [time: number, value: number][]}} Series */
 
 /**
  * The next of 1, 2, 5, 10, 20 and so on.
@@ -45,7 +45,7 @@ export function chart(title, series, format, times) {
       h('span.grow', title, ' ', times.length > 1 && h('small', `last ${duration(end - times[0])}`)),
       series.map(({ label, points }, index) => {
         const last = points.find(([time]) => time === end);
-        return h(`span.legend.series${index}`, `${label} `, h('b', last ? format(last[1]) : '–'));
+        return h(`span.legend.series${index}`, label, ' ', h('b', last ? format(last[1]) : '–'));
       }),
     ),
     h(

@@ -35,7 +35,7 @@ export function count(value, noun, plural = `${noun}s`) {
 
 /** @param {number} bytes */
 export function size(bytes) {
-  const power = Math.min(Math.floor(Math.log2(bytes || 1) / 10), 4);
+  const power = Math.min(Math.floor(Math.log2(Math.max(bytes, 1)) / 10), 4);
   return `${number(bytes / 1024 ** power)} ${['B', 'KiB', 'MiB', 'GiB', 'TiB'][power]}`;
 }
 

@@ -394,7 +394,9 @@ function useUndoRights(tree, groups) {
  */
 export function changesView(tree, selector) {
   const [query, { before }] = [{ ...selector, values: 'false' }, currentRoute().query];
-  const page = use(`entries ${JSON.stringify([query, before])}`, (signal) => readEntries(query, before, signal));
+  // The search for one client's changes may pass those of all others.
+  const kind = selector.client || selector.accessor ? 'costly entries' : 'entries';
+  const page = use(`${kind} ${JSON.stringify([query, before])}`, (signal) => readEntries(query, before, signal));
   const mayUndo = useUndoRights(tree, page.value ? page.value.groups : []);
   return loaded(page, ({ groups, next, gaps }) => [
     gapNotice(gaps),

@@ -5,6 +5,7 @@ import { h } from './dom.js';
 const CIRCLE = 'M8 1.8a6.2 6.2 0 1 0 0 12.4A6.2 6.2 0 0 0 8 1.8z';
 const PATHS = {
   overview: 'M1.5 8.5h3l2-5.5 3 10 2-4.5h3',
+  load: 'M3.2 13a6.2 6.2 0 1 1 9.6 0zM8 9.8l2.6-3.6',
   services: 'M8 1.8l5.5 3v6.4l-5.5 3-5.5-3V4.8zM2.5 4.8L8 8l5.5-3.2M8 8v6.2',
   nodes: 'M2 2.5h12v4.5H2zM2 9h12v4.5H2zM4.5 4.8h.5M4.5 11.3h.5',
   keys: 'M5 8a3 3 0 1 0 0 6 3 3 0 0 0 0-6zM7.2 8.8L13.5 2.5M11.5 4.5l2 2M9.5 6.5L11 8',

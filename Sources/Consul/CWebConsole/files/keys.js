@@ -115,7 +115,7 @@ function askToDelete(Key, entry) {
 }
 
 /** @type {import('./tree.js').Tree} */
-const keys = {
+export const keys = {
   noun: 'key',
   // A key may have the name of a folder.
   link: (key, query) => link('keys', key, { ...query, as: key.endsWith('/') ? 'key' : '' }),

@@ -4,7 +4,7 @@
 // Map: dom, route, api, live and stream are the machinery; bytes, content and format convert;
 // widgets, icons, dialog, chart, value, tree, quota, health and distances are parts of views;
 // overview, members, catalog, keys, znodes, sessions and account are the views. Loaded when they are
-// needed: the views search, timeline, access, explain, objects, events, cluster and log; and for keys
+// needed: the views search, load, timeline, access, explain, objects, events, cluster and log; and for keys
 // and znodes editor, syntax, merge, diff, history, undo and folders.
 
 import { accountView, host, readHost, signInView } from './account.js';
@@ -48,6 +48,7 @@ function onDemand(load) {
 const SECTIONS = [
   ['search', 'Search', onDemand(async () => (await import('./search.js')).searchView)],
   ['overview', 'Overview', overviewView],
+  ['load', 'Load', onDemand(async () => (await import('./load.js')).loadView)],
   ['services', 'Services', servicesView],
   ['nodes', 'Nodes', nodesView],
   ['keys', 'Keys', keysView],

@@ -116,6 +116,14 @@ function verdict({ Health, Summary, Problems, Members }) {
   );
 }
 
+/** @param {{Notices?: {Kind: string, Text: string}[]}} cluster Servers up to 0.15.0 have no such list. */
+function notices({ Notices = [] }) {
+  return Notices.map(({ Kind, Text }) => {
+    const more = Kind === 'client-held-back' && h('a.underlined', { href: link('load') }, 'See the load');
+    return notice('unknown', visible(Text), ' ', more);
+  });
+}
+
 /** @param {{OpenPorts?: {Member: string, Text: string}[]}} cluster Servers before 0.11.0 have no such list. */
 function openPorts({ OpenPorts = [] }) {
   return OpenPorts.map(({ Member, Text }) => notice('warning', visible(`${Member}: ${Text}.`)));
@@ -190,7 +198,7 @@ export function overviewView() {
     hasStatus(cluster.error, 403)
       ? notice('unknown', 'The cluster’s health and members need a token with ', h('code', 'operator = "read"'), '.')
       : loaded(cluster, verdict),
-    value && openPorts(value),
+    value && [notices(value), openPorts(value)],
     tiles(value && value.Counts),
     failures(),
     value && value.Members.length > 0 && [charts(), membersPanel(value)],

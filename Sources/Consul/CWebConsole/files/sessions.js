@@ -29,7 +29,7 @@ function pathLink(protocol, path) {
  * @param {string} id
  * @param {string} [label]
  */
-function sessionLink(id, label) {
+export function sessionLink(id, label) {
   return h('a', { href: link('sessions', id) }, label ? name(label) : h('code', id));
 }
 

@@ -116,7 +116,7 @@ function details({ raw: { Path, Stat, ACL, TTLMilliseconds: ttl } }) {
 }
 
 /** @type {import('./tree.js').Tree} */
-const znodes = {
+export const znodes = {
   noun: 'znode',
   link: (path, query) => link('znodes', path.slice(1), query),
   selector: (znode) => ({ znode, exact: true }),

@@ -1,0 +1,302 @@
+// Who causes the load: by client, path and operation. A client or a path narrows the view to itself.
+
+import { identityButton } from './account.js';
+import { get, hasStatus } from './api.js';
+import { chart } from './chart.js';
+import { h } from './dom.js';
+import { duration, name, number, size, visible } from './format.js';
+import { keys } from './keys.js';
+import { use } from './live.js';
+import { link, linkWith, replace } from './route.js';
+import { sessionLink } from './sessions.js';
+import { withHistory } from './tree.js';
+import { button, empty, facts, heading, loaded, notice, panel, status, table, tabs } from './widgets.js';
+import { znodes } from './znodes.js';
+
+/** @typedef {import('./dom.js').Child} Child */
+/** @typedef {import('./route.js').Route['query']} Query */
+/** @typedef {import('./live.js').Resource<any>} Report */
+/** @typedef {'client' | 'path' | 'operation'} Grouping */
+
+const [ROWS_PLOTTED, ROWS_SHOWN, ROWS_MAX] = [4, 8, 50];
+
+const amount = (/** @type {number} */ value) => number(value < 10 ? value : Math.round(value));
+const percent = (/** @type {number} */ value) => `${amount(value)} %`;
+
+/**
+ * For each order: the title of its plot, what a sum per second is divided by, and its format.
+ * @type {Record<string, [string, number, (value: number) => string]>}
+ */
+const MEASURES = {
+  processor: ['Processor time', 1e4, percent],
+  requests: ['Requests a second', 1, amount],
+  writes: ['Writes a second', 1, amount],
+  bytes: ['Bytes a second', 1, size],
+  waiting: ['Waiting requests', 1e6, amount],
+  notifications: ['Notifications a second', 1, amount],
+};
+
+/**
+ * The view's parameters that have a menu: its label, the default, and the title of each value.
+ * @type {Record<string, [string, string, Record<string, string>]>}
+ */
+const MENUS = {
+  seconds: ['Last', '60', { 10: '10 seconds', 60: 'minute', 300: '5 minutes', 900: '15 minutes' }],
+  sort: ['Sort by', 'processor', Object.fromEntries(Object.entries(MEASURES).map(([sort, [title]]) => [sort, title]))],
+  depth: ['Depth', '2', { 1: '1', 2: '2', 3: '3', 4: '4', 5: '5', 6: '6' }],
+  holding: ['By', 'connections', { connections: 'Connections', watches: 'Watches', ephemerals: 'Ephemeral znodes' }],
+  largest: ['By', 'size', { size: 'Size', entries: 'Entries' }],
+};
+
+/**
+ * @param {Query} query
+ * @param {string} parameter
+ */
+function chosen(query, parameter) {
+  const [, usual, titles] = MENUS[parameter];
+  return Object.keys(titles).find((value) => value === query[parameter]) || usual;
+}
+
+/**
+ * @param {Query} query
+ * @param {string} parameter
+ */
+function menu(query, parameter) {
+  const [label, , titles] = MENUS[parameter];
+  const oninput = (/** @type {{target: HTMLSelectElement}} */ { target }) => {
+    replace(linkWith({ [parameter]: target.value }));
+  };
+  const options = Object.entries(titles).map(([value, title]) => h('option', { value }, title));
+  return h('label.check', h('span.muted', label), h('select', { value: chosen(query, parameter), oninput }, options));
+}
+
+/**
+ * The report, with the `sort` that it was read by.
+ * @param {Query} query
+ * @param {Grouping} by
+ * @param {string} [order] The menu that sorts it.
+ * @returns {Report}
+ */
+function useLoad(query, by, order = 'sort') {
+  const [seconds, sort, depth] = ['seconds', order, 'depth'].map((parameter) => chosen(query, parameter));
+  const subject = { by, client: query.client, path: query.path, space: query.space };
+  const limit = order === 'sort' && query.more === by ? ROWS_MAX : ROWS_SHOWN;
+  const asked = { ...subject, seconds, sort, limit, depth: by === 'path' && depth };
+  return use(
+    `${order === 'largest' ? 'costly' : 'cluster'} load ${JSON.stringify(asked)}`,
+    async (signal) => ({ ...(await get('roost/load', asked, signal)), sort }),
+    JSON.stringify([subject, order]),
+  );
+}
+
+/** @type {Record<Grouping, (row: any) => string>} */
+const NAMES = {
+  client: ({ Client }) => (Client ? Client.Name : ''),
+  path: ({ Space, Path }) => (Path && Space !== 'znode' ? `${Space} ${Path}` : Path),
+  operation: ({ Operation }) => Operation,
+};
+
+/**
+ * The row's client, path or operation; the first two lead to their own load.
+ * @param {Query} query
+ * @param {Grouping} part
+ * @param {any} row
+ * @returns {Child}
+ */
+function named({ seconds, sort }, part, row) {
+  const text = NAMES[part](row);
+  if (!text) return null;
+  if (part === 'operation') return name(text);
+  if (part === 'client') {
+    const href = link('load', `client/${row.Client.ID}`, { seconds, sort, changes: row.Space === 'key' ? 'keys' : '' });
+    return h('a', { href }, name(text));
+  }
+  const depths = Object.keys(MENUS.depth[2]);
+  const depth = depths[row.Path.split('/').filter(Boolean).length] || depths.pop();
+  return h('a', { href: link('load', `${row.Space}/${row.Path}`, { seconds, sort, depth }) }, name(text));
+}
+
+/**
+ * @param {Query} query
+ * @param {Grouping} by
+ * @param {any} row
+ * @param {Child[]} cells Those after the row's name.
+ */
+function tableRow(query, by, row, cells) {
+  const title = [named(query, by, row) || 'none', row.IsHeldBack && [' ', status('warning', 'held back')]];
+  return { key: by === 'client' && row.Client ? row.Client.ID : NAMES[by](row), cells: [title, ...cells] };
+}
+
+/**
+ * @param {Query} query
+ * @param {Grouping} by
+ */
+function plot(query, by) {
+  const { value } = useLoad(query, by);
+  if (!value || !value.Rows.length || !value.Total.Series.length) return null;
+  const { Rows, Total, End, StepSeconds, sort } = value;
+  const [title, unit, format] = MEASURES[sort];
+  /** @type {(sums: number[]) => [number, number][]} */
+  const points = (sums) =>
+    [sums[0] || 0, ...sums].map((sum, index) => {
+      return [End - (sums.length - index) * StepSeconds * 1000, sum / StepSeconds / unit];
+    });
+  const series = Rows.slice(0, ROWS_PLOTTED).map((/** @type {any} */ row) => {
+    return { label: name(NAMES[by](row) || 'none'), points: points(row.Series) };
+  });
+  const times = points(Total.Series).map(([time]) => time);
+  return h('div.panel', chart(`${title} by ${by}`, series, format, times));
+}
+
+/**
+ * @param {any} counts
+ * @param {number} seconds
+ * @returns {[string, Child][]}
+ */
+function figures(counts, seconds) {
+  const rate = (/** @type {number} */ sum) => (seconds ? sum / seconds : 0);
+  return [
+    ['Processor', percent(rate(counts.ProcessorMicroseconds) / 1e4)],
+    ['Requests/s', amount(rate(counts.Requests))],
+    ['Writes/s', amount(rate(counts.Writes))],
+    ['Bytes/s', size(Math.round(rate(counts.ReceivedBytes + counts.SentBytes)))],
+    ['Notified/s', amount(rate(counts.Notifications))],
+    ['Latency', counts.Requests ? duration(counts.WaitedMicroseconds / counts.Requests / 1000) : '–'],
+  ];
+}
+
+/**
+ * @param {Query} query
+ * @param {Grouping} by
+ * @param {string} noun
+ * @param {Child} [tools]
+ */
+function traffic(query, by, noun, tools) {
+  const isLong = query.more === by;
+  const toggle = button(isLong ? 'Fewer rows' : 'More rows', () => replace(linkWith({ more: isLong ? '' : by })), {
+    class: 'quiet',
+  });
+  const content = (/** @type {any} */ { Rows, Others, Seconds }) => {
+    const cells = (/** @type {any} */ counts) => figures(counts, Seconds).map(([, value]) => value);
+    const rows = Rows.map((/** @type {any} */ row) => {
+      const busiest = named(query, by === 'client' ? 'path' : 'client', row);
+      const detail = NAMES[by === 'operation' ? 'path' : 'operation'](row);
+      return tableRow(query, by, row, [[busiest, detail && [' ', h('small', name(detail))]], ...cells(row)]);
+    });
+    if (Others.Requests + Others.Notifications > 0) {
+      rows.push({ key: ' others', cells: [h('span.muted', 'All others'), null, ...cells(Others)] });
+    }
+    if (!rows.length) return empty('No load in this time');
+    return table([noun, 'Mostly', ...figures(Others, Seconds).map(([label]) => `${label}#`)], rows);
+  };
+  const report = useLoad(query, by);
+  const hasMore = report.value && report.value.Rows.length >= ROWS_SHOWN;
+  return panel(`${noun}s`, [tools, hasMore && toggle], loaded(report, content));
+}
+
+/** @param {Query} query */
+function holders(query) {
+  const columns = ['Client', 'Connections#', 'Watches#', 'Ephemerals#'];
+  const row = (/** @type {any} */ one) => {
+    return tableRow(query, 'client', one, [one.Connections, one.Watches, one.Ephemerals].map(number));
+  };
+  const content = (/** @type {any} */ { Rows }) => (Rows.length ? table(columns, Rows.map(row)) : empty('No clients'));
+  return panel('Who holds most', menu(query, 'holding'), loaded(useLoad(query, 'client', 'holding'), content));
+}
+
+/** @param {Query} query */
+function subtrees(query) {
+  const content = (/** @type {{Rows: any[]}} */ { Rows }) => {
+    const rows = Rows.filter(({ Entries }) => Entries).map((row) => {
+      return tableRow(query, 'path', row, [number(row.Entries), size(row.StoredBytes)]);
+    });
+    return rows.length ? table(['Path', 'Entries#', 'Size#'], rows) : empty('No keys or znodes to show');
+  };
+  return panel('Largest subtrees', menu(query, 'largest'), loaded(useLoad(query, 'path', 'largest'), content));
+}
+
+/**
+ * @param {any} row A client's.
+ * @param {number} seconds
+ */
+function holdings(row, seconds) {
+  const { Port, Session } = row.Busiest || { Port: 0, Session: '' };
+  return panel(
+    'Connections and sessions',
+    row.IsHeldBack && status('warning', 'held back'),
+    facts([
+      ...figures(row, seconds),
+      ['Connections', number(row.Connections)],
+      ['Watches', number(row.Watches)],
+      ['Ephemeral znodes', number(row.Ephemerals)],
+      ['Held back for', row.HeldMicroseconds > 0 && duration(row.HeldMicroseconds / 1000)],
+      ['Busiest port', Port > 0 && Port],
+      ['Busiest session', Session && sessionLink(Session)],
+    ]),
+    h(
+      'div.bar',
+      h('span.muted', row.Sessions.length ? 'ZooKeeper sessions' : 'No ZooKeeper sessions that you may see'),
+      row.Sessions.map((/** @type {string} */ id) => sessionLink(id)),
+      !row.Sessions.length && h('a.underlined', { href: link('sessions') }, 'All sessions'),
+    ),
+  );
+}
+
+/**
+ * @param {Query} query
+ * @param {{Address: string, Agent: string, Accessor: string}} client
+ */
+function changes(query, { Address, Agent, Accessor }) {
+  const isKeys = query.changes === 'keys';
+  const address = Address || Agent;
+  if (!address && !Accessor) return null;
+  const who = Accessor ? { accessor: Accessor } : { client: address };
+  return panel(
+    Accessor ? 'Changes with its token' : ['Changes from ', name(address), Agent && Address && ', through any agent'],
+    tabs('Changes', [
+      ['Znodes', linkWith({ changes: '', before: '' }), !isKeys],
+      ['Keys', linkWith({ changes: 'keys', before: '' }), isKeys],
+    ]),
+    withHistory(({ changesView }) => {
+      return isKeys ? changesView(keys, { prefix: '', ...who }) : changesView(znodes, { znode: '/', ...who });
+    }),
+  );
+}
+
+/**
+ * @param {Query} query
+ * @param {{Servers: any[], Rows: any[], Seconds: number}} clients
+ */
+function panels(query, { Servers, Rows: [first], Seconds }) {
+  const gaps = Servers.filter((server) => server.Error).map((server) => {
+    return notice('warning', 'The load of ', name(server.Name), ' is missing: ', visible(server.Error));
+  });
+  if (query.client && !first) return [gaps, empty('This client has no load in this time', 'Choose a longer time.')];
+  const estimate = chosen(query, 'depth') !== '1' && h('small', 'Estimated from samples');
+  return h(
+    'div.load',
+    gaps,
+    h('div.pair', plot(query, query.client ? 'operation' : 'client'), plot(query, 'path')),
+    query.client ? [holdings(first, Seconds), changes(query, first.Client)] : traffic(query, 'client', 'Client'),
+    traffic(query, 'path', 'Path', [estimate, menu(query, 'depth')]),
+    traffic(query, 'operation', 'Operation'),
+    !query.client && h('div.pair', !query.path && holders(query), query.space !== 'service' && subtrees(query)),
+  );
+}
+
+/** @param {import('./route.js').Route} route Its name is empty, client/ID, or SPACE/PATH. */
+export function loadView(route) {
+  const [, kind, subject] = /^(client|znode|key|service)\/(.+)$/s.exec(route.name) || [];
+  /** @type {Query} */
+  const query = { ...route.query, ...(kind === 'client' ? { client: subject } : { space: kind, path: subject }) };
+  const clients = useLoad(query, 'client');
+  const first = (clients.value && clients.value.Rows[0]) || {};
+  const title = query.client ? NAMES.client(first) || 'Client' : NAMES.path({ Space: kind, Path: subject });
+  const back = h('a', { href: link('load', '', { seconds: query.seconds, sort: query.sort }) }, 'Load');
+  return [
+    heading(name(title || 'Load'), title && back, menu(query, 'sort'), menu(query, 'seconds'), identityButton()),
+    hasStatus(clients.error, 403) && !query.path
+      ? notice('unknown', 'The load needs a token with ', h('code', 'operator = "read"'), '.')
+      : loaded(clients, (report) => panels(query, report)),
+  ];
+}
