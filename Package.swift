@@ -24,8 +24,9 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "Settings": "",
         "Zlib": "CZlib",
         "AuditTests": "ConsulAudit HTTP", "BytesTests": "SeededRandom", "DaemonTests": "",
-        "GoFormatsTests": "HTTP", "IPAddressesTests": "", "JSONTests": "", "MetricTypesTests": "",
-        "PlatformTests": "", "RetriesTests": "", "ZlibTests": "Bytes SeededRandom",
+        "FairnessTests": "", "GoFormatsTests": "HTTP", "IPAddressesTests": "", "JSONTests": "",
+        "MetricTypesTests": "", "PlatformTests": "", "RetriesTests": "",
+        "ZlibTests": "Bytes SeededRandom",
     ],
     "Consensus": [
         "LMDB": "Bytes CLMDB",
@@ -41,7 +42,8 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "HistoryStore": "Bytes ChangeRecords Platform Retries Settings",
         "LogCommands": "Bytes ConsulACL Crypto IPAddresses",
         "StateMachine": """
-        Bytes CatalogCosts ChangeRecords ConsulACL Crypto GoFormats IPAddresses LMDB LogCommands
+        Bytes CatalogCosts ChangeRecords ConsulACL Crypto Fairness GoFormats IPAddresses LMDB
+        LogCommands
         """,
         "Watches": "Bytes LogCommands",
         "ChangeRecordsTests": "SeededRandom", "ConsulACLTests": "PolicyLanguage SeededRandom",
@@ -51,7 +53,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
     "Network": [
         "BoringCalls": "CNIOBoringSSL",
         "HTTP": "Bytes GoFormats JSON Zlib",
-        "HTTPServing": "Bytes Fairness HTTP IPAddresses Listeners NIOCore Workers",
+        "HTTPServing": "Bytes Fairness HTTP Listeners NIOCore Workers",
         "Listeners": "Bytes Fairness Logging NIOCore NIOPosix Platform",
         "Multiplexing": "NIOCore NIOHTTP2",
         "TransportSecurity": """
@@ -59,7 +61,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         Platform SwiftASN1 X509
         """,
         "WebClient": "AsyncHTTPClient NIOCore NIOHTTP1 TransportSecurity",
-        "Workers": "DequeModule IPAddresses NIOCore",
+        "Workers": "DequeModule Fairness NIOCore",
         "HTTPServingTests": "NIOEmbedded", "HTTPTests": "ConsulProtocol SeededRandom",
         "ListenersTests": "NIOEmbedded", "TransportSecurityTests": "NIOEmbedded",
         "WorkersTests": "NIOEmbedded",
@@ -68,7 +70,8 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "AdminProtocol": "Bytes GoFormats JSON Raft",
         "ClusterOverview": "Bytes JSON LogCommands",
         "KeyRotation": "JSON Logging Platform TransportSecurity",
-        "LongReads": "IPAddresses NIOCore Replica StateMachine Workers",
+        "LoadReports": "Bytes Fairness IPAddresses JSON StateMachine",
+        "LongReads": "Fairness NIOCore Replica StateMachine Workers",
         "Membership": """
         AdminProtocol Bytes GoFormats IPAddresses LogCommands PeerProtocol Raft RaftStore Replica
         Retries Settings StateMachine
@@ -92,7 +95,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         Fairness HistoryStore LMDB Listeners LogCommands NIOCore NIOEmbedded Raft Replica
         StateMachine Watches
         """,
-        "ClusterOverviewTests": "", "KeyRotationTests": "SeededRandom",
+        "ClusterOverviewTests": "", "KeyRotationTests": "SeededRandom", "LoadReportsTests": "",
         "MembershipDriverTests": "NIOPosix VirtualReplica", "MembershipTests": "SeededRandom",
         "PeerProtocolTests": "", "PeerTransportTests": "LMDB NIOEmbedded StateMachine",
         "ReplicaTests": "SeededRandom Simulation VirtualReplica",
@@ -120,7 +123,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
     ],
     "Consul": [
         "AgentAPI": """
-        Bytes ConsulACL ConsulProtocol Filters GoFormats HTTP JSON LogCommands MetricTypes
+        Bytes ConsulACL ConsulProtocol Fairness Filters GoFormats HTTP JSON LogCommands MetricTypes
         """,
         "ConfiguredWatches": """
         AgentAPI Bytes ConsulConfiguration ConsulProtocol GoFormats HTTP HealthChecks JSON Logging
@@ -128,11 +131,12 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         """,
         "ConsulAudit": "Audit Bytes ConsulProtocol HTTP JSON LogCommands",
         "ConsulConfiguration": """
-        Bytes ConsulProtocol Filters GoFormats HCL IPAddresses JSON LogCommands Platform Settings
+        Bytes ConsulProtocol Fairness Filters GoFormats HCL IPAddresses JSON LogCommands Platform
+        Settings
         """,
         "ConsulProtocol": """
-        Bytes CatalogCosts ConsulACL Filters GoFormats HTTP IPAddresses JSON LogCommands MetricTypes
-        Settings
+        Bytes CatalogCosts ConsulACL Fairness Filters GoFormats HTTP IPAddresses JSON LogCommands
+        MetricTypes Settings
         """,
         "ConsulServer": """
         AdminProtocol AgentAPI Audit Bytes CatalogCosts ClusterOverview ConsulACL ConsulAudit
@@ -143,14 +147,14 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         """,
         "DNSProtocol": "Bytes IPAddresses",
         "DNSServer": """
-        Bytes ConsulACL ConsulProtocol DNSProtocol DequeModule Discovery IPAddresses Listeners
-        LogCommands Logging LongReads MetricTypes NIOCore NIOPosix Platform Replica Settings
-        StateMachine Watches Workers
+        Bytes ConsulACL ConsulProtocol DNSProtocol DequeModule Discovery Fairness IPAddresses
+        Listeners LogCommands Logging LongReads MetricTypes NIOCore NIOPosix Platform Replica
+        Settings StateMachine Watches Workers
         """,
         "Discovery": """
         Bytes ConsulACL ConsulProtocol GoFormats IPAddresses LogCommands StateMachine
         """,
-        "Filters": "Bytes GoFormats JSON",
+        "Filters": "Bytes Fairness GoFormats JSON",
         "HealthChecks": """
         Bytes ConsulProtocol GoFormats HTTP IPAddresses LogCommands Logging NIOCore NIOHPACK
         NIOHTTP2 NIOPosix NIOSSL Platform Settings TransportSecurity
@@ -159,13 +163,13 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         AsyncHTTPClient Bytes GoFormats JWTKit LogCommands LoginRules NIOCore NIOHTTP1 NIOSSL
         TransportSecurity WebClient
         """,
-        "LoginRules": "Bytes ConsulACL ConsulProtocol Filters GoFormats JSON LogCommands",
+        "LoginRules": "Bytes ConsulACL ConsulProtocol Fairness Filters GoFormats JSON LogCommands",
         "PolicyLanguage": "Bytes ConsulACL HCL",
         "ProcessOutputs": "AgentAPI Audit Bytes Daemon Logging MetricTypes Platform Settings",
         "RoostAPI": """
-        Bytes ChangeRecords ConsulACL ConsulAudit ConsulProtocol ConsulServer DequeModule GoFormats
-        HTTP HistoryStore JSON LogCommands Logging NIOCore Replica Settings StateMachine WebConsole
-        ZnodeAccess
+        Bytes ChangeRecords ConsulACL ConsulAudit ConsulProtocol ConsulServer DequeModule Fairness
+        GoFormats HTTP HistoryStore IPAddresses JSON LoadReports LogCommands NIOCore Replica
+        Settings StateMachine WebConsole Workers ZnodeAccess
         """,
         "WebConsole": "Bytes CWebConsole HTTP IPAddresses JSON",
         "ConsulConfigurationTests": "SeededRandom", "ConsulProtocolTests": "",
@@ -219,10 +223,11 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         ServerMetrics Settings StateMachine Tracing TransportSecurity
         """,
         "NodeServices": """
-        AdminProtocol Audit Bytes ClusterOverview ConsulProtocol ConsulServer CoreMetrics Daemon
-        Discovery GoFormats HTTP JSON KeyRotation LogCommands Logging MembershipDriver NIOCore
-        NodeRuntime Platform ProcessConfiguration ProcessOutputs Raft RaftStore Replica
-        ServerBackups ServerMetrics Settings StateMachine TransportSecurity
+        AdminProtocol Audit Bytes ClusterOverview ConsulAudit ConsulProtocol ConsulServer
+        CoreMetrics DNSProtocol Daemon Discovery Fairness GoFormats HTTP IPAddresses JSON
+        KeyRotation LoadReports LogCommands Logging MembershipDriver MetricTypes NIOCore NodeRuntime
+        Platform ProcessConfiguration ProcessOutputs Raft RaftStore Replica ServerBackups
+        ServerMetrics Settings StateMachine TransportSecurity Workers ZooKeeperProtocol
         """,
         "ProcessConfiguration": """
         AdminProtocol ByteStreams Bytes ConsulConfiguration ConsulProtocol ConsulServer Crypto
@@ -260,10 +265,11 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "roost": """
         AgentState ArgumentParser AsyncHTTPClient Audit Backup ByteStreams Bytes ClientFormats
         ConfiguredWatches ConsulACL ConsulConfiguration ConsulProtocol ConsulSnapshot CoreMetrics
-        Crypto GoFormats HCL HTTP IPAddresses Import JSON Listeners LocalAgent LogCommands Logging
-        Membership NIOCore NIOHTTP1 NIOPosix NIOSSL NodeRuntime Platform ProcessConfiguration
-        ProcessOutputs Raft RaftStore RequestTracing Retries RoostServer ServerMetrics Settings
-        SwiftASN1 TransportSecurity WebClient X509 Zlib ZooKeeperFiles ZooKeeperProtocol
+        Crypto GoFormats HCL HTTP IPAddresses Import JSON Listeners LoadReports LocalAgent
+        LogCommands Logging Membership NIOCore NIOHTTP1 NIOPosix NIOSSL NodeRuntime Platform
+        ProcessConfiguration ProcessOutputs Raft RaftStore RequestTracing Retries RoostServer
+        ServerMetrics Settings SwiftASN1 TransportSecurity WebClient X509 Zlib ZooKeeperFiles
+        ZooKeeperProtocol
         """,
         "CatalogChecksTests": "VirtualReplica", "ClientFormatsTests": "", "CommandLineTests": "",
         "NodeRuntimeTests": "", "NodeServicesTests": "InMemoryLogging",
@@ -273,7 +279,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
     "Tools": [
         "FuzzEntry": """
         Backup ByteStreams Bytes ChangeRecords ClientFormats ConsulACL ConsulConfiguration
-        ConsulProtocol ConsulSnapshot DNSProtocol Filters GoFormats HCL HTTP HealthChecks
+        ConsulProtocol ConsulSnapshot DNSProtocol Fairness Filters GoFormats HCL HTTP HealthChecks
         HistoryStore IPAddresses Import JSON LocalAgent LogCommands LoginRules Membership NIOCore
         PeerProtocol Platform PolicyLanguage RaftStore Settings StateMachine TransportSecurity Zlib
         ZooKeeperAuth ZooKeeperConfiguration ZooKeeperFiles ZooKeeperProtocol

@@ -57,7 +57,7 @@ public final class FairQueue {
     public func append(_ lane: Lane, work: @escaping () -> Void) {
         lane.work = work
         if exchange(&lane.isQueued, with: true) { return }
-        let share = share(of: lane)
+        let share = share(of: lane.share)
         share.lanes.append(lane)
         guard share.waitingSince == nil else { return }
         share.waitingSince = clock()
@@ -98,13 +98,13 @@ public final class FairQueue {
 
     public func beginRound() { round += 1 }
 
-    /// Whether the lane's client has so many steps left ahead of the queue.
-    public func mayOvertake(_ lane: Lane, steps: Int) -> Bool {
-        !lane.isWaiting && share(of: lane).overtakingSteps + steps <= turnSteps
+    /// Whether the client has so many steps left ahead of the queue.
+    public func mayOvertake(_ id: ShareID, steps: Int) -> Bool {
+        share(of: id).overtakingSteps + steps <= turnSteps
     }
 
-    public func overtook(_ lane: Lane, steps: Int) {
-        share(of: lane).overtakingSteps += min(steps, FairnessLimits.chargedStepsMax)
+    public func overtook(_ id: ShareID, steps: Int) {
+        share(of: id).overtakingSteps += min(steps, FairnessLimits.chargedStepsMax)
     }
 
     // MARK: Clients
@@ -122,11 +122,11 @@ public final class FairQueue {
         forgetIdleShares()
     }
 
-    private func share(of lane: Lane) -> Share {
-        guard let share = shares[lane.share] else {
+    private func share(of id: ShareID) -> Share {
+        guard let share = shares[id] else {
             if shares.count > 2 * ring.count + FairnessLimits.idleSharesMax { forgetIdleShares() }
             let share = Share()
-            (share.round, shares[lane.share]) = (round, share)
+            (share.round, shares[id]) = (round, share)
             return share
         }
         let earned = (round - exchange(&share.round, with: round)) * turnSteps

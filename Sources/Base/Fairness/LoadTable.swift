@@ -47,12 +47,31 @@ public final class LoadTable {
         operation: LoadOperation,
         subject: RawSpan
     ) -> Place {
+        let bytes = counts.receivedBytes &+ counts.sentBytes
+        let place = place(
+            of: client,
+            from: source(),
+            operation: operation,
+            subject: subject,
+            bytes: bytes,
+            steps: counts.steps
+        )
+        add(counts, at: place)
+        return place
+    }
+
+    /// Finds the row of a request, which may become a sample; `add` counts it.
+    @inlinable @inline(__always)
+    public func place(
+        of client: LoadClient,
+        from source: @autoclosure () -> LoadSource,
+        operation: LoadOperation,
+        subject: RawSpan,
+        bytes: Int,
+        steps: Int
+    ) -> Place {
         let row = row(of: client, operation: operation, subject: subject)
-        rows[row].counts.add(counts)
-        if takesSample(row) {
-            let bytes = counts.receivedBytes + counts.sentBytes
-            sample(subject, from: source(), bytes: bytes, steps: counts.steps, in: row)
-        }
+        if takesSample(row) { sample(subject, from: source(), bytes: bytes, steps: steps, in: row) }
         var place = Place()
         (place.interval, place.row) = (interval, UInt16(truncatingIfNeeded: row))
         return place

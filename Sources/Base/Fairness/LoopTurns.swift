@@ -85,7 +85,7 @@ public final class LoopTurns {
         } else if let served, served.lane == ObjectIdentifier(lane) {
             // Whatever came before in this turn, the lane gets one piece of work done.
             turn.end = max(served.end, steps + 1)
-        } else if lane.isLight, queue.mayOvertake(lane, steps: 1) {
+        } else if lane.isLight, !lane.isWaiting, queue.mayOvertake(lane.share, steps: 1) {
             (turn.end, turn.isOvertaking) = (steps + FairnessLimits.overtakingSteps, true)
         }
         turn.nextLook = min(turn.end, steps &+ FairnessLimits.untimedSteps)
@@ -99,7 +99,7 @@ public final class LoopTurns {
         let own = steps &- turn.stepsBefore &- (chargedSteps &- turn.chargedBefore)
         chargedSteps &+= own
         guard turn.end > 0 else { return own }
-        if turn.isOvertaking { queue.overtook(lane, steps: own) }
+        if turn.isOvertaking { queue.overtook(lane.share, steps: own) }
         lane.burstSteps &+= own
         lane.isLight = lane.burstSteps < FairnessLimits.lightSteps
         if !lane.isWaiting { lane.burstSteps = 0 }

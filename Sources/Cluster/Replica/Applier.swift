@@ -174,7 +174,9 @@ package final class Applier {
         if let last = batch.entries.last { applied = last.index }
         completeBarriers()
         wakeLoops(result, batch.origins)
-        return try report(result, startsLeases: batch.startsLeases || result.hasRestore)
+        var report = try report(result, startsLeases: batch.startsLeases || result.hasRestore)
+        report.weight = batch.origins.reduce(0) { $0 + Int($1.origin.weight) }
+        return report
     }
 
     private func beginRecording() {

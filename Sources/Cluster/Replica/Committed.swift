@@ -68,6 +68,8 @@ package struct CleanupScan: Sendable {
 /// What the apply thread reports to `Consensus`.
 package struct ApplyReport: Sendable {
     package var applied: LogIndex
+    /// The sum of `Origin.weight` of the requests that were completed.
+    var weight = 0
     /// All leases in the state; set for the batch that begins a leader's term.
     package var leasesAll: [LeaseChange]?
     /// Changed leases, in order.

@@ -12,7 +12,8 @@ package protocol LoopClient: AnyObject {
     /// The result of a proposal or a barrier.
     func completed(tag: UInt32, _ completion: Completion)
     /// The command that is completed next has taken so much more to apply than its size tells.
-    func applied(extraSteps: Int)
+    /// - Returns: whose later commands are expected to take as much.
+    func applied(extraSteps: Int) -> ShareID?
     /// An event of one of the connection's watches. It precedes the completion of the write that
     /// caused it, and any read that shows the change.
     func watchFired(_ event: ZnodeWatchEvent)
@@ -30,7 +31,7 @@ package protocol LoopClient: AnyObject {
 extension LoopClient {
     package var holding: LoadHolding? { nil }
 
-    package func applied(extraSteps: Int) {}
+    package func applied(extraSteps: Int) -> ShareID? { nil }
     package func turnEnded() {}
     package func stateRestored() {}
 }

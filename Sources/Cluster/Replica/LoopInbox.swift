@@ -1,4 +1,5 @@
 import DequeModule
+package import Fairness
 package import LMDB
 package import StateMachine
 import Synchronization
@@ -17,6 +18,8 @@ package struct LoopEvent: Sendable {
         indirect case replaced(Environment, StateTables, StateSummary)
         /// As `replaced`, by an equal state in another file.
         case moved(Environment, StateTables)
+        /// For how many microseconds writes of these clients have waited in the `WriteGate`.
+        case waited([ShareID: Int64])
         /// This node stops serving clients; `ReplicaStatus.notServingReason` says why.
         case stoppedServing
     }
@@ -119,6 +122,9 @@ package final class LoopInbox: Sendable {
         }
         if mustWake { signal() }
     }
+
+    /// Whether `drain` would find and change nothing.
+    var isIdle: Bool { contents.withLock { $0.events.isEmpty && !$0.isSignalled } }
 
     /// Removes the events that a snapshot of this transaction includes. Stops after a replacement
     /// of the state.

@@ -25,12 +25,11 @@ struct OutgoingRequests {
 
     mutating func append(_ proposal: consuming PendingProposal) {
         if requests.proposals.isEmpty { requests.proposals.reserveCapacity(lastProposalCount) }
+        requests.weight += Int(proposal.origin.weight)
         requests.proposals.append(proposal)
     }
 
-    mutating func append(contentsOf proposals: [PendingProposal]) {
-        requests.proposals += proposals
-    }
+    mutating func close(_ connection: Origin.Connection) { requests.closed.append(connection) }
 
     /// - Returns: why the barrier is refused; nil if it is accepted.
     mutating func barrier(from origin: Origin) -> Refusal? {

@@ -19,6 +19,7 @@ package struct ReplicaDriver: ~Copyable {
     private let loops: [LoopInbox]
     private let sharedStatus: SharedStatus
     private let tickMilliseconds: Int64
+    private let gate: WriteGate
     private var seatMonitor: SeatMonitor
     private var isSteeringDue = false
     /// Empty between calls; keeps its storage.
@@ -31,6 +32,7 @@ package struct ReplicaDriver: ~Copyable {
         sharedStatus: SharedStatus,
         tickMilliseconds: Int64
     ) {
+        gate = WriteGate(limits: consensus.limits)
         self.consensus = consensus
         self.inbox = inbox
         self.loops = loops
@@ -54,8 +56,10 @@ package struct ReplicaDriver: ~Copyable {
         guard consensus.takesInputs else { return nil }
         var inputs = inbox.takeAll()
         let now = now()
+        gate.now = now
         for place in inputs.indices {
-            if let requests = inputs[place].takeRequests() {
+            if var requests = inputs[place].takeRequests() {
+                gate.admit(&requests)
                 consensus.updateClocks(now, wall)
                 try consensus.handle(requests, &effects)
             } else {
@@ -65,6 +69,10 @@ package struct ReplicaDriver: ~Copyable {
             }
         }
         if now >= nextTick { try tick(now: now, wall: wall, surroundings) }
+        if gate.canRelease, !hasUntoldRefusal {
+            consensus.updateClocks(now, wall)
+            try consensus.handle(gate.release(), &effects)
+        }
         if exchange(&isSteeringDue, with: false) { surroundings.steer(&consensus, now: now) }
         let write = try advance(surroundings)
         if write == nil { try consensus.collectGarbage() }
@@ -83,6 +91,11 @@ package struct ReplicaDriver: ~Copyable {
         return try advance(surroundings)
     }
 
+    /// The gate must learn of a lost write before it releases the later ones of that connection.
+    private var hasUntoldRefusal: Bool {
+        effects.contains { if case .refuse = $0 { true } else { false } }
+    }
+
     /// Publishes what an input changes beside `Consensus`.
     private mutating func handled(
         _ input: ReplicaInput,
@@ -90,6 +103,7 @@ package struct ReplicaDriver: ~Copyable {
     ) {
         switch input {
         case .report(let report):
+            gate.applied(weight: report.weight)
             if let members = report.members {
                 surroundings.membersChanged(members)
                 publishServers(surroundings)
@@ -140,6 +154,8 @@ package struct ReplicaDriver: ~Copyable {
         let isOutOfSpace = consensus.healthExchange.own.isClusterOutOfSpace
         sharedStatus.update { $0.isClusterOutOfSpace = isOutOfSpace }
         isSteeringDue = true
+        let waits = gate.takeWaits()
+        if !waits.isEmpty { post(.waited(waits)) }
         try surroundings.ticked(consensus, next: nextTick)
     }
 
@@ -151,7 +167,11 @@ package struct ReplicaDriver: ~Copyable {
             for effect in effects { try perform(effect, surroundings) }
             for case .respond(let peer, _) in effects { surroundings.peers.flush(to: peer) }
             if !effects.isEmpty { effects.removeAll(keepingCapacity: true) }
-            guard let write else { return nil }
+            guard let write else {
+                // Asks for another turn.
+                if gate.canRelease { inbox.post(.requests(LoopRequests())) }
+                return nil
+            }
             if try consensus.begin(write) { return write }
             publish(write, isStored: false, surroundings)
         }
@@ -163,7 +183,8 @@ package struct ReplicaDriver: ~Copyable {
     ) throws(ReplicaError) {
         switch effect {
         case .order(let task): try surroundings.submit(task, of: consensus)
-        case .refuse(let origins, let refusal): post(.refused(origins, refusal))
+        case .refuse(let origins, let refusal):
+            post(.refused(gate.refused(origins, refusal), refusal))
         case .leadership(let change): publish(change, surroundings)
         case .committed(let index):
             sharedStatus.update { $0.commit = index.rawValue }

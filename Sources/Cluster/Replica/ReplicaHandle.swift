@@ -55,7 +55,8 @@ package final class ReplicaHandle {
     private var openDepth = 0
     private var slots = SlotTable()
     private var outgoing: OutgoingRequests
-    private let gate: WriteGate
+    private var scale = WriteScale()
+    private var waits: [ShareID: Int64] = [:]
     private var isFlushScheduled = false
     private var lastResponder: ClientSlot?
     private var woken: Set<BlockingQueryID> = []
@@ -88,7 +89,6 @@ package final class ReplicaHandle {
         self.clock = clock
         self.turns = turns
         outgoing = OutgoingRequests(limits: limits)
-        gate = WriteGate(limits: limits, clock: clock.microseconds)
         self.scheduleFlush = scheduleFlush
         reading = try StateReading(environment, tables)
     }
@@ -130,15 +130,11 @@ package final class ReplicaHandle {
     /// if it has a session.
     package func detach(_ slot: ClientSlot) {
         slots.detach(slot)
-        gate.drop(slot)
         watches.removeAll(slot: slot)
     }
 
     /// As `detach`, but leaves the watches to `continueDetaching`: a million take half a second.
-    package func beginDetaching(_ slot: ClientSlot) {
-        slots.vacate(slot)
-        gate.drop(slot)
-    }
+    package func beginDetaching(_ slot: ClientSlot) { slots.vacate(slot) }
 
     /// - Returns: false if watches are left, and it must be called again.
     package func continueDetaching(_ slot: ClientSlot, watchesMax: Int) -> Bool {
@@ -196,17 +192,21 @@ package final class ReplicaHandle {
         tag: UInt32,
         sender: WriteSender? = nil
     ) {
-        var proposal = PendingProposal(payload: payload, origin: origin(slot, tag))
-        if let refusal = outgoing.refusal(ofCommandBytes: payload.count) {
-            return finish(proposal.origin, refusal: refusal)
+        var origin = origin(slot, tag)
+        let refusal = outgoing.refusal(ofCommandBytes: payload.count)
+        if case nil = refusal {
+            if let sender { origin.weight = scale.weight(of: payload, from: sender.share) }
+            outgoing.append(PendingProposal(payload: payload, origin: origin, sender: sender))
         }
-        scheduleFlushIfNeeded()
-        if let sender, !gate.admit(&proposal, of: sender) { return }
-        outgoing.append(proposal)
+        finish(origin, refusal: refusal)
     }
 
-    /// Whether writes of the connection wait for their turn.
-    package func holdsWrites(of slot: ClientSlot) -> Bool { gate.holdsWrites(of: slot) }
+    /// Drops the writes of a closing connection that still wait for their turn. Call it before
+    /// the connection is detached.
+    package func withdrawWrites(of slot: ClientSlot) {
+        outgoing.close(origin(slot, 0).connection)
+        scheduleFlushIfNeeded()
+    }
 
     /// Completes when this node has applied everything that was committed at the time of the call.
     package func barrier(from slot: ClientSlot, tag: UInt32) {
@@ -228,8 +228,6 @@ package final class ReplicaHandle {
     /// `heartbeatFlushMilliseconds`.
     package func flushOutgoing() {
         isFlushScheduled = false
-        if gate.isHolding { outgoing.append(contentsOf: gate.release()) }
-        gate.window.handOver(at: clock.microseconds())
         if let requests = outgoing.take() { outbox.post(.requests(requests)) }
         var ended = slots.takeTurnEnds()
         for slot in ended { slots.endTurn(of: slot)?.turnEnded() }
@@ -239,10 +237,8 @@ package final class ReplicaHandle {
     /// For how many microseconds each client has had requests waiting for a turn, of the event loop
     /// or into the log, since the last call.
     package func takeWaits() -> [ShareID: Int64] {
-        var waits: [ShareID: Int64] = [:]
         turns.takeWaits(into: &waits)
-        gate.takeWaits(into: &waits)
-        return waits
+        return exchange(&waits, with: [:])
     }
 
     /// Refuses all requests from now on.
@@ -322,7 +318,7 @@ package final class ReplicaHandle {
 
     private func deliverAll() throws(LMDBError) {
         assert(openDepth == 1, "events are delivered before any read of the snapshot")
-        let hasEvents = try deliverEvents()
+        let hasEvents = inbox.isIdle ? false : try deliverEvents()
         if !woken.isEmpty {
             let queries = woken.sorted()
             woken.removeAll(keepingCapacity: true)
@@ -343,8 +339,7 @@ package final class ReplicaHandle {
                 events = inbox.drain(upTo: reading.id)
             }
         }
-        gate.batchCompleted(at: deliveredAt)
-        if gate.isHolding { scheduleFlushIfNeeded() }
+        scale.lower(at: deliveredAt)
         return true
     }
 
@@ -354,24 +349,16 @@ package final class ReplicaHandle {
         case .delivery(let batch, let origins): deliver(batch, origins)
         case .barrier(let index, let origins):
             for origin in origins { complete(origin, .barrier(index: index)) }
-        case .refused(let origins, let refusal): refuse(origins, refusal)
+        case .refused(let origins, let refusal):
+            counts.refusals.add(refusal, times: origins.count { $0.loop == loop })
+            for origin in origins { complete(origin, .refused(refusal)) }
+        case .waited(let new): waits.merge(new, uniquingKeysWith: +)
         case .opened(let summary):
             restores = summary.restores
             adopt(summary.protection, at: summary.clientIndex)
         case .replaced, .moved: return
         case .stoppedServing: sendAway()
         }
-    }
-
-    /// The writes that wait for a turn fail with those before them when the log fails. So they
-    /// wait for no second timeout, and none takes effect after an earlier one that was lost.
-    private func refuse(_ origins: [Origin], _ refusal: Refusal) {
-        var own = origins.filter { $0.loop == loop }
-        guard !own.isEmpty else { return }
-        gate.window.cancelProbe()
-        if refusal == .noLeader || refusal == .timedOut { own += gate.dropAll() }
-        counts.refusals.add(refusal, times: own.count)
-        for origin in own { complete(origin, .refused(refusal)) }
     }
 
     /// Switches to the state that the event names; false if it names none.
@@ -385,7 +372,7 @@ package final class ReplicaHandle {
             adopt(summary.protection, at: summary.clientIndex)
             sendAway()
             if summary.restores != restores { adopt(summary.restores) }
-        case .opened, .delivery, .barrier, .refused, .stoppedServing: return false
+        case .opened, .delivery, .barrier, .refused, .waited, .stoppedServing: return false
         }
         return true
     }
@@ -452,13 +439,12 @@ package final class ReplicaHandle {
 
     private func chargeExtra(_ entry: EntryOrigin) {
         guard entry.origin.loop == loop, let client = slots.client(of: entry.origin) else { return }
-        gate.applied(extraSteps: entry.extraSteps, for: entry.origin.slot)
-        client.applied(extraSteps: entry.extraSteps)
+        guard let share = client.applied(extraSteps: entry.extraSteps) else { return }
+        scale.applied(extraSteps: entry.extraSteps, for: share)
     }
 
     private func complete(_ origin: Origin, _ completion: Completion) {
         guard origin.loop == loop else { return }
-        gate.window.remove(weight: origin.weight)
         slots.client(of: origin)?.completed(tag: origin.tag, completion)
     }
 

@@ -6,17 +6,19 @@ package struct ReplicaLimits: Sendable {
     package var commandBytesMax = requestBytesMax + (1 << 20)
     /// Proposals that one event loop collects before it hands them over.
     package var outgoingProposalsMax = 65_536
-    /// The weight of one event loop's writes that are in the log and not applied: see
+    /// The weight of this node's writes that are in the log and not applied: see
     /// `WriteWindow`. A write weighs 1, and 1 more for so many bytes, or steps of applying it.
     package var windowWeight = 512
-    static let bytesPerWeight = 4_096
+    static let bytesPerWeight = 8_192
     static let stepsPerWeight = 512
     /// Where even the fastest writes take longer, the window grows in proportion, up to a factor.
-    static let windowMicroseconds = 1_000
+    static let windowMilliseconds = 1
     static let windowFactorMax = 16
     /// The writes that are timed before it grows, and for how long the fastest one counts.
     static let windowProbesMin = 4
-    static let windowPeriodMicroseconds: Int64 = 10_000_000
+    static let windowPeriodMilliseconds: Int64 = 10_000
+    /// The parts in which waiting writes fill it.
+    static let windowParts = 2
     /// A client's turn at a full window.
     static let writeTurnSteps = 16_384
     /// Applying a batch may take so long, and so many times the estimate of its commands, before

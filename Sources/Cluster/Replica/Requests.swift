@@ -5,7 +5,7 @@ package import Watches
 /// Identifies a request: the event loop and connection it came from, and its tag.
 package struct Origin: Hashable, Sendable {
     package var loop: UInt8
-    /// What a write takes of its loop's `WriteWindow` until it is completed.
+    /// What a write takes of the `WriteWindow` until it is completed.
     var weight: UInt16 = 0
     package var slot: ClientSlot
     /// Distinguishes successive connections in one slot; completions for earlier ones are dropped.
@@ -13,15 +13,23 @@ package struct Origin: Hashable, Sendable {
     /// Chosen by the connection.
     package var tag: UInt32
 
-    func isOfSameConnection(as other: Origin) -> Bool {
-        loop == other.loop && slot == other.slot && generation == other.generation
+    struct Connection: Hashable {
+        let loop: UInt8
+        let slot: ClientSlot
+        let generation: UInt32
     }
+
+    var connection: Connection { Connection(loop: loop, slot: slot, generation: generation) }
+
+    func isOfSameConnection(as other: Origin) -> Bool { connection == other.connection }
 }
 
 /// A command to propose, and the request it comes from.
 package struct PendingProposal: Sendable {
     package var payload: [UInt8]
     package var origin: Origin
+    /// Nil for the server's own commands, which never wait for a turn.
+    var sender: WriteSender?
 }
 
 /// Identifies a TTL check. Names are compared in lower case.
@@ -49,6 +57,10 @@ package struct Heartbeats: Sendable {
 /// Requests collected by one event loop in one turn.
 package struct LoopRequests: Sendable {
     package var proposals: [PendingProposal] = []
+    /// The sum of their weights.
+    var weight = 0
+    /// Connections that have closed while they had writes in work.
+    var closed: [Origin.Connection] = []
     package var barriers: [Origin] = []
     /// Barriers for which the leader's lease is confirmation enough.
     package var leaseBarriers: [Origin] = []
@@ -56,6 +68,7 @@ package struct LoopRequests: Sendable {
 
     package var isEmpty: Bool {
         proposals.isEmpty && barriers.isEmpty && leaseBarriers.isEmpty && heartbeats.isEmpty
+            && closed.isEmpty
     }
 }
 

@@ -1,4 +1,4 @@
-/// How much of one event loop's writes may be on their way through the log. A small write has the
+/// How much of one node's writes may be on their way through the log. A small write has the
 /// weight 1.
 ///
 /// A slow disk or a far peer needs more under way for the same rate, so the window grows with the
@@ -9,9 +9,8 @@ struct WriteWindow {
     private(set) var weightMax: Int
     private var addedWeight = 0
     private var removedWeight = 0
-    /// The first write of a batch, by the weight before it, and when it was handed over.
+    /// The first write of a batch, by the weight before it, and when it was added, in milliseconds.
     private var probe: (after: Int, began: Int64)?
-    private var handedWeight = 0
     private var shortest = Int64.max
     private var period = Period()
 
@@ -24,50 +23,33 @@ struct WriteWindow {
 
     init(weightMin: Int) { (self.weightMin, weightMax) = (weightMin, weightMin) }
 
-    var weight: Int { addedWeight &- removedWeight }
-    var hasRoom: Bool { weight < weightMax }
-
-    /// - Returns: the write's weight, for `remove`.
-    mutating func add(bytes: Int, extraSteps: Int) -> UInt16 {
-        let weight = UInt16(
-            clamping: 1 + bytes / ReplicaLimits.bytesPerWeight
-                + extraSteps / ReplicaLimits.stepsPerWeight
-        )
-        addedWeight &+= Int(weight)
-        return weight
-    }
-
-    mutating func remove(weight: UInt16) {
-        removedWeight &+= Int(weight)
-        assert(self.weight >= 0, "a write is completed once")
-    }
+    /// The last write may exceed it.
+    var room: Int { weightMax - (addedWeight - removedWeight) }
 
     mutating func noteFull() { period.wasFull = true }
 
-    // MARK: Times, in microseconds
-
-    /// What was added goes to the log now.
-    mutating func handOver(at time: @autoclosure () -> Int64) {
-        if probe == nil, addedWeight > handedWeight { probe = (handedWeight, time()) }
-        handedWeight = addedWeight
+    mutating func add(weight: Int, at time: Int64) {
+        if probe == nil, weight > 0 { probe = (addedWeight, time) }
+        addedWeight += weight
     }
 
-    /// A refusal says nothing of how long a write takes.
-    mutating func cancelProbe() { probe = nil }
-
-    mutating func measure(at time: Int64) {
+    /// - Parameter time: nil for a refusal, which says nothing of how long a write takes.
+    mutating func remove(weight: Int, appliedAt time: Int64?) {
+        removedWeight += weight
+        assert(removedWeight <= addedWeight, "a write is completed once")
         guard let (after, began) = probe, removedWeight > after else { return }
         probe = nil
+        guard let time else { return }
         period.began = period.began ?? time
         period.shortest = min(period.shortest, time - began)
         period.probeCount += 1
         shortest = min(shortest, period.shortest)
         guard period.probeCount >= ReplicaLimits.windowProbesMin else { return }
-        if time - (period.began ?? time) > ReplicaLimits.windowPeriodMicroseconds {
+        if time - (period.began ?? time) > ReplicaLimits.windowPeriodMilliseconds {
             if !period.wasFull { shortest = period.shortest }
             period = Period()
         }
-        let scaled = weightMin * Int(shortest) / ReplicaLimits.windowMicroseconds
+        let scaled = weightMin * Int(shortest) / ReplicaLimits.windowMilliseconds
         weightMax = min(max(weightMin, scaled), weightMin * ReplicaLimits.windowFactorMax)
     }
 }

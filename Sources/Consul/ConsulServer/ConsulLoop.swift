@@ -46,6 +46,8 @@ package final class ConsulLoop {
     var unmeasured: [RequestTiming] = []
     /// The cluster's status when the newest snapshot was opened.
     package private(set) var status: ReplicaStatus
+    /// What each request asks of `status`, which would be copied for each of these properties.
+    private(set) var standing: (notServingReason: String?, isLevelDue: Bool, knowsLeader: Bool)
     /// Of the newest snapshot.
     private var stateLevel = ClusterLevel.oldest
     private var startWait = StartWait()
@@ -82,6 +84,7 @@ package final class ConsulLoop {
         watch = services.requests
         sampler = Sampler(oneIn: services.requests.traceOneIn)
         status = port.status
+        standing = (status.notServingReason, status.isLevelDue, status.knowsLeader)
         place = ServerPlace(node: settings.nodeName, host: settings.address)
         connections = ConnectionTable(serving: ServingLoop(turns: port.turns))
         queries = BlockingQueries()
@@ -189,7 +192,9 @@ package final class ConsulLoop {
     }
 
     func refreshStatus() {
-        status = replica.status
+        let new = replica.status
+        standing = (new.notServingReason, new.isLevelDue, new.knowsLeader)
+        status = new
     }
 
     /// Whether a request may wait for a new cluster's first moments to pass; see `StartWait`.
@@ -230,7 +235,7 @@ package final class ConsulLoop {
     package func metadata(index: UInt64?, effective: Consistency? = nil) -> ResponseMetadata {
         ResponseMetadata(
             index: index.map { max($0, replica.restores.index) },
-            knowsLeader: status.knowsLeader,
+            knowsLeader: standing.knowsLeader,
             lastContactMilliseconds: UInt64(max(0, status.lastContactMilliseconds)),
             effectiveConsistency: effective
         )
@@ -254,6 +259,7 @@ package final class ConsulLoop {
         case .stale: return .nothing
         case .consistent: return .barrier
         case .leader:
+            let status = status
             guard status.isLeader else { return .leaseBarrier }
             guard servingTerm == status.term, status.isRecent(now: replica.clock.monotonic())
             else { return .barrier }

@@ -82,6 +82,7 @@ final class ZooKeeperConnection {
         guard isAttached else { return }
         let slot = exchange(&client.slot, with: ClientSlot(rawValue: .max))
         replica.unbind(session: client.session.id, from: slot)
+        if !writes.pipeline.isEmpty { replica.withdrawWrites(of: slot) }
         replica.beginDetaching(slot)
         lane.cancel()
         dispatcher.watches.removeAll(of: slot, in: Lane(share: client.share))
@@ -166,6 +167,19 @@ final class ZooKeeperConnection {
         return false
     }
 
+    /// For the work of a four-letter word, which reads no further frames.
+    func inTurn(of share: ShareID, _ body: @escaping () -> Void) {
+        guard isAttached else { return }
+        let turns = loop.turns
+        var turn = turns.begin(at: turns.now)
+        lane.share = share
+        guard turns.allows(&turn, of: lane) else {
+            return turns.wait(in: lane) { self.inTurn(of: share, body) }
+        }
+        body()
+        meter.turnEnded(steps: turns.end(turn, of: lane, at: turns.now), at: turns.now)
+    }
+
     /// No more requests are read from a client that does not take its responses.
     func handle(frame: RawSpan) -> FrameResult {
         if state.phase == .greeting { return Handshake(connection: self).connect(frame) }
@@ -226,9 +240,9 @@ final class ZooKeeperConnection {
         meter.countReceived()
         switch action {
         case .submit(let command):
+            meter.begin(.createSession, path: RawSpan(), bytes: command.count, steps: 0)
+            meter.count(LoadCounts(requests: 1, writes: 1, receivedBytes: command.count))
             writes.submit(command, xid: 0, .createSession)
-            let counts = LoadCounts(requests: 1, writes: 1, receivedBytes: command.count)
-            meter.countRequest(counts, opcode: .createSession, path: RawSpan())
         case .refuse:
             client.audit.authentication("attachSession", code: .sessionExpired)
             refuseSession()
@@ -322,8 +336,7 @@ final class ZooKeeperConnection {
         followRules()
         if isAttached { dispatcher.watches.releaseUnusedMemory() }
         // The pings of a client that is held back may lie unread behind its requests.
-        let isHeldBack =
-            lane.isWaiting || frames.lacksMemory || replica.holdsWrites(of: client.slot)
+        let isHeldBack = lane.isWaiting || input.isPaused && output.isWritable
         if isHeldBack, state.phase == .open { client.touch(at: time) }
         if state.phase == .closing { send() }
         if frames.isFrameLate(at: time) {
@@ -394,10 +407,11 @@ extension ZooKeeperConnection: LoopClient {
         )
     }
 
-    func applied(extraSteps: Int) {
+    func applied(extraSteps: Int) -> ShareID? {
         if let request = writes.pipeline.first {
             meter.add(LoadCounts(steps: extraSteps), to: request)
         }
+        return client.share
     }
 
     func completed(tag: UInt32, _ completion: Completion) {

@@ -30,10 +30,7 @@ extension ZooKeeperConnection: ChannelDuplexHandler {
         received(&buffer)
     }
 
-    func channelReadComplete(context: ChannelHandlerContext) {
-        readCompleted()
-        context.fireChannelReadComplete()
-    }
+    func channelReadComplete(context: ChannelHandlerContext) { readCompleted() }
 
     func read(context: ChannelHandlerContext) { readRequested() }
 

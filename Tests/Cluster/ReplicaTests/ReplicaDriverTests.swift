@@ -138,6 +138,7 @@ import Watches
             loop.drain(upTo: 0).map { event in
                 switch event.body {
                 case .refused(let origins, let refusal): "\(refusal) \(origins.map(\.tag))"
+                case .waited: "waited"
                 case .stoppedServing: "stoppedServing"
                 case .delivery, .barrier, .replaced, .moved, .opened: "other"
                 }

@@ -7,7 +7,7 @@ import Watches
 @testable import Replica
 
 @Suite struct WriteGateTests {
-    private let gate = WriteGate(limits: ReplicaLimits(), clock: { 0 })
+    private let gate = WriteGate(limits: ReplicaLimits())
     private let full = ReplicaLimits().windowWeight
     private let unbounded = CloseSession().encode(CommandHeader())
 
@@ -20,18 +20,28 @@ import Watches
         of client: String,
         _ position: WriteSender.Position = .pipelined
     ) -> [PendingProposal] {
-        (0..<UInt32(count)).compactMap { tag in
-            let origin = Origin(loop: 0, slot: ClientSlot(rawValue: slot), generation: 0, tag: tag)
-            var proposal = PendingProposal(payload: payload, origin: origin)
+        var requests = LoopRequests()
+        for tag in 0..<UInt32(count) {
+            let origin = Origin(
+                loop: 0,
+                weight: 1,
+                slot: ClientSlot(rawValue: slot),
+                generation: 0,
+                tag: tag
+            )
             let sender = WriteSender(ShareID(of: client), position)
-            return gate.admit(&proposal, of: sender) ? proposal : nil
+            requests.proposals.append(
+                PendingProposal(payload: payload, origin: origin, sender: sender)
+            )
         }
+        requests.weight = count
+        gate.admit(&requests)
+        return requests.proposals
     }
 
     private func complete(_ proposals: [PendingProposal]) -> [PendingProposal] {
-        for proposal in proposals { gate.window.remove(weight: proposal.origin.weight) }
-        gate.batchCompleted(at: 0)
-        return gate.release()
+        gate.applied(weight: proposals.reduce(0) { $0 + Int($1.origin.weight) })
+        return gate.release().proposals
     }
 
     @Test func `clients share the log by cost, and each connection keeps its order`() {
@@ -47,11 +57,11 @@ import Watches
         for slot in UInt32(1)...8 {
             #expect(log.filter { $0.slot.rawValue == slot }.map(\.tag) == Array(0..<1_000))
         }
-        #expect(gate.window.weight == 0 && !gate.isHolding)
+        #expect(gate.window.room == full && !gate.canRelease)
     }
 
     @Test func `lone writes overtake a flood of their address, up to a turn's worth`() {
-        #expect(write(1_000, slot: 0, of: "a").count == full)
+        #expect(write(2 * full, slot: 0, of: "a").count == full)
         #expect((1...100).flatMap { write(1, slot: $0, of: "a", .alone) }.count == 32)
         #expect(write(1, slot: 101, of: "b", .alone).count == 1)
     }
@@ -64,29 +74,38 @@ import Watches
     }
 
     @Test func `a closed connection's writes are dropped`() {
-        let first = write(1_000, slot: 0, of: "a")
-        gate.drop(ClientSlot(rawValue: 0))
-        write(2, slot: 0, of: "b")
+        let first = write(2 * full, slot: 0, of: "a")
+        var closing = LoopRequests(closed: [first[0].origin.connection])
+        gate.admit(&closing)
+        write(2, slot: 1, of: "b")
         #expect(complete(first).count == 2)
     }
 
     @Test func `commands that were dear to apply take more of the window`() {
-        _ = complete(write(1, unbounded, slot: 0, of: "a"))
-        gate.applied(extraSteps: 1_000_000, for: ClientSlot(rawValue: 0))
-        #expect(write(10, unbounded, slot: 1, of: "b").count == 10)
-        #expect(write(10, unbounded, slot: 2, of: "a").count == 1)
+        var scale = WriteScale()
+        let (dear, other) = (ShareID(of: "a"), ShareID(of: "b"))
+        scale.applied(extraSteps: 100 * ReplicaLimits.stepsPerWeight, for: dear)
+        #expect([dear, other].map { scale.weight(of: unbounded, from: $0) } == [101, 1])
+        for second in Int64(1)...10 { scale.lower(at: second * 2_000_000) }
+        #expect(scale.weight(of: unbounded, from: dear) == 1)
+    }
+
+    @Test(arguments: [Refusal.noLeader, .timedOut, .overloaded])
+    func `no waiting write follows one that may be lost`(refusal: Refusal) {
+        let first = write(full + 10, slot: 0, of: "a").map(\.origin)
+        let isLost = refusal != .overloaded
+        #expect(gate.refused(first, refusal).count == (isLost ? full + 10 : full))
+        #expect(gate.release().proposals.count == (isLost ? 0 : 10))
     }
 
     @Test(arguments: [false, true])
     func `a window grows with a slow log, and not with a flood`(isFlooded: Bool) {
         var (window, time) = (WriteWindow(weightMin: 100), Int64(0))
-        for took in [200] + [Int64](repeating: 8_000, count: 4_000) {
+        for took in [0] + [Int64](repeating: 8, count: 4_000) {
             if isFlooded { window.noteFull() }
-            let weight = window.add(bytes: 1, extraSteps: 0)
-            window.handOver(at: time)
+            window.add(weight: 1, at: time)
             time += took
-            window.remove(weight: weight)
-            window.measure(at: time)
+            window.remove(weight: 1, appliedAt: time)
         }
         #expect(window.weightMax == (isFlooded ? 100 : 800))
     }

@@ -123,14 +123,6 @@ package final class VirtualReplica {
         }
     }
 
-    /// Fails the writes that were handed over while it was paused.
-    package func refuseProposals(_ refusal: Refusal) {
-        for case .requests(let requests) in outbox.takeAll() {
-            let origins = requests.proposals.map(\.origin)
-            inbox.post(LoopEvent(transaction: 0, body: .refused(origins, refusal)))
-        }
-    }
-
     /// Loses all that was handed over while it was paused, and forgets the last heartbeats.
     package func dropInputs() {
         _ = outbox.takeAll()

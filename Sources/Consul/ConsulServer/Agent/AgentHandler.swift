@@ -3,6 +3,7 @@ import AgentAPI
 import Bytes
 import ConsulACL
 import ConsulProtocol
+import Fairness
 import HTTP
 import LogCommands
 import NIOCore
@@ -119,6 +120,7 @@ enum AgentHandler {
         for request: Request,
         on loop: ConsulLoop
     ) throws(StateError) -> HandlerAction {
+        if let name = change.serviceName { loop.notes.subject = (.service, name) }
         let pending = loop.services.pending
         guard pending.concern(change), change.isOf(node: loop.place.node) else {
             return try AgentChanges.action(change, for: request, on: loop)
@@ -170,5 +172,16 @@ extension ReadOptions {
 extension Request {
     var caller: AgentCaller {
         authorizer.map { AgentCaller(accessor: $0.accessor, rights: $0.rights) } ?? .unrestricted
+    }
+}
+
+extension AgentChange {
+    fileprivate var serviceName: ByteString? {
+        switch self {
+        case .registerService(let body, _, _): body.name
+        case .registerCheck(_, let service, _): service?.definition.name
+        case .deregisterService(let service): service.definition.name
+        case .deregisterCheck, .updateCheck, .maintenance: nil
+        }
     }
 }

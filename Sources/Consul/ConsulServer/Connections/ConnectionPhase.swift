@@ -51,6 +51,7 @@ struct ConnectionPhase {
     var isIdle: Bool { if case .idle = state { true } else { false } }
     var isClosing: Bool { if case .closing = state { true } else { false } }
     var isAwaitingBarrier: Bool { if case .barrier = state { true } else { false } }
+    var awaitsCommands: Bool { if case .commands = state { true } else { false } }
     var isDeferred: Bool { if case .deferred = state { true } else { false } }
     var isExporting: Bool { if case .export = state { true } else { false } }
 

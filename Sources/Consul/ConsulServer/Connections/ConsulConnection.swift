@@ -67,6 +67,9 @@ final class ConsulConnection: LoopClient, RequestReceiver {
         loop.queries.remove(self, ticket: queryTicket, on: loop)
         if case .stream(let source) = work { source.close() }
         work = .none
+        if phase.awaitsCommands || phase.isClosing && transport.isStream {
+            loop.replica.withdrawWrites(of: slot)
+        }
         loop.replica.detach(slot)
         loop.connections.remove(self, isStream: transport.isStream)
         transport = .closed
@@ -427,7 +430,10 @@ final class ConsulConnection: LoopClient, RequestReceiver {
         if case .resume = action { loop.replica.wantsFlush(slot) }
     }
 
-    func applied(extraSteps: Int) { charge(steps: extraSteps) }
+    func applied(extraSteps: Int) -> ShareID? {
+        charge(steps: extraSteps)
+        return share
+    }
 
     func watchFired(_ event: ZnodeWatchEvent) {}
 

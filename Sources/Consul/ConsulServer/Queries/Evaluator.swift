@@ -35,7 +35,7 @@ final class Evaluator {
 
     /// - Returns: nil if it takes too long for the loop.
     func attempt(_ asked: StateQuery, on loop: ConsulLoop) -> QueryResult? {
-        if let reason = loop.status.notServingReason {
+        if let reason = loop.standing.notServingReason {
             return QueryResult(response: .text(500, reason), index: 0)
         }
         let query: StateQuery

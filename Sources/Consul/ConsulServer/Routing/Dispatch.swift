@@ -21,10 +21,10 @@ enum Dispatch {
     private static func serve(_ request: Request, on loop: ConsulLoop) -> HandlerAction {
         if let refusal = refusal(request, on: loop) { return .respond(refusal) }
         let flags = request.endpoint.flags
-        if let reason = loop.status.notServingReason, !flags.contains(.stateless) {
+        if let reason = loop.standing.notServingReason, !flags.contains(.stateless) {
             return .respond(.text(500, reason))
         }
-        if loop.status.isLevelDue, flags.contains(.writesDefinitions), loop.mayAwaitStart() {
+        if loop.standing.isLevelDue, flags.contains(.writesDefinitions), loop.mayAwaitStart() {
             return .wait(request, .consistent)
         }
         if flags.contains(.acl), !loop.settings.tokens.isEnabled {

@@ -19,7 +19,7 @@ final class RequestMeter {
     /// Reads of the present turn; they are measured together.
     var unmeasuredReads: UInt64 = 0
     /// The row of the last request, and the steps that the present turn has counted in rows.
-    private var lastPlace = LoadTable.Place()
+    private(set) var place = LoadTable.Place()
     private var countedSteps = 0
 
     init(of client: ZooKeeperClient) {
@@ -34,21 +34,34 @@ final class RequestMeter {
 
     // MARK: Load
 
+    /// Finds the row of a request, with what is known of its cost.
+    @inline(__always)
+    func begin(_ opcode: Opcode?, path: RawSpan, bytes: Int, steps: Int) {
+        let operation = Self.operation(opcode?.rawValue ?? -1)
+        place = table.place(
+            of: client.load,
+            from: source,
+            operation: operation,
+            subject: path,
+            bytes: bytes,
+            steps: steps
+        )
+    }
+
     /// - Parameter counts: with the steps of the event loop only.
-    @discardableResult @inline(__always)
-    func countRequest(_ counts: LoadCounts, opcode: Opcode?, path: RawSpan) -> LoadTable.Place {
+    @inline(__always)
+    func count(_ counts: LoadCounts) {
         var counts = counts
         countedSteps &+= counts.steps
         counts.steps &+= counts.writes &* WriteSender.steps(commandBytes: counts.receivedBytes)
-        lastPlace = count(counts, code: opcode?.rawValue ?? -1, path: path)
-        return lastPlace
+        table.add(counts, at: place)
     }
 
     /// What a turn has cost beyond the steps of its requests goes to the last of them.
     func turnEnded(steps: Int, at time: Int64) {
         let waited = Int(exchange(&unmeasuredReads, with: 0)) &* Int(time &- arrivedAt)
         let rest = steps &- exchange(&countedSteps, with: 0)
-        table.add(LoadCounts(steps: max(0, rest), waitedMicroseconds: waited), at: lastPlace)
+        table.add(LoadCounts(steps: max(0, rest), waitedMicroseconds: waited), at: place)
     }
 
     @inline(__always)
@@ -57,22 +70,23 @@ final class RequestMeter {
         count(counts, code: request.opcode.rawValue, path: RawSpan())
     }
 
-    @discardableResult @inline(__always)
-    func count(_ counts: LoadCounts, code: Int32, path: RawSpan) -> LoadTable.Place {
+    /// Counts what does not belong to the last request.
+    func count(_ counts: LoadCounts, code: Int32, path: RawSpan) {
         table.count(
             counts,
             of: client.load,
-            from: LoadSource(
-                port: client.session.header.client.port,
-                session: client.session.id.value
-            ),
-            operation: LoadOperation(
-                .zooKeeper,
-                code: Int16(truncatingIfNeeded: code),
-                space: .znode
-            ),
+            from: source,
+            operation: Self.operation(code),
             subject: path
         )
+    }
+
+    private var source: LoadSource {
+        LoadSource(port: client.session.header.client.port, session: client.session.id.value)
+    }
+
+    private static func operation(_ code: Int32) -> LoadOperation {
+        LoadOperation(.zooKeeper, code: Int16(truncatingIfNeeded: code), space: .znode)
     }
 
     // MARK: Packets

@@ -9,21 +9,53 @@ import ZooKeeperProtocol
 ///
 /// Responses, watch events and the session's end leave it in the order in which the replica
 /// delivered them, and responses also in the order of their requests.
-struct RequestPipeline {
+final class RequestPipeline {
     struct Request {
         var xid: Int32
         var opcode: Opcode
         /// When it arrived.
         var startMicroseconds: Int64
-        var detail = Detail.none
         /// The command's length; 0 for a sync.
-        var commandBytes = 0
+        var commandBytes: Int
         /// The length of its path in `paths`; 0 if it has none there.
         var pathBytes = 0
+        var isTraced: Bool
+        var loadPlace: LoadTable.Place
+        /// Most requests have none, and are cheap to copy.
+        private let extras: Extras?
+
+        private final class Extras {
+            let detail: Detail
+            let payload: [UInt8]?
+
+            init(detail: Detail, payload: [UInt8]?) {
+                (self.detail, self.payload) = (detail, payload)
+            }
+        }
+
+        @inline(__always)
+        init(
+            xid: Int32,
+            opcode: Opcode,
+            startMicroseconds: Int64,
+            detail: Detail = .none,
+            commandBytes: Int = 0,
+            payload: [UInt8]? = nil,
+            isTraced: Bool = false,
+            loadPlace: LoadTable.Place = LoadTable.Place()
+        ) {
+            (self.xid, self.opcode, self.startMicroseconds) = (xid, opcode, startMicroseconds)
+            (self.commandBytes, self.isTraced, self.loadPlace) = (commandBytes, isTraced, loadPlace)
+            if case .none = detail, case nil = payload {
+                extras = nil
+            } else {
+                extras = Extras(detail: detail, payload: payload)
+            }
+        }
+
+        var detail: Detail { extras?.detail ?? .none }
         /// The command, if the audit log or a report may need it.
-        var payload: [UInt8]?
-        var isTraced = false
-        var loadPlace = LoadTable.Place()
+        var payload: [UInt8]? { extras?.payload }
 
         enum Detail {
             case none
@@ -44,6 +76,7 @@ struct RequestPipeline {
     private let countMax: Int
     private let bytesMax: Int
     private var requests = Deque<Request>()
+    private(set) var count = 0
     private(set) var commandBytes = 0
     private(set) var paths = PathQueue()
     /// Whether the newest request is a sync or a reconfig.
@@ -63,8 +96,7 @@ struct RequestPipeline {
         self.bytesMax = bytesMax
     }
 
-    var isEmpty: Bool { requests.isEmpty }
-    var count: Int { requests.count }
+    var isEmpty: Bool { count == 0 }
     var first: Request? { requests.first }
     var pending: [Request] { Array(requests) }
 
@@ -74,32 +106,28 @@ struct RequestPipeline {
     /// sync: it could precede the sync's barrier in the log, and get a lower zxid than the sync.
     @inline(__always)
     func admits(isWrite: Bool) -> Bool {
-        if requests.isEmpty { return true }
-        guard isWrite, !isLastBarrier, requests.count < countMax else { return false }
+        if count == 0 { return true }
+        guard isWrite, !isLastBarrier, count < countMax else { return false }
         return commandBytes < bytesMax
     }
 
     /// - Returns: the tag that the request's completion carries.
     @inline(__always)
-    mutating func append(_ request: consuming Request, path: RawSpan = RawSpan()) -> UInt32 {
+    func append(_ request: consuming Request, path: RawSpan = RawSpan()) -> UInt32 {
         request.pathBytes = path.byteCount
         paths.append(path)
-        let tag = firstTag &+ UInt32(requests.count)
+        let tag = firstTag &+ UInt32(count)
+        count += 1
         isLastBarrier = request.opcode == .sync || request.opcode == .reconfig
         commandBytes += request.commandBytes
         requests.append(request)
         return tag
     }
 
-    /// Tells the newest request where it was counted.
-    @inline(__always)
-    mutating func counted(at place: LoadTable.Place) {
-        if !requests.isEmpty { requests[requests.count - 1].loadPlace = place }
-    }
-
     /// The channel is gone; nothing more is delivered.
-    mutating func removeAll() {
+    func removeAll() {
         requests.removeAll()
+        count = 0
         commandBytes = 0
         paths = PathQueue()
     }
@@ -112,7 +140,7 @@ struct RequestPipeline {
         case wait
     }
 
-    mutating func completed(_ tag: UInt32, _ completion: Completion) -> CompletionAction {
+    func completed(_ tag: UInt32, _ completion: Completion) -> CompletionAction {
         guard deferred.isEmpty else {
             deferred.append(.completion(tag, completion))
             return .wait
@@ -126,15 +154,16 @@ struct RequestPipeline {
     }
 
     /// The next request in order, if it has been completed already.
-    mutating func nextCompleted() -> (request: Request, completion: Completion)? {
+    func nextCompleted() -> (request: Request, completion: Completion)? {
         guard !early.isEmpty, let completion = early.removeValue(forKey: firstTag),
             let request = removeFirst()
         else { return nil }
         return (request, completion)
     }
 
-    private mutating func removeFirst() -> Request? {
+    private func removeFirst() -> Request? {
         guard let request = requests.popFirst() else { return nil }
+        count -= 1
         firstTag &+= 1
         commandBytes -= request.commandBytes
         paths.removeFirst(byteCount: request.pathBytes)
@@ -147,7 +176,7 @@ struct RequestPipeline {
     }
 
     /// An event that not everybody may see waits until the state can be read.
-    mutating func watchFired(_ event: ZnodeWatchEvent) -> EventAction {
+    func watchFired(_ event: ZnodeWatchEvent) -> EventAction {
         if deferred.isEmpty, event.acl.isWorldReadable { return .send }
         deferred.append(.event(event))
         return .wait
@@ -158,14 +187,14 @@ struct RequestPipeline {
         case wait
     }
 
-    mutating func sessionEnded(_ reason: SessionEnd) -> SessionEndAction {
+    func sessionEnded(_ reason: SessionEnd) -> SessionEndAction {
         if deferred.isEmpty { return .end }
         deferred.append(.sessionEnd(reason))
         return .wait
     }
 
     /// What has waited for the state, in order. Its completions go through `completed` again.
-    mutating func takeDeferred() -> [Deferred] {
+    func takeDeferred() -> [Deferred] {
         var taken: [Deferred] = []
         swap(&taken, &deferred)
         return taken

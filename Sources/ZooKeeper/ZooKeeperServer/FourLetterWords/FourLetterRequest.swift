@@ -26,7 +26,8 @@ struct FourLetterRequest {
         let end = 4 + (isListed ? word.row.bodyBytes : 0)
         guard span.byteCount >= end else { return 0 }
         connection.reportRequested()
-        connection.meter.countRequest(LoadCounts(requests: 1), opcode: nil, path: RawSpan())
+        connection.meter.begin(nil, path: RawSpan(), bytes: end, steps: 0)
+        connection.meter.count(LoadCounts(requests: 1, receivedBytes: end))
         let isServed = word.row.source == .process || loop.isServing(at: loop.now)
         let result: AuditEvent.Result = isListed ? (isServed ? .ok : .failed) : .denied
         loop.audit?.record(word, from: client.session.header.client, result: result)
@@ -44,7 +45,10 @@ struct FourLetterRequest {
         let future = connection.frontEnd.snapshots(of: word.row.source, on: loop.eventLoop)
         future.assumeIsolated().whenComplete { result in
             guard case .success(let snapshots) = result else { return connection.close() }
-            self.respond(to: word, snapshots)
+            let isProbe = word == .srvr || word == .mntr
+            connection.inTurn(of: isProbe ? client.share.liveness : client.share) {
+                respond(to: word, snapshots)
+            }
         }
     }
 

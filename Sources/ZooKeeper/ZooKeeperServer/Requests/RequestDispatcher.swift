@@ -48,10 +48,13 @@ final class RequestDispatcher {
             connection.hasTurn(isPing: opcode == .ping)
         else { return .wait }
         let body = reader.unread()
+        let path = Self.path(in: body, of: opcode)
         let stepsBefore = loop.turns.steps
         var counts = LoadCounts(requests: 1, receivedBytes: frame.byteCount)
         let result: FrameResult
         if let opcode, let logged {
+            let steps = WriteSender.steps(commandBytes: frame.byteCount)
+            meter.begin(opcode, path: path, bytes: frame.byteCount, steps: steps)
             counts.writes = opcode == .sync ? 0 : 1
             result =
                 client.session.isReadOnly
@@ -74,12 +77,8 @@ final class RequestDispatcher {
         let bytes = counts.receivedBytes &+ counts.sentBytes
         loop.turns.spend(steps: ZooKeeperLimits.stepsPerRequest, bytes: bytes)
         counts.steps = loop.turns.steps &- stepsBefore
-        let place = meter.countRequest(
-            counts,
-            opcode: opcode,
-            path: Self.path(in: body, of: opcode)
-        )
-        if logged != nil { writes.pipeline.counted(at: place) }
+        if case nil = logged { meter.begin(opcode, path: path, bytes: bytes, steps: counts.steps) }
+        meter.count(counts)
         return result
     }
 

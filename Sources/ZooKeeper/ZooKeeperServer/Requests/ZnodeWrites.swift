@@ -17,7 +17,7 @@ final class ZnodeWrites {
     private let meter: RequestMeter
     private let output: ClientOutput
     /// The connection takes out what is completed.
-    var pipeline: RequestPipeline
+    let pipeline: RequestPipeline
     /// For the multi that is the first unparsed frame.
     private var longMulti: LongMulti?
 
@@ -85,7 +85,8 @@ final class ZnodeWrites {
             detail: detail,
             commandBytes: command.count,
             payload: loop.audit != nil || !queuesPath && loop.watch.isOn ? command : nil,
-            isTraced: loop.watch.isTracing && loop.sampler.takes()
+            isTraced: loop.watch.isTracing && loop.sampler.takes(),
+            loadPlace: meter.place
         )
         // A client that comes back to its session must get there before that expires.
         let share = opcode == .createSession ? client.share.liveness : client.share
@@ -195,7 +196,8 @@ final class ZnodeWrites {
             xid: xid,
             opcode: .sync,
             startMicroseconds: meter.arrivedAt,
-            detail: .path(path)
+            detail: .path(path),
+            loadPlace: meter.place
         )
         loop.replica.barrier(from: client.slot, tag: pipeline.append(request))
     }

@@ -1,0 +1,69 @@
+import Bytes
+public import Fairness
+import LogCommands
+
+/// Whose write a command is, for the order in which a saturated log takes writes.
+public struct WriteSender: Sendable {
+    public enum Position: Sendable {
+        /// Its connection has no other request in work.
+        case alone
+        case pipelined
+        /// It belongs to the same request as the command before it, and stays with that.
+        case continuing
+    }
+
+    @usableFromInline let share: ShareID
+    @usableFromInline let position: Position
+
+    @inlinable
+    public init(_ share: ShareID, _ position: Position) {
+        (self.share, self.position) = (share, position)
+    }
+
+    /// About what it takes to store and apply a command.
+    @inlinable
+    public static func steps(commandBytes: Int) -> Int { 256 + commandBytes }
+}
+
+/// Gives the writes of one event loop their weights. A command without a bound is expected to take
+/// as long to apply as the last ones of its client did.
+struct WriteScale {
+    private var extraSteps: [ShareID: Int] = [:]
+    private var loweredAt: Int64 = 0
+
+    @inline(__always)
+    mutating func weight(of payload: [UInt8], from share: ShareID) -> UInt16 {
+        let own = Self.weight(bytes: payload.count)
+        return UInt16(
+            clamping: extraSteps.isEmpty ? own : own + extraWeight(of: payload, from: share)
+        )
+    }
+
+    @inline(never)
+    private mutating func extraWeight(of payload: [UInt8], from share: ShareID) -> Int {
+        guard let steps = extraSteps[share], !Command.isBounded(payload.rawSpan) else { return 0 }
+        return steps / ReplicaLimits.stepsPerWeight
+    }
+
+    private static func weight(bytes: Int) -> Int { 1 + bytes / ReplicaLimits.bytesPerWeight }
+
+    /// What a write of this size and weight costs its client.
+    static func steps(bytes: Int, weight: UInt16) -> Int {
+        let extra = max(0, Int(weight) - Self.weight(bytes: bytes))
+        return WriteSender.steps(commandBytes: bytes) + extra * ReplicaLimits.stepsPerWeight
+    }
+
+    mutating func applied(extraSteps steps: Int, for share: ShareID) {
+        if extraSteps.count >= ReplicaLimits.surchargesMax { extraSteps = [:] }
+        extraSteps[share] = (steps + (extraSteps[share] ?? steps)) / 2
+    }
+
+    /// - Parameter time: in microseconds.
+    mutating func lower(at time: Int64) {
+        guard time - loweredAt > ReplicaLimits.surchargeHalfLifeMicroseconds else { return }
+        loweredAt = time
+        extraSteps = extraSteps.compactMapValues {
+            $0 > ReplicaLimits.stepsPerWeight ? $0 / 2 : nil
+        }
+    }
+}
