@@ -2,8 +2,9 @@ import DequeModule
 
 /// The place of a connection, or of a task of the server, in one `FairQueue`.
 public final class Lane {
-    /// A change counts from the next time that the lane waits.
-    public var share: ShareID
+    /// A change counts from the next time that the lane waits. What the lane has done for
+    /// another share does not keep it from overtaking.
+    public var share: ShareID { didSet { if share != oldValue { isLight = true } } }
     fileprivate var work: (() -> Void)?
     fileprivate var isQueued = false
     /// Steps that the lane has taken beyond its turns.

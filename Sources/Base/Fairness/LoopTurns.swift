@@ -31,20 +31,28 @@ public final class LoopTurns {
     private let queue: FairQueue
     private let clock: () -> Int64
     private let afterPoll: (@escaping () -> Void) -> Void
+    /// Those of `chargedSteps` that the lane which was being served has not caused.
+    private var othersSteps = 0
     private var awaitsPoll = false
+    private let afterReads: (@escaping () -> Void) -> Void
+    private var awaitsEndOfReads = false
+    private var haveReadsEnded = false
     /// The lane that the queue is serving, and the end of its turn.
     private var served: (lane: ObjectIdentifier, end: Int)?
 
     /// - Parameters:
     ///   - clock: monotonic microseconds.
-    ///   - afterPoll: calls the function once the event loop has served its sockets.
+    ///   - afterReads: calls the function after the sockets of the present poll are served.
+    ///   - afterPoll: calls the function once the event loop has polled its sockets again.
     public init(
         passSteps: Int = FairnessLimits.passSteps,
         clock: @escaping () -> Int64,
+        afterReads: @escaping (@escaping () -> Void) -> Void,
         afterPoll: @escaping (@escaping () -> Void) -> Void
     ) {
         (self.passSteps, passEnd) = (passSteps, passSteps)
         self.clock = clock
+        self.afterReads = afterReads
         self.afterPoll = afterPoll
         queue = FairQueue(turnSteps: FairnessLimits.turnSteps, clock: clock)
     }
@@ -95,14 +103,26 @@ public final class LoopTurns {
     /// - Returns: the steps of the turn, without those of the turns within it.
     @discardableResult
     public func end(_ turn: Turn, of lane: Lane, at time: Int64) -> Int {
-        addTime(of: turn, until: time)
-        let own = steps &- turn.stepsBefore &- (chargedSteps &- turn.chargedBefore)
-        chargedSteps &+= own
+        let own = close(turn, at: time)
+        if served?.lane != ObjectIdentifier(lane) { othersSteps &+= own }
         guard turn.end > 0 else { return own }
         if turn.isOvertaking { queue.overtook(lane.share, steps: own) }
         lane.burstSteps &+= own
         lane.isLight = lane.burstSteps < FairnessLimits.lightSteps
         if !lane.isWaiting { lane.burstSteps = 0 }
+        return own
+    }
+
+    /// Ends work for all clients, which is not charged to the turn around it.
+    public func endUncharged(_ turn: Turn) {
+        let own = close(turn, at: clock())
+        othersSteps &+= own
+    }
+
+    private func close(_ turn: Turn, at time: Int64) -> Int {
+        addTime(of: turn, until: time)
+        let own = steps &- turn.stepsBefore &- (chargedSteps &- turn.chargedBefore)
+        chargedSteps &+= own
         return own
     }
 
@@ -122,10 +142,15 @@ public final class LoopTurns {
 
     // MARK: Passes
 
-    /// Bytes have come from the lane's socket. If that was read to its end in this pass, the loop
-    /// has polled since: so an unsaturated loop needs no timer to find its passes.
+    /// Bytes have come from the lane's socket. If that or all sockets were read to their end in
+    /// this pass, the loop has polled since: so an unsaturated loop needs no timer, and one with a
+    /// single connection not even a task.
     public func socketRead(of lane: Lane) {
-        if lane.readPass == queue.round { socketsPolled() }
+        if exchange(&haveReadsEnded, with: false) || lane.readPass == queue.round {
+            socketsPolled()
+        } else if passEnd - steps < passSteps * 3 / 4, !exchange(&awaitsEndOfReads, with: true) {
+            afterReads { (self.awaitsEndOfReads, self.haveReadsEnded) = (false, true) }
+        }
     }
 
     public func socketReadCompleted(of lane: Lane) { lane.readPass = queue.round }
@@ -150,11 +175,12 @@ public final class LoopTurns {
                 let turn = begin(at: clock())
                 let end = queue.servesLastLane ? passEnd : steps + FairnessLimits.turnSteps
                 served = (ObjectIdentifier(lane), end)
+                othersSteps = 0
                 resume()
                 served = nil
                 spend(steps: FairnessLimits.stepsPerMicrosecond)
                 addTime(of: turn, until: clock())
-                return steps - turn.stepsBefore
+                return steps - turn.stepsBefore - othersSteps
             }
         }
         awaitsPoll = false

@@ -156,14 +156,14 @@ package final class Applier {
         defer { if history.isOn { historyWriter.end() } }
         var announced: UInt64 = 0
         let result: AppliedBatch
-        let began = batch.origins.isEmpty ? nil : processorClock()
+        let began = batch.origins.allSatisfy(\.origin.isBounded) ? nil : processorClock()
         do {
             result = try machine.apply(commands) { result in
                 announced = result.transactionID
                 if history.isOn, let slice = result.slice { historyWriter.append(slice) }
                 announce(
                     result,
-                    began.map { batch.origins(appliedIn: processorClock() - $0) } ?? []
+                    began.map { batch.origins(appliedIn: processorClock() - $0) } ?? batch.origins
                 )
             }
         } catch { throw .state(error) }
@@ -175,6 +175,7 @@ package final class Applier {
         completeBarriers()
         wakeLoops(result, batch.origins)
         var report = try report(result, startsLeases: batch.startsLeases || result.hasRestore)
+        report.hasOthers = batch.origins.count < batch.entries.count
         report.weight = batch.origins.reduce(0) { $0 + Int($1.origin.weight) }
         return report
     }

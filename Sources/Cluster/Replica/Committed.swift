@@ -70,6 +70,8 @@ package struct ApplyReport: Sendable {
     package var applied: LogIndex
     /// The sum of `Origin.weight` of the requests that were completed.
     var weight = 0
+    /// Whether an entry was of no request of this node.
+    var hasOthers = false
     /// All leases in the state; set for the batch that begins a leader's term.
     package var leasesAll: [LeaseChange]?
     /// Changed leases, in order.

@@ -61,7 +61,7 @@ package struct ReplicaDriver: ~Copyable {
             if var requests = inputs[place].takeRequests() {
                 gate.admit(&requests)
                 consensus.updateClocks(now, wall)
-                try consensus.handle(requests, &effects)
+                try consensus.handle(consume requests, &effects)
             } else {
                 let input = inputs[place]
                 try consensus.handle(input, now: now, wall: wall, &effects)
@@ -103,7 +103,7 @@ package struct ReplicaDriver: ~Copyable {
     ) {
         switch input {
         case .report(let report):
-            gate.applied(weight: report.weight)
+            gate.applied(weight: report.weight, hasOthers: report.hasOthers)
             if let members = report.members {
                 surroundings.membersChanged(members)
                 publishServers(surroundings)

@@ -195,7 +195,14 @@ package final class ReplicaHandle {
         var origin = origin(slot, tag)
         let refusal = outgoing.refusal(ofCommandBytes: payload.count)
         if case nil = refusal {
-            if let sender { origin.weight = scale.weight(of: payload, from: sender.share) }
+            if let sender {
+                origin.isBounded = Command.isBounded(payload.rawSpan)
+                origin.weight = scale.weight(
+                    bytes: payload.count,
+                    isBounded: origin.isBounded,
+                    of: sender.share
+                )
+            }
             outgoing.append(PendingProposal(payload: payload, origin: origin, sender: sender))
         }
         finish(origin, refusal: refusal)
@@ -319,6 +326,9 @@ package final class ReplicaHandle {
     private func deliverAll() throws(LMDBError) {
         assert(openDepth == 1, "events are delivered before any read of the snapshot")
         let hasEvents = inbox.isIdle ? false : try deliverEvents()
+        // The client that happens to open the snapshot does not pay for the events of all.
+        let turn = turns.begin(at: deliveredAt)
+        defer { if hasEvents { turns.endUncharged(turn) } }
         if !woken.isEmpty {
             let queries = woken.sorted()
             woken.removeAll(keepingCapacity: true)
@@ -414,7 +424,9 @@ package final class ReplicaHandle {
             }
             while next < origins.count, origins[next].offset == offset {
                 if origins[next].extraSteps > 0 { chargeExtra(origins[next]) }
-                complete(origins[next].origin, .applied(index: index, entries[offset].outcome))
+                if origins[next].origin.loop == loop {
+                    complete(origins[next].origin, by: entries[offset])
+                }
                 next += 1
             }
             guard batch.endsSessions else { continue }
@@ -441,6 +453,15 @@ package final class ReplicaHandle {
         guard entry.origin.loop == loop, let client = slots.client(of: entry.origin) else { return }
         guard let share = client.applied(extraSteps: entry.extraSteps) else { return }
         scale.applied(extraSteps: entry.extraSteps, for: share)
+    }
+
+    /// The commonest outcome is made anew, which is cheaper than a copy of any outcome.
+    @inline(never)
+    private func complete(_ origin: Origin, by entry: borrowing AppliedEntry) {
+        if case .znode(.stat(let stat)) = entry.outcome {
+            return complete(origin, .applied(index: entry.index, .znode(.stat(stat))))
+        }
+        complete(origin, .applied(index: entry.index, entry.outcome))
     }
 
     private func complete(_ origin: Origin, _ completion: Completion) {

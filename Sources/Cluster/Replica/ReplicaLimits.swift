@@ -9,7 +9,7 @@ package struct ReplicaLimits: Sendable {
     /// The weight of this node's writes that are in the log and not applied: see
     /// `WriteWindow`. A write weighs 1, and 1 more for so many bytes, or steps of applying it.
     package var windowWeight = 512
-    static let bytesPerWeight = 8_192
+    static let bytesPerWeight = 4_096
     static let stepsPerWeight = 512
     /// Where even the fastest writes take longer, the window grows in proportion, up to a factor.
     static let windowMilliseconds = 1
@@ -17,6 +17,11 @@ package struct ReplicaLimits: Sendable {
     /// The writes that are timed before it grows, and for how long the fastest one counts.
     static let windowProbesMin = 4
     static let windowPeriodMilliseconds: Int64 = 10_000
+    /// A flood is over when the window has not been filled for so long.
+    static let floodMilliseconds: Int64 = 1_000
+    /// A window that nothing has left for so long holds nothing back, so that the log's own
+    /// refusals and timeouts reach the clients.
+    static let stalledWindowMilliseconds: Int64 = 2_000
     /// The parts in which waiting writes fill it.
     static let windowParts = 2
     /// A client's turn at a full window.

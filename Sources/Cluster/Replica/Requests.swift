@@ -5,6 +5,8 @@ package import Watches
 /// Identifies a request: the event loop and connection it came from, and its tag.
 package struct Origin: Hashable, Sendable {
     package var loop: UInt8
+    /// See `Command.isBounded`; true for the server's own commands.
+    var isBounded = true
     /// What a write takes of the `WriteWindow` until it is completed.
     var weight: UInt16 = 0
     package var slot: ClientSlot

@@ -6,6 +6,9 @@ import Watches
 /// clients take turns. Everything beyond the gate is first in, first out, so the window is what a
 /// quiet client waits for, at a leader and at a follower alike.
 ///
+/// A small window costs a flood some of its rate. So it is small only from when somebody else
+/// writes beside the flood, until that is over.
+///
 /// A connection's writes keep their order. The connection limits how many it has in work.
 final class WriteGate {
     private final class Backlog {
@@ -29,10 +32,17 @@ final class WriteGate {
     private var backlogs: [Origin.Connection: Backlog] = [:]
     private var released: [PendingProposal] = []
     private var releasedSteps = 0
+    /// When the window was last filled, and by whom while nobody competed.
+    private var filledAt: Int64?
+    private var flooder: ShareID?
+    /// When a write last left the window, or the first one began to wait.
+    private var movedAt: Int64 = 0
 
     init(limits: ReplicaLimits) { window = WriteWindow(weightMin: limits.windowWeight) }
 
-    var canRelease: Bool { window.room > 0 && !queue.isEmpty }
+    var canRelease: Bool { !queue.isEmpty && (window.room > 0 || isStalled) }
+
+    private var isStalled: Bool { now - movedAt >= ReplicaLimits.stalledWindowMilliseconds }
 
     /// See `FairQueue.takeWaits`.
     func takeWaits() -> [ShareID: Int64] {
@@ -45,6 +55,10 @@ final class WriteGate {
 
     /// Takes the writes out that must wait, until `release` returns them.
     func admit(_ requests: inout LoopRequests) {
+        if isFlooded(adding: requests.weight), !window.isContended {
+            window.isContended = hasCompetitor(among: requests.proposals)
+        }
+        if backlogs.isEmpty { movedAt = now }
         if backlogs.isEmpty, requests.weight <= window.room {
             return window.add(weight: requests.weight, at: now)
         }
@@ -69,6 +83,31 @@ final class WriteGate {
         }
     }
 
+    private func isFlooded(adding weight: Int) -> Bool {
+        if let filledAt, backlogs.isEmpty, now - filledAt > ReplicaLimits.floodMilliseconds {
+            (self.filledAt, flooder, window.isContended) = (nil, nil, false)
+        }
+        guard !backlogs.isEmpty || window.isFilled(by: weight) else { return false }
+        filledAt = now
+        window.noteFull()
+        return true
+    }
+
+    /// Another client competes, and so does a connection that sends one small write at a time.
+    private func hasCompetitor(among proposals: [PendingProposal]) -> Bool {
+        let all = proposals.span
+        for place in all.indices {
+            guard let sender = all[place].sender else { continue }
+            if exchange(&flooder, with: sender.share) ?? sender.share != sender.share {
+                return true
+            }
+            guard sender.position == .alone, all[place].origin.weight == 1 else { continue }
+            let next = place + 1 < all.count ? all[place + 1].origin.connection : nil
+            if next != all[place].origin.connection { return true }
+        }
+        return false
+    }
+
     private func passes(_ proposal: inout PendingProposal, of sender: WriteSender) -> Bool {
         if backlogs.isEmpty, window.room > 0 {
             window.add(weight: Int(proposal.origin.weight), at: now)
@@ -86,7 +125,6 @@ final class WriteGate {
     }
 
     private func awaitTurn(_ backlog: Backlog) {
-        window.noteFull()
         queue.append(backlog.lane) { [unowned self, unowned backlog] in takeTurn(backlog) }
     }
 
@@ -109,7 +147,7 @@ final class WriteGate {
     /// log stores one part while another is applied.
     func release() -> LoopRequests {
         let roomLeft = max(0, window.room - max(1, window.weightMax / ReplicaLimits.windowParts))
-        while window.room > roomLeft, !queue.isEmpty {
+        while window.room > roomLeft || isStalled, !queue.isEmpty {
             queue.serveNext { _, takeTurn in
                 takeTurn()
                 return releasedSteps
@@ -120,23 +158,22 @@ final class WriteGate {
 
     // MARK: Results
 
-    func applied(weight: Int) {
+    /// - Parameter hasOthers: whether clients of other nodes have written too.
+    func applied(weight: Int, hasOthers: Bool) {
+        if isFlooded(adding: 0), hasOthers { window.isContended = true }
         guard weight > 0 else { return }
+        movedAt = now
         window.remove(weight: weight, appliedAt: now)
         queue.beginRound()
     }
 
-    /// The writes that wait fail with those before them when the log fails. So they wait for no
-    /// second timeout, and none takes effect after an earlier one that was lost.
+    /// A connection's waiting writes fail with an earlier one that may be lost.
     /// - Returns: these requests and those that fail with them.
     func refused(_ origins: [Origin], _ refusal: Refusal) -> [Origin] {
         window.remove(weight: origins.reduce(0) { $0 + Int($1.weight) }, appliedAt: nil)
         guard refusal == .noLeader || refusal == .timedOut else { return origins }
-        let dropped = exchange(&backlogs, with: [:]).values
+        let dropped = origins.compactMap { backlogs.removeValue(forKey: $0.connection) }
         for backlog in dropped { backlog.lane.cancel() }
-        // Sorted, so that simulations are reproducible.
-        return origins
-            + dropped.sorted { $0.connection.slot.rawValue < $1.connection.slot.rawValue }
-            .flatMap { $0.writes.map(\.origin) }
+        return origins + dropped.flatMap { $0.writes.map(\.origin) }
     }
 }

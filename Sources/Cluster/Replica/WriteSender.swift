@@ -1,6 +1,4 @@
-import Bytes
 public import Fairness
-import LogCommands
 
 /// Whose write a command is, for the order in which a saturated log takes writes.
 public struct WriteSender: Sendable {
@@ -32,17 +30,9 @@ struct WriteScale {
     private var loweredAt: Int64 = 0
 
     @inline(__always)
-    mutating func weight(of payload: [UInt8], from share: ShareID) -> UInt16 {
-        let own = Self.weight(bytes: payload.count)
-        return UInt16(
-            clamping: extraSteps.isEmpty ? own : own + extraWeight(of: payload, from: share)
-        )
-    }
-
-    @inline(never)
-    private mutating func extraWeight(of payload: [UInt8], from share: ShareID) -> Int {
-        guard let steps = extraSteps[share], !Command.isBounded(payload.rawSpan) else { return 0 }
-        return steps / ReplicaLimits.stepsPerWeight
+    mutating func weight(bytes: Int, isBounded: Bool, of share: ShareID) -> UInt16 {
+        let extra = isBounded || extraSteps.isEmpty ? 0 : extraSteps[share] ?? 0
+        return UInt16(clamping: Self.weight(bytes: bytes) + extra / ReplicaLimits.stepsPerWeight)
     }
 
     private static func weight(bytes: Int) -> Int { 1 + bytes / ReplicaLimits.bytesPerWeight }

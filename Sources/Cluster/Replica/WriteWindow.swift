@@ -6,7 +6,9 @@
 /// window: the shortest time is therefore forgotten only after a period without one.
 struct WriteWindow {
     private let weightMin: Int
-    private(set) var weightMax: Int
+    private var scaledWeight: Int
+    /// Whether clients compete for it. Otherwise it has its largest size, for the highest rate.
+    var isContended = false
     private var addedWeight = 0
     private var removedWeight = 0
     /// The first write of a batch, by the weight before it, and when it was added, in milliseconds.
@@ -21,7 +23,12 @@ struct WriteWindow {
         var wasFull = false
     }
 
-    init(weightMin: Int) { (self.weightMin, weightMax) = (weightMin, weightMin) }
+    init(weightMin: Int) { (self.weightMin, scaledWeight) = (weightMin, weightMin) }
+
+    var weightMax: Int { isContended ? scaledWeight : weightMin * ReplicaLimits.windowFactorMax }
+
+    /// Whether it would be full with so much more, if clients competed.
+    func isFilled(by weight: Int) -> Bool { addedWeight - removedWeight + weight >= scaledWeight }
 
     /// The last write may exceed it.
     var room: Int { weightMax - (addedWeight - removedWeight) }
@@ -50,6 +57,6 @@ struct WriteWindow {
             period = Period()
         }
         let scaled = weightMin * Int(shortest) / ReplicaLimits.windowMilliseconds
-        weightMax = min(max(weightMin, scaled), weightMin * ReplicaLimits.windowFactorMax)
+        scaledWeight = min(max(weightMin, scaled), weightMin * ReplicaLimits.windowFactorMax)
     }
 }

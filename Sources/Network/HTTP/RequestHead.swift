@@ -19,6 +19,8 @@ public struct RequestHead: Equatable, Sendable {
     public private(set) var clusterTag: [UInt8]?
     /// The value of a second field of the tag, unchecked; see `ClientField`.
     public private(set) var namedClient: [UInt8]?
+    /// Whether a later such field says that the token is the agent's default, not the client's.
+    public private(set) var hasAgentsToken = false
     public private(set) var acceptsGzip = false
     public private(set) var body = Body.length(0)
     /// Whether the first Accept header asks for a page first, as a browser's does.
@@ -217,6 +219,8 @@ public struct RequestHead: Equatable, Sendable {
                 clusterTag = value.copiedBytes()
             } else if namedClient == nil {
                 namedClient = value.copiedBytes()
+            } else if Self.same(value, "token=default") {
+                hasAgentsToken = true
             }
         case 17 where Self.same(name, "transfer-encoding"): try readEncoding(value)
         default:

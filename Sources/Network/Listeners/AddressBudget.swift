@@ -66,12 +66,15 @@ package final class AddressBudget: Sendable {
     ///
     /// A holder that waits for room must ask for all that it needs at once: those who wait with a
     /// part could wait for each other.
-    /// - Parameter address: the clients of a Unix socket count as one.
+    /// - Parameters:
+    ///   - address: the clients of a Unix socket count as one.
+    ///   - leavesHalf: of both limits, to those that have nothing yet.
     /// - Returns: false if there is no room; the share is then as it was.
     package func hold(
         _ amount: Int,
         in share: inout Share?,
-        for address: @autoclosure () -> SocketAddress?
+        for address: @autoclosure () -> SocketAddress?,
+        leavesHalf: Bool = false
     ) -> Bool {
         guard amount > uncountedMax else {
             share = nil
@@ -79,7 +82,9 @@ package final class AddressBudget: Sendable {
         }
         if amount == share?.amount { return true }
         let held = share ?? Share(of: self, address: address()?.ipAddress ?? "")
-        guard change(held.amount, to: amount, for: held.address) else { return false }
+        guard change(held.amount, to: amount, for: held.address, divisor: leavesHalf ? 2 : 1) else {
+            return false
+        }
         held.amount = amount
         share = held
         return true
@@ -94,10 +99,13 @@ package final class AddressBudget: Sendable {
         return true
     }
 
-    private func change(_ old: Int, to new: Int, for address: String) -> Bool {
+    private func change(_ old: Int, to new: Int, for address: String, divisor: Int = 1) -> Bool {
         holdings.withLock { holdings in
             let others = holdings.byAddress[address, default: 0] - old
-            guard new <= old || others < addressMax && holdings.total - old < totalMax else {
+            guard
+                new <= old
+                    || others < addressMax / divisor && holdings.total - old < totalMax / divisor
+            else {
                 return false
             }
             holdings.byAddress[address] = others + new > 0 ? others + new : nil

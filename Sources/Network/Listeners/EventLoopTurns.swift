@@ -6,7 +6,9 @@ extension LoopTurns {
     /// after the tasks that this pass has left.
     /// - Parameter clock: monotonic microseconds; by default the event loop's.
     package convenience init(on eventLoop: any EventLoop, clock: (() -> Int64)? = nil) {
-        self.init(clock: clock ?? { Int64(eventLoop.now.uptimeNanoseconds / 1_000) }) { serve in
+        self.init(clock: clock ?? { Int64(eventLoop.now.uptimeNanoseconds / 1_000) }) {
+            eventLoop.assumeIsolated().execute($0)
+        } afterPoll: { serve in
             let tasks = eventLoop.assumeIsolated()
             tasks.execute {
                 tasks.scheduleTask(in: .microseconds(FairnessLimits.pauseMicroseconds), serve)

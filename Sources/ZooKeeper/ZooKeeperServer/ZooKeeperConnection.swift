@@ -36,6 +36,8 @@ final class ZooKeeperConnection {
     private let dispatcher: RequestDispatcher
     private let lane = Lane(share: .server)
     private var turn: LoopTurns.Turn
+    /// When bytes were last received or handled, in milliseconds.
+    private var progressedAt: Int64 = 0
     private var isResumeScheduled = false
     /// Formats the response to a four-letter word.
     var reportJob: WorkerJob?
@@ -211,7 +213,10 @@ final class ZooKeeperConnection {
         buffer.moveReaderIndex(forwardBy: consumed)
         state.parsed(mustWait: frames.mustWait)
         // A ping that waits behind a write is a sign of life, too.
-        if isNew || consumed > 0, state.phase == .open { client.touch(at: now / 1_000) }
+        if isNew || consumed > 0, state.phase == .open {
+            progressedAt = now / 1_000
+            client.touch(at: progressedAt)
+        }
         let action = input.keep(
             buffer,
             isStalled: state.isStalled,
@@ -335,9 +340,11 @@ final class ZooKeeperConnection {
     func sweep(at time: Int64) {
         followRules()
         if isAttached { dispatcher.watches.releaseUnusedMemory() }
-        // The pings of a client that is held back may lie unread behind its requests.
+        // The pings of a client that is held back may lie unread behind its requests. It may as
+        // well have died, so it gets no more than one further timeout.
         let isHeldBack = lane.isWaiting || input.isPaused && output.isWritable
-        if isHeldBack, state.phase == .open { client.touch(at: time) }
+        let isRecent = time - progressedAt < client.session.timeoutMilliseconds
+        if isHeldBack, isRecent, state.phase == .open { client.touch(at: time) }
         if state.phase == .closing { send() }
         if frames.isFrameLate(at: time) {
             return close(.slowRequest)
@@ -502,7 +509,7 @@ extension ZooKeeperConnection: LoopClient {
         }
         client.snapshotEnded()
         frames.releaseUnusedMemory()
-        if !state.isEnding, state.isStalled { resume() }
+        if !state.isEnding, state.isStalled { frames.yieldingMemory(resume) }
         if isAttached { replica.wantsTurnEnd(client.slot) }
     }
 

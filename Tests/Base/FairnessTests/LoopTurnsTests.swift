@@ -10,6 +10,7 @@ private final class Loop {
     var used: [String: Int] = [:]
     lazy var turns = LoopTurns(
         clock: { [unowned self] in time },
+        afterReads: { $0() },
         afterPoll: { [unowned self] in timer = $0 }
     )
 
@@ -42,11 +43,13 @@ private func lane(of client: String) -> Lane { Lane(share: ShareID(of: client)) 
 @Suite struct LoopTurnsTests {
     private let loop = Loop()
 
-    @Test func `a loop that keeps up holds nobody back, and needs no timer`() {
-        let own = lane(of: "a")
-        for _ in 0..<100 {
+    @Test(arguments: [1, 100])
+    func `a loop that keeps up holds nobody back, and needs no timer`(connections: Int) {
+        let lanes = (0..<connections).map { _ in lane(of: "a") }
+        for number in 0..<300 {
+            let own = lanes[number % connections]
             loop.turns.socketRead(of: own)
-            loop.work("a", in: own, microseconds: 100, count: 9)
+            loop.work("a", in: own, microseconds: 100, count: 3)
             loop.turns.socketReadCompleted(of: own)
         }
         #expect(loop.used["a"] == 90_000 && loop.timer == nil)

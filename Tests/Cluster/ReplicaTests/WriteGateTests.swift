@@ -1,6 +1,4 @@
-import Bytes
 import Fairness
-import LogCommands
 import Testing
 import Watches
 
@@ -9,7 +7,12 @@ import Watches
 @Suite struct WriteGateTests {
     private let gate = WriteGate(limits: ReplicaLimits())
     private let full = ReplicaLimits().windowWeight
-    private let unbounded = CloseSession().encode(CommandHeader())
+
+    /// A flood has just met the write of another node's client.
+    init() {
+        write(full, slot: 0, of: "a")
+        gate.applied(weight: full, hasOthers: true)
+    }
 
     /// - Returns: those that were admitted at once.
     @discardableResult
@@ -40,7 +43,7 @@ import Watches
     }
 
     private func complete(_ proposals: [PendingProposal]) -> [PendingProposal] {
-        gate.applied(weight: proposals.reduce(0) { $0 + Int($1.origin.weight) })
+        gate.applied(weight: proposals.reduce(0) { $0 + Int($1.origin.weight) }, hasOthers: false)
         return gate.release().proposals
     }
 
@@ -66,6 +69,24 @@ import Watches
         #expect(write(1, slot: 101, of: "b", .alone).count == 1)
     }
 
+    @Test(arguments: [("a", WriteSender.Position.alone), ("b", .pipelined)])
+    func `a flood is held back only once another writes`(
+        client: String,
+        position: WriteSender.Position
+    ) {
+        gate.now = 2_000
+        #expect((0..<4).flatMap { write(full, slot: $0, of: "a") }.count == 4 * full)
+        write(1, slot: 9, of: client, position)
+        #expect(write(10, slot: 0, of: "a").isEmpty)
+    }
+
+    @Test func `a log that stands still gets all writes, to refuse them or time them out`() {
+        write(3 * full, slot: 0, of: "a")
+        #expect(!gate.canRelease)
+        gate.now = ReplicaLimits.stalledWindowMilliseconds
+        #expect(gate.canRelease && gate.release().proposals.count == 2 * full)
+    }
+
     @Test func `the commands of one request stay together`() {
         let first = write(full, slot: 0, of: "a")
         write(1, slot: 1, of: "b")
@@ -85,22 +106,26 @@ import Watches
         var scale = WriteScale()
         let (dear, other) = (ShareID(of: "a"), ShareID(of: "b"))
         scale.applied(extraSteps: 100 * ReplicaLimits.stepsPerWeight, for: dear)
-        #expect([dear, other].map { scale.weight(of: unbounded, from: $0) } == [101, 1])
+        #expect(
+            [dear, other].map { scale.weight(bytes: 1, isBounded: false, of: $0) } == [101, 1]
+        )
         for second in Int64(1)...10 { scale.lower(at: second * 2_000_000) }
-        #expect(scale.weight(of: unbounded, from: dear) == 1)
+        #expect(scale.weight(bytes: 1, isBounded: false, of: dear) == 1)
     }
 
     @Test(arguments: [Refusal.noLeader, .timedOut, .overloaded])
     func `no waiting write follows one that may be lost`(refusal: Refusal) {
         let first = write(full + 10, slot: 0, of: "a").map(\.origin)
+        write(1, slot: 1, of: "b")
         let isLost = refusal != .overloaded
         #expect(gate.refused(first, refusal).count == (isLost ? full + 10 : full))
-        #expect(gate.release().proposals.count == (isLost ? 0 : 10))
+        #expect(gate.release().proposals.count == (isLost ? 1 : 11))
     }
 
     @Test(arguments: [false, true])
     func `a window grows with a slow log, and not with a flood`(isFlooded: Bool) {
         var (window, time) = (WriteWindow(weightMin: 100), Int64(0))
+        window.isContended = true
         for took in [0] + [Int64](repeating: 8, count: 4_000) {
             if isFlooded { window.noteFull() }
             window.add(weight: 1, at: time)

@@ -53,7 +53,9 @@ final class FrontEnds {
             sharedStatus: parts.sharedStatus,
             clock: clock,
             turns: LoopTurns(passSteps: run.settings.passSteps, clock: clock.microseconds) {
-                [eventLoop] serve in
+                [eventLoop] in
+                eventLoop.assumeIsolated().execute($0)
+            } afterPoll: { [eventLoop] serve in
                 eventLoop.assumeIsolated().execute(serve)
                 wantsTurn()
             },

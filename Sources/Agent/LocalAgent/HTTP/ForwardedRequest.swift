@@ -33,10 +33,11 @@ struct ForwardedRequest {
         if original.isOfBrowser {
             head.fields.removeAll { RequestHead.browserNames.contains($0.name) }
         }
+        if let client { head.fields.append(client) }
         if !token.bytes.isEmpty, original.token.isEmpty, request.parameters.first("token").isEmpty {
             head.fields.insert(TokenField.field(of: token), at: 0)
+            if client != nil { head.fields.append(ClientField.defaultToken) }
         }
-        if let client { head.fields.append(client) }
         if original.target.rawSpan.contains(Self.agentWord.rawSpan) {
             head.target = namingNode(in: original.target)
         }

@@ -1,4 +1,4 @@
-import HTTP
+package import HTTP
 package import LogCommands
 
 /// How an agent tells a server whose request it passes on: a second field after the `ClusterTag`.
@@ -10,7 +10,10 @@ package import LogCommands
 package enum ClientField {
     private static let prefix = "client="
 
-    /// With its end; empty for a client without an address.
+    /// Follows the client's field if the agent has added its default token to the request.
+    package static let defaultToken = HeaderField(ClusterTag.header.lowercased(), "token=default")
+
+    /// The header line, with CRLF; empty for a client without an address.
     package static func line(of client: ClientAddress) -> [UInt8] {
         client == .none ? [] : Array("\(ClusterTag.header): \(prefix)\(client.endpoint)\r\n".utf8)
     }

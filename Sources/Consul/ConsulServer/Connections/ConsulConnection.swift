@@ -441,7 +441,8 @@ final class ConsulConnection: LoopClient, RequestReceiver {
 
     /// Continues the request in work, then handles those that were sent ahead.
     func flush() {
-        if phase.hasPassed { inTurn(orLater: flush, resume) } else { resume() }
+        // An upload's body may be waiting in the lane.
+        if phase.hasPassed, upload == nil { inTurn(orLater: flush, resume) } else { resume() }
         transport.resume()
         if transport.isStream || !transport.isOpen { endReading() }
     }

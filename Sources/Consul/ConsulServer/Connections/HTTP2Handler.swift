@@ -155,7 +155,10 @@ final class HTTP2Handler: ChannelInboundHandler, LoopClient {
         let fields = head.headers.map { HeaderField($0.name, $0.value) }
         let method = fields.value(":method")
         stream.isOfHead = method == "HEAD"
-        stream.held = budget.open(isRead: method == "GET" && head.endStream)
+        stream.held = budget.open(
+            isRead: method == "GET" && head.endStream,
+            bodyBytes: fields.value("content-length").flatMap { Int($0) } ?? 0
+        )
         streams[id] = stream
         let bytes = min(fields.byteCount, HTTPLimits.headBytesMax)
         guard state == .serving, hasStream(isRead: method == "GET"),

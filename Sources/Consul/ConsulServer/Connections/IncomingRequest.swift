@@ -103,6 +103,7 @@ final class IncomingRequest {
                 cacheControl: head.cacheControl,
                 namesCluster: head.clusterTag != nil,
                 namedClient: head.namedClient,
+                hasAgentsToken: head.hasAgentsToken,
                 headerToken: head.token,
                 accept: head.accept,
                 znodeAuth: head.znodeAuth

@@ -65,16 +65,17 @@ struct RequestLoad {
             (address, agent) = (ClientField.client(in: named), request.client.ip)
         }
         port = address.port
-        if let known, known.accessor == notes.accessor, known.client.name.address == address.ip,
+        let accessor = agent != nil && request.hasAgentsToken ? nil : notes.accessor
+        if let known, known.accessor == accessor, known.client.name.address == address.ip,
             known.client.name.agent == agent
         {
             return
         }
         let identity =
-            notes.accessor.map { LoadClient.Identity.token(accessor: $0.text) }
+            accessor.map { LoadClient.Identity.token(accessor: $0.text) }
             ?? (request.isFromAgent ? nil : request.certificate?.identity)
         let name = LoadClient.Name(identity: identity, address: address.ip, agent: agent)
-        known = (LoadClient(name), notes.accessor)
+        known = (LoadClient(name), accessor)
     }
 
     /// Work after the response belongs to the request that it has ended.

@@ -43,9 +43,10 @@ struct StreamBudget {
         self.serving = serving
     }
 
-    mutating func open(isRead: Bool) -> Share {
+    /// - Parameter bodyBytes: as announced. A large write leaves the uncounted places to renewals.
+    mutating func open(isRead: Bool, bodyBytes: Int = 0) -> Share {
         if isRead { return Share() }
-        guard uncountedWrites < ConsulLimits.uncountedWritesMax else {
+        guard bodyBytes <= smallBytesMax, uncountedWrites < ConsulLimits.uncountedWritesMax else {
             return Share(kind: .countedWrite)
         }
         uncountedWrites += 1

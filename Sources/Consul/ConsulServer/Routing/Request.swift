@@ -61,6 +61,8 @@ package struct Request {
     var namesCluster = false
     /// `RequestHead.namedClient`; see `origin`.
     var namedClient: [UInt8]?
+    /// See `RequestHead.hasAgentsToken`.
+    var hasAgentsToken = false
     /// Token from a header; `?token=` takes precedence.
     var headerToken = ""
     var accept = AcceptedFormats()

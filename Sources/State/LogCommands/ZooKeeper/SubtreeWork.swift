@@ -7,7 +7,8 @@ extension Command {
     /// Whether the command's own size limits the work of applying it. A multi that fails puts back
     /// the values that it has removed, and can be sent again.
     public static func isBounded(_ payload: RawSpan) -> Bool {
-        CommandKind(of: payload) != .multi && touchesOnlyWhatItNames(payload)
+        guard let kind = CommandKind(of: payload), kind != .multi else { return false }
+        return kind == .createZnode ? touchesOnlyWhatItNames(payload) : kind.isBounded
     }
 
     /// `CommandKind.isBounded`, unless one of the operations walks a subtree of znodes.

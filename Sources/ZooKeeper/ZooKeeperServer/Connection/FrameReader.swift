@@ -36,6 +36,7 @@ final class FrameReader {
     /// Whether the first unparsed frame must wait, and whether it does so for memory.
     private(set) var mustWait = false
     private(set) var lacksMemory = false
+    private var yieldsMemory = false
 
     init(of client: ZooKeeperClient, writes: ZnodeWrites) {
         self.client = client
@@ -58,6 +59,14 @@ final class FrameReader {
 
     func releaseUnusedMemory() { memory.shrink(to: writes.pipeline.commandBytes + frameBytes) }
 
+    /// For a connection that has just given memory back, and would else always be the first to
+    /// take it again.
+    func yieldingMemory(_ body: () -> Void) {
+        yieldsMemory = true
+        body()
+        yieldsMemory = false
+    }
+
     func release() { memory.shrink(to: 0) }
 
     /// - Parameter time: in milliseconds.
@@ -79,7 +88,12 @@ final class FrameReader {
                 return offset
             }
             // All of a frame at once: connections that held parts could wait for each other.
-            guard memory.grow(to: writes.pipeline.commandBytes + Int(length), for: client.address)
+            guard
+                memory.grow(
+                    to: writes.pipeline.commandBytes + Int(length),
+                    for: client.address,
+                    leavesHalf: yieldsMemory || !writes.pipeline.isEmpty
+                )
             else {
                 (mustWait, lacksMemory) = (true, true)
                 connection.resumeSoon()

@@ -20,18 +20,26 @@ struct ReservedMemory {
     var isCounted: Bool { bytes > uncountedBytes }
 
     /// - Returns: false if the address or the process has no room.
-    mutating func grow(to needed: Int, for address: @autoclosure () -> SocketAddress?) -> Bool {
-        needed <= bytes || hold(needed, for: address())
+    mutating func grow(
+        to needed: Int,
+        for address: @autoclosure () -> SocketAddress?,
+        leavesHalf: @autoclosure () -> Bool = false
+    ) -> Bool {
+        needed <= bytes || hold(needed, for: address(), leavesHalf: leavesHalf())
     }
 
     mutating func shrink(to needed: Int) {
         if isCounted, needed < bytes { _ = hold(needed, for: nil) }
     }
 
-    private mutating func hold(_ needed: Int, for address: SocketAddress?) -> Bool {
+    private mutating func hold(_ needed: Int, for address: SocketAddress?, leavesHalf: Bool = false)
+        -> Bool
+    {
         let rounded = (needed + Self.stepBytes - 1) / Self.stepBytes * Self.stepBytes
         let amount = needed > uncountedBytes ? rounded : uncountedBytes
-        guard budget.hold(amount, in: &share, for: address) else { return false }
+        guard budget.hold(amount, in: &share, for: address, leavesHalf: leavesHalf) else {
+            return false
+        }
         bytes = amount
         return true
     }
