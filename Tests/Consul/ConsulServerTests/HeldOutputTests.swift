@@ -56,6 +56,20 @@ import VirtualReplica
         #expect(try catalog(afterSeconds: 32).contains(#""down""#))
     }
 
+    @Test func `an output is dropped when the status has changed and returned elsewhere`() throws {
+        try begin(ttl: "1h")
+        for status in [CheckStatus.critical, .passing] {
+            let update = UpdateCheck(
+                node: "n1",
+                checkID: "service:web",
+                status: status,
+                output: "first"
+            )
+            try node.replica.leaderProposes(update.encode(CommandHeader()))
+        }
+        #expect(try catalog(afterSeconds: 32).contains(#""first""#))
+    }
+
     @Test func `an expiry quotes the last output`() throws {
         try begin(ttl: "2s")
         let expiry = UpdateCheck(

@@ -15,6 +15,9 @@ import Watches
 final class HeldOutputs: Sendable {
     private struct Held {
         let status: CheckStatus
+        let createIndex: UInt64
+        /// Of the check when it had `stored`.
+        var modifyIndex: UInt64
         /// The catalog's output when this one came.
         var stored: ByteString
         /// An earlier output that may be on its way to the catalog.
@@ -25,9 +28,13 @@ final class HeldOutputs: Sendable {
         var expiredAt = Int64.max
 
         /// The output that the check should have: its own if another result has come since.
-        func output(of check: CheckDefinition) -> ByteString {
+        func output(of record: CheckRecord) -> ByteString {
+            let check = record.definition
+            guard record.createIndex == createIndex else { return check.output }
+            if check.status == status, record.modifyIndex == modifyIndex || check.output == sent {
+                return output
+            }
             let older = [stored, sent ?? stored]
-            if check.status == status, older.contains(check.output) { return output }
             let quotesOlder =
                 check.isExpired && older.map(CheckDefinition.expiryOutput).contains(check.output)
             return quotesOlder ? CheckDefinition.expiryOutput(after: output) : check.output
@@ -48,16 +55,28 @@ final class HeldOutputs: Sendable {
         let delay = OutputDelay(milliseconds: loop.limits.outputDelayMilliseconds)
         let (key, now) = (CheckKey(node: old.node, check: old.id), loop.replica.clock.monotonic())
         let isSame = old.status == status && old.output == output
+        let record = try? loop.replica.read { view throws(StateError) in
+            try view.check(node: old.node, id: old.id)
+        }
         return held.withLock { held in
             var known = held.removeValue(forKey: key)
-            if known?.stored != old.output || known?.status != status { known = nil }
+            if known?.modifyIndex != record?.modifyIndex || known?.status != status { known = nil }
             // Only an entry starts the TTL of an expired check again.
-            guard delay.holds(status, after: old), !old.isExpired, known != nil || !isSame,
+            guard let record, delay.holds(status, after: old), !old.isExpired,
+                known != nil || !isSame,
                 held.count < ConsulLimits.heldOutputsMax
             else { return isSame }
             let dueAt = now + delay.pause(random: loop.random())
             var entry =
-                known ?? Held(status: status, stored: old.output, output: output, dueAt: dueAt)
+                known
+                ?? Held(
+                    status: status,
+                    createIndex: record.createIndex,
+                    modifyIndex: record.modifyIndex,
+                    stored: old.output,
+                    output: output,
+                    dueAt: dueAt
+                )
             entry.output = output
             entry.expiredAt = now + old.ttlMilliseconds + ConsulLimits.heldOutputGraceMilliseconds
             held[key] = entry
@@ -69,7 +88,7 @@ final class HeldOutputs: Sendable {
     func newest(_ record: CheckRecord) -> CheckDefinition {
         var check = record.definition
         let key = CheckKey(node: check.node, check: check.id)
-        if let entry = held.withLock({ $0[key] }) { check.output = entry.output(of: check) }
+        if let entry = held.withLock({ $0[key] }) { check.output = entry.output(of: record) }
         return check
     }
 
@@ -111,12 +130,14 @@ final class HeldOutputs: Sendable {
         held.withLock { held in
             guard var entry = held.removeValue(forKey: key), let record else { return nil }
             var check = record.definition
-            check.output = entry.output(of: check)
+            check.output = entry.output(of: record)
             guard check.output != record.definition.output else { return nil }
             defer { held[key] = entry }
             if entry.expiredAt <= now { entry.expiredAt = .max }
             guard entry.dueAt <= horizon || record.definition.isExpired else { return nil }
-            if let sent = entry.sent, sent == record.definition.output { entry.stored = sent }
+            if let sent = entry.sent, sent == record.definition.output {
+                (entry.stored, entry.modifyIndex) = (sent, record.modifyIndex)
+            }
             entry.sent = entry.output
             entry.dueAt = now + ConsulLimits.heldOutputGraceMilliseconds
             return Transaction([.check(.setIfUnchanged, check, index: record.modifyIndex)])
