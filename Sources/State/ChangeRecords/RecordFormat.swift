@@ -30,7 +30,7 @@ internal import LogCommands
 /// nullable varint length + 1 and the bytes, or 0
 /// ```
 ///
-/// A new access list of a znode with long data has null for the data, and the true length in its
+/// A new access list beyond `RecordLimits` has null for the data, and the true length in its
 /// stat. Versions up to 0.15.0 would rewind the znode to that null, so the item is guarded: they
 /// stop reading after the prefixes, and see a gap at this path. Later versions count it as kept.
 enum RecordFormat {

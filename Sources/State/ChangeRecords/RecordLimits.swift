@@ -7,8 +7,10 @@ public struct RecordLimits: Equatable, Sendable {
     /// A batch's records. From half of it on previous values are left out; beyond it entries are
     /// not kept.
     public var batchBytesMax = 128 << 20
-    /// The data in the record of a new access list. Longer data is left out.
-    public static let unchangedBytesMax = 256
+    /// The record of a new access list repeats data up to this size, and longer data only for a
+    /// znode's first lists. So a flood copies each written byte of that at most so many times.
+    public static let unchangedBytesMax = 4_096
+    public static let unchangedCopiesMax: Int32 = 8
 
     public static let standard = RecordLimits()
 

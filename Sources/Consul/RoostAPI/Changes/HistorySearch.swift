@@ -206,6 +206,7 @@ final class HistorySearch {
         json.name("Next")
         if oldest == nil { json.string(before.description) } else { json.null() }
         json.member("OldestIndex", max(oldest ?? 0, loop.replica.history.oldest))
+        if authors != nil { json.member("IsFiltered", true) }
         json.name("NotKept")
         json.beginArray()
         for lost in notKept { json.integer(lost.index) }

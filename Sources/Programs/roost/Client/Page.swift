@@ -9,6 +9,8 @@ struct Page<Item: Decodable>: Decodable {
     var restores: [UInt64]?
     /// All changes after it are kept.
     var oldestIndex: UInt64?
+    /// Whether the server has selected the changes by who made them.
+    var isFiltered: Bool?
 
     enum CodingKeys: String, CodingKey {
         case items = "Items"
@@ -16,6 +18,7 @@ struct Page<Item: Decodable>: Decodable {
         case notKept = "NotKept"
         case restores = "Restores"
         case oldestIndex = "OldestIndex"
+        case isFiltered = "IsFiltered"
     }
 }
 

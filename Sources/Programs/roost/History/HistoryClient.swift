@@ -62,6 +62,11 @@ struct HistoryClient {
                 response = try await client.send(.get, "/v1/roost/history", query, what: what)
             } catch { throw ZnodeClient.advised(error.needingHistory) }
             let page = try ConsulClient.decode(Page<ChangeRecord>.self, response, what: what)
+            guard authors.isEmpty || page.isFiltered == true else {
+                throw CommandFailure.usage(
+                    "--client, --accessor and --session need a server newer than 0.15.0"
+                )
+            }
             for index in page.notKept ?? [] where page.restores?.contains(index) != true {
                 Terminal.printError("warning: write \(index) was too large for the history")
             }

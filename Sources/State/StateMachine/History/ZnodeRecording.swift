@@ -53,7 +53,9 @@ extension ApplyTransaction {
         identities: RawSpan
     ) throws(StateError) {
         guard recorder != nil else { return }
-        let hasData = record.dataBytes <= RecordLimits.unchangedBytesMax
+        let hasData =
+            record.dataBytes <= RecordLimits.unchangedBytesMax
+            || (0...RecordLimits.unchangedCopiesMax).contains(record.aversion)
         var pieces = ByteWriter()
         if hasData { try forEachStoredPiece(key: key) { pieces.append($0) } }
         let data = pieces.bytes
