@@ -3,14 +3,29 @@ package import Fairness
 /// Reads and writes of ZooKeeper's clients for each top-level znode, since it got its label.
 package struct NamespaceCounts: Sendable {
     package struct Namespace: Sendable {
-        /// The znode's name, with %XX for each byte that could break a line of `mntr`.
+        /// The znode's name, with %XX for unusual bytes.
         package let label: String
+        /// The name for `mntr`, where Telegraf fails on any but word characters.
+        package let word: String
         package fileprivate(set) var reads = LoadCounts()
         package fileprivate(set) var writes = LoadCounts()
         fileprivate var idleTicks = 0
+
+        /// A read's xid, opcode, length and watch flag, which the total of `mntr` leaves out too.
+        private static let framingBytes = 13
+
+        fileprivate mutating func add(_ counts: LoadCounts) {
+            idleTicks = 0
+            if counts.writes > 0 { return writes.add(counts) }
+            var read = counts
+            read.receivedBytes = max(0, read.receivedBytes - read.requests * Self.framingBytes)
+            reads.add(read)
+        }
     }
 
     private var namespaces: [[UInt8]: Namespace] = [:]
+    /// The requests that no label has counted.
+    package private(set) var rest = Namespace(label: "all", word: "all")
 
     package init() {}
 
@@ -25,30 +40,38 @@ package struct NamespaceCounts: Sendable {
         namespaces = namespaces.filter { $0.value.idleTicks < idleTicksMax && isPublic($0.key) }
         for path in Array(namespaces.keys) { namespaces[path]?.idleTicks += 1 }
         for row in loops.lazy.flatMap(\.rows) where row.operation.port == .zooKeeper {
-            guard row.operation.space == .znode, row.counts.requests > 0, let top = row.top,
-                top.count > 1
-            else { continue }
-            if namespaces.count < LoadLimits.namespacesMax, namespaces[top] == nil, isPublic(top) {
-                namespaces[top] = Namespace(label: Self.label(of: top.dropFirst()))
+            // A request without a path, such as a ping, reads no znode.
+            guard row.counts.requests > 0, row.counts.writes > 0 || row.top != [] else { continue }
+            let top = row.top ?? []
+            if top.count > 1, namespaces.count < LoadLimits.namespacesMax, namespaces[top] == nil,
+                isPublic(top)
+            {
+                namespaces[top] = Self.namespace(named: top.dropFirst())
             }
-            guard let place = namespaces.index(forKey: top) else { continue }
-            namespaces.values[place].idleTicks = 0
-            if row.counts.writes > 0 {
-                namespaces.values[place].writes.add(row.counts)
+            if let place = namespaces.index(forKey: top) {
+                namespaces.values[place].add(row.counts)
             } else {
-                namespaces.values[place].reads.add(row.counts)
+                rest.add(row.counts)
             }
         }
     }
 
-    private static func label(of name: ArraySlice<UInt8>) -> String {
-        // The sum of all namespaces has this label.
-        if name.elementsEqual("all".utf8) { return "%61ll" }
-        return name.map { byte in
-            switch Unicode.Scalar(byte) {
-            case "a"..."z", "A"..."Z", "0"..."9", "_", "-", ".": String(Unicode.Scalar(byte))
-            default: (byte < 16 ? "%0" : "%") + String(byte, radix: 16, uppercase: true)
-            }
-        }.joined()
+    /// Only escaped words contain `__`, so no two names get the same word.
+    private static func namespace(named name: ArraySlice<UInt8>) -> Namespace {
+        if name.elementsEqual("all".utf8) { return Namespace(label: "%61ll", word: "__61ll") }
+        func escaped(by mark: String, keeping kept: String) -> String {
+            name.map { byte in
+                switch Unicode.Scalar(byte) {
+                case "a"..."z", "A"..."Z", "0"..."9": String(Unicode.Scalar(byte))
+                case _ where kept.utf8.contains(byte): String(Unicode.Scalar(byte))
+                default: mark + (byte < 16 ? "0" : "") + String(byte, radix: 16, uppercase: true)
+                }
+            }.joined()
+        }
+        let word = escaped(by: "__", keeping: "_")
+        return Namespace(
+            label: escaped(by: "%", keeping: "_-."),
+            word: word.contains("__") ? escaped(by: "__", keeping: "") : word
+        )
     }
 }

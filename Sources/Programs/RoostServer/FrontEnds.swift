@@ -150,7 +150,7 @@ struct FrontEnds {
             usage: { ProcessProbe.usage(dataDirectory: directory) },
             node: { [counters = engine.counters] in
                 var report = NodeReport(counters)
-                report.namespaces = namespaces.current
+                namespaces.fill(&report)
                 return report
             }
         )

@@ -33,7 +33,7 @@ final class MetricsPage: Sendable {
         }
         let report = facts.report
         var summaries: [Metric] = []
-        for summary in report.monitorSummaries {
+        for summary in report.prometheusSummaries {
             let scale: Metric.Scale = summary.isTime ? .microsecondsAsMilliseconds : .whole
             let sample = Metric.Sample(.distribution(summary.values, scale), labels: summary.labels)
             // Prometheus rejects a page that declares a name twice.
@@ -48,7 +48,7 @@ final class MetricsPage: Sendable {
 
     private func recent(in report: ServerReport) -> [String: Distribution] {
         let now = Dictionary(
-            uniqueKeysWithValues: report.monitorSummaries.map {
+            uniqueKeysWithValues: report.prometheusSummaries.map {
                 (PrometheusText.key($0.name, $0.labels), $0.values)
             }
         )

@@ -19,17 +19,22 @@ package final class NamespaceMetrics: Sendable {
         self.admitsStrangers = admitsStrangers
     }
 
-    package var current: [NodeReport.Namespace] {
+    package func fill(_ report: inout NodeReport) {
         func sizes(_ count: Int, bytes: Int) -> Distribution {
             Distribution(count: UInt64(clamping: count), sum: UInt64(clamping: bytes))
         }
-        return counts.withLock { $0 }.all.map {
-            NodeReport.Namespace(
-                key: $0.label,
-                reads: sizes($0.reads.requests, bytes: $0.reads.receivedBytes + $0.reads.sentBytes),
-                writes: sizes($0.writes.writes, bytes: $0.writes.receivedBytes)
+        func figures(_ namespace: NamespaceCounts.Namespace) -> NodeReport.Namespace {
+            let (reads, writes) = (namespace.reads, namespace.writes)
+            return NodeReport.Namespace(
+                key: namespace.label,
+                word: namespace.word,
+                reads: sizes(reads.requests, bytes: reads.receivedBytes + reads.sentBytes),
+                writes: sizes(writes.writes, bytes: writes.receivedBytes)
             )
         }
+        let current = counts.withLock { $0 }
+        report.namespaces = current.all.map(figures)
+        report.otherNamespaces = figures(current.rest)
     }
 
     /// Only one task calls it. An interval in which the state cannot be read is not counted.

@@ -48,15 +48,24 @@ package struct NodeReport: Equatable, Sendable {
     package var failedHandshakeCount: UInt64 = 0
     package var crowdedHandshakeCount: UInt64 = 0
     package var namespaces: [Namespace] = []
+    /// What none of `namespaces` has counted.
+    package var otherNamespaces = Namespace(reads: Distribution(), writes: Distribution())
 
     /// The bytes of the requests within one top-level znode.
     package struct Namespace: Equatable, Sendable {
         fileprivate let key: String
+        /// The key as a part of a name in `mntr`.
+        fileprivate let word: String
         fileprivate let reads: Distribution
         fileprivate let writes: Distribution
 
-        package init(key: String, reads: Distribution, writes: Distribution) {
-            (self.key, self.reads, self.writes) = (key, reads, writes)
+        package init(
+            key: String = "all",
+            word: String = "all",
+            reads: Distribution,
+            writes: Distribution
+        ) {
+            (self.key, self.word, self.reads, self.writes) = (key, word, reads, writes)
         }
     }
 
@@ -230,7 +239,17 @@ extension ServerReport {
         ]
     }
 
-    package var monitorSummaries: [Summary] { nodeSummaries + latencySummaries + usageSummaries }
+    /// The namespace `all` has only what no other has, so that a sum over the keys is right.
+    package var prometheusSummaries: [Summary] { summaries(all: node.otherNamespaces, key: \.key) }
+
+    /// The namespace `all` has every request.
+    private var monitorSummaries: [Summary] {
+        let all = NodeReport.Namespace(
+            reads: Distribution(count: usage.reads.count, sum: usage.reads.bytes),
+            writes: Distribution(count: usage.writes.count, sum: usage.writes.bytes)
+        )
+        return summaries(all: all, key: \.word)
+    }
 
     private var latencySummaries: [Summary] {
         [
@@ -244,8 +263,9 @@ extension ServerReport {
         ].map { Summary(name: $0, values: $1, hasPercentiles: true) }
     }
 
-    /// The namespace `all` has every request, also those for znodes without one of their own.
-    private var usageSummaries: [Summary] {
+    private func summaries(all: NodeReport.Namespace, key: (NodeReport.Namespace) -> String)
+        -> [Summary]
+    {
         let events = [
             ("created", usage.createdEvents), ("deleted", usage.deletedEvents),
             ("changed", usage.changedEvents), ("children", usage.childEvents),
@@ -253,19 +273,14 @@ extension ServerReport {
             let values = Distribution(count: count, sum: count)
             return Summary(name: "node_\(kind)_watch_count", values: values, isTime: false)
         }
-        let all = NodeReport.Namespace(
-            key: "all",
-            reads: Distribution(count: usage.reads.count, sum: usage.reads.bytes),
-            writes: Distribution(count: usage.writes.count, sum: usage.writes.bytes)
-        )
         func summaries(_ name: String, _ values: (NodeReport.Namespace) -> Distribution)
             -> [Summary]
         {
             ([all] + node.namespaces).map {
-                Summary(name: name, values: values($0), isTime: false, key: $0.key)
+                Summary(name: name, values: values($0), isTime: false, key: key($0))
             }
         }
-        return events + summaries("read_per_namespace", \.reads)
+        return nodeSummaries + latencySummaries + events + summaries("read_per_namespace", \.reads)
             + summaries("write_per_namespace", \.writes)
     }
 
