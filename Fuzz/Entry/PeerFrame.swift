@@ -1,4 +1,5 @@
 import Bytes
+import LoadReports
 import Membership
 import PeerProtocol
 
@@ -9,6 +10,8 @@ package enum PeerFrameEntry {
         _ = try? FrameHead(input.rawSpan, bodyBytesMax: 1 << 20)
         // The file `members` is made of the same parts.
         _ = StoredMembership(decoding: Array("ROOSTMB1".utf8) + input)
+        // A report of the load is the content of a frame.
+        _ = LoadReport(encoded: input)?.encoded
         guard let kind = input.first else { return }
         let body = input.rawSpan.extracting(1..<input.count)
         guard let frame = try? PeerFrame(kind: kind, body: body) else { return }

@@ -7,6 +7,8 @@ package struct LoadReport: Sendable {
     /// Newest first. Servers' series are added from that end, so their clocks need not agree.
     var series: [Int] = []
     var rows: [LoadRow] = []
+    /// Sizes or numbers of ephemerals are missing or old, since a walk has not finished.
+    package var isCounting = false
     /// Since 1970.
     package var endMilliseconds = 0
     /// `error`: why its load is missing; "": it is not.
@@ -21,13 +23,14 @@ package struct LoadReport: Sendable {
             total.add(report.total)
             series.add(points: report.series)
             rows += report.rows
+            isCounting = isCounting || report.isCounting
         }
         if let sizes {
             let used = Set(rows.map(\.path))
             rows += sizes.rows(for: query).filter { query.client == nil || used.contains($0.path) }
         }
         rank(for: query)
-        if sizes != nil { rows.removeAll { $0.size == nil } }
+        if query.needsSizes { rows.removeAll { $0.size == nil } }
         rows = Array(rows.prefix(query.candidatesMax))
     }
 

@@ -25,6 +25,15 @@ struct LoadWindow {
             spread(cell, over: ticks, in: &report.series)
             if let key = key(of: cell) { rows[key, default: LoadRow()].counts.add(cell.counts) }
         }
+        if query.grouping == .client, query.client == nil, query.path != .unknown {
+            // The cells of small clients have lost their paths, which the list of paths keeps.
+            var (total, series) = (LoadCounts(), noPoints)
+            forEachCell(of: .path) { cell, ticks in
+                total.add(cell.counts)
+                spread(cell, over: ticks, in: &series)
+            }
+            if total.steps > report.total.steps { (report.total, report.series) = (total, series) }
+        }
         if query.grouping == .client { addClients(holdings, to: &rows) }
         let ranks = rows.map { (key: $0.key, rank: $0.value.rank(by: query.order)) }
         let chosen = ranks.sorted { $0.rank == $1.rank ? $0.key < $1.key : $0.rank > $1.rank }
@@ -46,8 +55,11 @@ struct LoadWindow {
         return report
     }
 
-    private func forEachCell(_ body: (LoadCell, _ ticks: Range<Int>) -> Void) {
-        var list = query.grouping
+    private func forEachCell(
+        of grouping: LoadQuery.Grouping? = nil,
+        _ body: (LoadCell, _ ticks: Range<Int>) -> Void
+    ) {
+        var list = grouping ?? query.grouping
         if list == .operation, query.path != .unknown { list = .path }
         if query.client != nil { list = .client }
         for interval in intervals {

@@ -3,7 +3,7 @@ import Fairness
 
 /// One server's report, for another.
 ///
-///     report: | version 1 | seconds | counts | series | count | rows |
+///     report: | version 1 | is counting | seconds | counts | series | count | rows |
 ///     row:    | has client | address, agent, user, accessor, if so | operation | space | path |
 ///             | counts | series | held | is held | connections | watches | ephemerals | port |
 ///             | session 8 | count | sessions, 8 each |
@@ -14,7 +14,7 @@ extension LoadReport {
 
     package var encoded: [UInt8] {
         var writer = ByteWriter()
-        writer.numbers([Self.version, seconds] + total.values)
+        writer.numbers([Self.version, isCounting ? 1 : 0, seconds] + total.values)
         writer.numbers([series.count] + series + [rows.count])
         for row in rows {
             writer.numbers([row.client == nil ? 0 : 1])
@@ -43,6 +43,7 @@ extension LoadReport {
         var reader = SpanReader(encoded.rawSpan)
         do throws(BytesError) {
             guard try reader.number() == Self.version else { return nil }
+            isCounting = try reader.number() != 0
             (seconds, total, series) = try (reader.number(), reader.counts(), reader.series())
             for _ in 0..<(try reader.length(upTo: LoadLimits.rowsMax + LoadLimits.spareRows)) {
                 rows.append(try reader.row())

@@ -11,6 +11,7 @@ extension LoadReport {
         json.member("Seconds", seconds)
         json.member("StepSeconds", query.ticksPerPoint * LoadLimits.tickSeconds)
         json.member("End", endMilliseconds)
+        json.member("IsCounting", isCounting)
         json.name("Servers")
         json.beginArray()
         for server in servers { json.object(["Name": server.name, "Error": server.error]) }

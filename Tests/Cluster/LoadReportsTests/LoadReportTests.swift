@@ -73,6 +73,28 @@ import Testing
         )
     }
 
+    @Test func `a path's total includes the clients that are too small for a row`() throws {
+        for number in 1...1_000 {
+            for path in ["/app", "/web"] { send(path, from: client(number)) }
+        }
+        tick()
+        #expect(history.report(try query(["path": "/app"])).total.requests == 1_000)
+    }
+
+    @Test func `a server that is still counting marks the cluster's report`() throws {
+        var report = LoadReport()
+        report.isCounting = true
+        let copy = try #require(LoadReport(encoded: report.encoded))
+        #expect(LoadReport(joining: [copy, LoadReport()], sizes: nil, for: try query()).isCounting)
+    }
+
+    @Test func `names for mntr are distinct words`() {
+        var counts = NamespaceCounts()
+        for path in ["/a-b", "/a__2Db", "/a_b"] { send(path, from: client(1)) }
+        counts.add([LoopLoad(rows: table.take(), waits: [:])]) { _ in true }
+        #expect(counts.all.map(\.word) == ["a__2Db", "a__5F__5F2Db", "a_b"])
+    }
+
     @Test func `old intervals are joined and then dropped, and a steady load stays level`() throws {
         for _ in 0..<500 {
             send("/a", from: client(1), times: 3)
@@ -165,6 +187,7 @@ import Testing
         let loops = [LoopLoad(rows: table.take(), waits: [:])]
         counts.add(loops) { $0.count == 4 }
         #expect(counts.all.map { "\($0.label) \($0.reads.requests)" } == ["%61ll 1", "a%20b 2"])
+        #expect(counts.rest.reads.requests == 200)
         counts.add(loops) { _ in true }
         #expect(counts.all.count == LoadLimits.namespacesMax)
         counts.add([]) { _ in false }

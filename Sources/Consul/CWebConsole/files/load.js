@@ -194,23 +194,29 @@ function traffic(query, by, noun, tools) {
   return panel(`${noun}s`, [tools, hasMore && toggle], loaded(report, content));
 }
 
+const stillCounting = () => notice('unknown', 'Still counting: sizes or ephemerals are missing or old.');
+
 /** @param {Query} query */
 function holders(query) {
   const columns = ['Client', 'Connections#', 'Watches#', 'Ephemerals#'];
   const row = (/** @type {any} */ one) => {
     return tableRow(query, 'client', one, [one.Connections, one.Watches, one.Ephemerals].map(number));
   };
-  const content = (/** @type {any} */ { Rows }) => (Rows.length ? table(columns, Rows.map(row)) : empty('No clients'));
+  const content = (/** @type {any} */ { Rows, IsCounting }) => [
+    IsCounting && stillCounting(),
+    Rows.length ? table(columns, Rows.map(row)) : empty('No clients'),
+  ];
   return panel('Who holds most', menu(query, 'holding'), loaded(useLoad(query, 'client', 'holding'), content));
 }
 
 /** @param {Query} query */
 function subtrees(query) {
-  const content = (/** @type {{Rows: any[]}} */ { Rows }) => {
+  const content = (/** @type {{Rows: any[], IsCounting: boolean}} */ { Rows, IsCounting }) => {
     const rows = Rows.filter(({ Entries }) => Entries).map((row) => {
       return tableRow(query, 'path', row, [number(row.Entries), size(row.StoredBytes)]);
     });
-    return rows.length ? table(['Path', 'Entries#', 'Size#'], rows) : empty('No keys or znodes to show');
+    if (!rows.length) return IsCounting ? stillCounting() : empty('No keys or znodes to show');
+    return [IsCounting && stillCounting(), table(['Path', 'Entries#', 'Size#'], rows)];
   };
   return panel('Largest subtrees', menu(query, 'largest'), loaded(useLoad(query, 'path', 'largest'), content));
 }
@@ -265,9 +271,9 @@ function changes(query, { Address, Agent, Accessor }) {
 
 /**
  * @param {Query} query
- * @param {{Servers: any[], Rows: any[], Seconds: number}} clients
+ * @param {{Servers: any[], Rows: any[], Seconds: number, IsCounting: boolean}} clients
  */
-function panels(query, { Servers, Rows: [first], Seconds }) {
+function panels(query, { Servers, Rows: [first], Seconds, IsCounting }) {
   const gaps = Servers.filter((server) => server.Error).map((server) => {
     return notice('warning', 'The load of ', name(server.Name), ' is missing: ', visible(server.Error));
   });
@@ -276,6 +282,7 @@ function panels(query, { Servers, Rows: [first], Seconds }) {
   return h(
     'div.load',
     gaps,
+    query.client && IsCounting && stillCounting(),
     h('div.pair', plot(query, query.client ? 'operation' : 'client'), plot(query, 'path')),
     query.client ? [holdings(first, Seconds), changes(query, first.Client)] : traffic(query, 'client', 'Client'),
     traffic(query, 'path', 'Path', [estimate, menu(query, 'depth')]),

@@ -44,7 +44,7 @@ struct RequestLoad {
     /// - Parameter method: as in `RequestTiming`.
     mutating func describe(_ request: Request, method: UInt8) {
         let endpoint = request.endpoint
-        operation.code = Int16(endpoint.index * 8 + min(7, Int(method)))
+        operation.code = LoadOperation.code(endpoint: endpoint.index, method: Int(method))
         if endpoint.subject == .keys || endpoint.flags.contains(.namesService) {
             operation.space = endpoint.subject == .keys ? .key : .service
             subject = request.suffix

@@ -2,9 +2,15 @@ import ConsulProtocol
 package import Fairness
 
 extension LoadOperation {
-    /// The method and path of a code that `RequestLoad` has made; nil: it names no endpoint.
+    private static let codesPerEndpoint = 8
+
+    static func code(endpoint: Int, method: Int) -> Int16 {
+        Int16(endpoint * codesPerEndpoint + min(codesPerEndpoint - 1, method))
+    }
+
+    /// The method and path of such a code; nil: it names no endpoint.
     package var route: String? {
-        let (row, method) = Int(code).quotientAndRemainder(dividingBy: 8)
+        let (row, method) = Int(code).quotientAndRemainder(dividingBy: Self.codesPerEndpoint)
         guard code >= 0, row < EndpointRow.all.count else { return nil }
         let name = method < RequestTiming.methodCount ? RequestTiming.methods[method] : "other"
         return "\(name) \(EndpointRow.all[row].name)"

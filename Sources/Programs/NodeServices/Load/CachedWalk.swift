@@ -21,11 +21,11 @@ actor CachedWalk<Walk: StateWalk> {
         self.loops = loops
     }
 
-    /// The last result, if a new one takes longer; nil: there is none yet.
-    func result(withinMilliseconds milliseconds: Int64) async -> Walk? {
+    /// The last result, if a new one takes longer; nil: there is none, or the last walk failed.
+    func result(withinMilliseconds milliseconds: Int64) async -> (walk: Walk?, isCounting: Bool) {
         if running == nil, HostClock.monotonic() >= due { running = Task { await walk() } }
         if let running { await withTimeLimit(milliseconds: milliseconds) { await running.value } }
-        return latest
+        return (latest, latest == nil || running != nil)
     }
 
     func stop() async {
@@ -38,7 +38,7 @@ actor CachedWalk<Walk: StateWalk> {
         let began = HostClock.monotonic()
         var walk = start
         while !walk.isComplete, !Task.isCancelled, let next = await advanced(walk) { walk = next }
-        if walk.isComplete { latest = walk }
+        latest = walk.isComplete ? walk : nil
         let now = HostClock.monotonic()
         due = max(
             due,

@@ -25,7 +25,7 @@ package actor LoadCollector: Service {
     private let sizes: CachedWalk<SubtreeSizes>
     private let ephemerals: CachedWalk<EphemeralCounts>
     /// Nil until a report needs them in this tick.
-    private var holdings: Task<ClientHoldings, Never>?
+    private var holdings: Task<(all: ClientHoldings, isCounting: Bool), Never>?
     private var isStopped = false
     private var lines = LogLineLimiter(linesMax: 1, milliseconds: LoadLimits.logMilliseconds)
     /// The senders of the requests in work, and when the next may begin (monotonic milliseconds).
@@ -120,10 +120,12 @@ package actor LoadCollector: Service {
         let task = holdings ?? Task { await findHoldings() }
         holdings = task
         let found = await task.value
-        return .content(history.report(query, holdings: found).encoded)
+        var report = history.report(query, holdings: found.all)
+        report.isCounting = found.isCounting
+        return .content(report.encoded)
     }
 
-    private func findHoldings() async -> ClientHoldings {
+    private func findHoldings() async -> (all: ClientHoldings, isCounting: Bool) {
         let connections = await onEachLoop { replica in
             var all: [LoadHolding] = []
             replica.forEachHolder { all.append($0) }
@@ -132,7 +134,9 @@ package actor LoadCollector: Service {
         let counts = await ephemerals.result(
             withinMilliseconds: LoadLimits.ephemeralsWaitMilliseconds
         )
-        return ClientHoldings(connections.flatMap { $0 }, ephemerals: counts)
+        return (
+            ClientHoldings(connections.flatMap { $0 }, ephemerals: counts.walk), counts.isCounting
+        )
     }
 
     // MARK: The cluster
@@ -171,9 +175,10 @@ package actor LoadCollector: Service {
         let reports = responses.compactMapValues { $0.content.flatMap(LoadReport.init(encoded:)) }
         var report = LoadReport(
             joining: servers.compactMap { reports[$0.node.rawValue] },
-            sizes: await stored,
+            sizes: await stored?.walk,
             for: query
         )
+        if await stored?.isCounting == true { report.isCounting = true }
         report.endMilliseconds = Int(end)
         report.servers = servers.sorted { $0.name < $1.name }.map { node, name in
             (name, reports[node.rawValue] == nil ? Self.error(of: responses[node.rawValue]) : "")

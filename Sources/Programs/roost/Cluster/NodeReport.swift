@@ -16,6 +16,8 @@ struct NodeReport: Encodable {
     var figures: Figures?
     /// What is wrong with the cluster, the worst first; nil if the server does not tell.
     var findings: [Finding]?
+    /// What is worth knowing, but not wrong.
+    var notices: [Finding]?
 
     /// One of the problems or notices of /v1/roost/overview.
     struct Finding: Codable {
@@ -96,6 +98,7 @@ struct NodeReport: Encodable {
         let peers = try await client.send(.get, "/v1/status/peers", what: what)
         let config = try await agent(client, what: what)
         let scrape = try await client.scrape()
+        let overview = await overview(client)
         let report = NodeReport(
             address: client.address,
             node: config.name ?? "",
@@ -108,28 +111,29 @@ struct NodeReport: Encodable {
             rates: Rates(earlier, scrape),
             // Consul's metrics have other names.
             figures: scrape.flatMap { $0["roost_raft_term"] == nil ? nil : Figures($0) },
-            findings: await findings(client)
+            findings: overview?.findings,
+            notices: overview?.notices
         )
         return (report, scrape)
     }
 
-    /// Nil after any failure: Consul, older servers and some tokens have no overview.
-    private static func findings(_ client: ConsulClient) async -> [Finding]? {
-        struct Overview: Decodable {
-            var findings: [Finding]
-            var notices: [Finding]?
+    private struct Overview: Decodable {
+        var findings: [Finding]
+        var notices: [Finding]?
 
-            enum CodingKeys: String, CodingKey {
-                case findings = "Problems"
-                case notices = "Notices"
-            }
+        enum CodingKeys: String, CodingKey {
+            case findings = "Problems"
+            case notices = "Notices"
         }
+    }
+
+    /// Nil after any failure: Consul, older servers and some tokens have no overview.
+    private static func overview(_ client: ConsulClient) async -> Overview? {
         let what = "reading the overview"
         guard let response = try? await client.send(.get, "/v1/roost/overview", what: what) else {
             return nil
         }
-        let overview = try? ConsulClient.decode(Overview.self, response, what: what)
-        return overview.map { $0.findings + ($0.notices ?? []) }
+        return try? ConsulClient.decode(Overview.self, response, what: what)
     }
 
     private struct Agent: Decodable {

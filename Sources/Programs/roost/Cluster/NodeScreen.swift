@@ -16,7 +16,7 @@ struct NodeScreen {
             row("server", plain: report.address), row("node", plain: node), row("leader", leader),
         ]
         if let problems = report.problems { lines.append(row("ready", ready(problems))) }
-        for finding in report.findings ?? [] {
+        for finding in (report.findings ?? []) + (report.notices ?? []) {
             let colour: Paint.Colour = finding.severity == "critical" ? .red : .yellow
             let label = finding.severity == "info" ? "notice" : "problem"
             lines.append(row(label, paint(colour, finding.text)))

@@ -6,6 +6,7 @@ struct ClusterLoad: Decodable {
     var total: Row
     var others: Row
     var rows: [Row]
+    var isCounting: Bool?
 
     enum CodingKeys: String, CodingKey {
         case seconds = "Seconds"
@@ -13,6 +14,7 @@ struct ClusterLoad: Decodable {
         case total = "Total"
         case others = "Others"
         case rows = "Rows"
+        case isCounting = "IsCounting"
     }
 
     struct Server: Decodable {
@@ -104,11 +106,12 @@ struct ClusterLoad: Decodable {
         }
     }
 
-    /// A sentence for each server whose load is missing.
+    /// A sentence for each server whose load is missing, and for an unfinished count.
     var gaps: [String] {
-        servers.filter { !$0.error.isEmpty }.map {
+        let counting = "Still counting: sizes or ephemerals are missing or old."
+        return servers.filter { !$0.error.isEmpty }.map {
             "The load of \($0.name) is missing: \($0.error)"
-        }
+        } + (isCounting == true ? [counting] : [])
     }
 
     /// The client that a person means by its ID or name, or else by its address or identity.

@@ -14,8 +14,8 @@ struct LoadScreen {
     var lines: [String] {
         var lines = wrapped(summary) + report.gaps.flatMap(wrapped).map { paint(.red, $0) }
         guard let first = report.rows.first else {
-            let isHidden = report.others.requests > 0
-            return lines + ["", isHidden ? "No load with a name that you may see." : "No load."]
+            if report.isCounting == true { return lines }
+            return lines + [""] + (report.others.requests > 0 ? table : ["No load."])
         }
         lines += details(of: first).flatMap(wrapped)
         if report.rows.contains(where: { $0.isHeldBack == true }) {
