@@ -280,9 +280,9 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "FuzzEntry": """
         Backup ByteStreams Bytes ChangeRecords ClientFormats ConsulACL ConsulConfiguration
         ConsulProtocol ConsulSnapshot DNSProtocol Fairness Filters GoFormats HCL HTTP HealthChecks
-        HistoryStore IPAddresses Import JSON LocalAgent LogCommands LoginRules Membership NIOCore
-        PeerProtocol Platform PolicyLanguage RaftStore Settings StateMachine TransportSecurity Zlib
-        ZooKeeperAuth ZooKeeperConfiguration ZooKeeperFiles ZooKeeperProtocol
+        HistoryStore IPAddresses Import JSON LoadReports LocalAgent LogCommands LoginRules
+        Membership NIOCore PeerProtocol Platform PolicyLanguage RaftStore Settings StateMachine
+        TransportSecurity Zlib ZooKeeperAuth ZooKeeperConfiguration ZooKeeperFiles ZooKeeperProtocol
         """,
         "SeededRandom": "",
         "Simulation": """
