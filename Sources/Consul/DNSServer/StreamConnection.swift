@@ -123,7 +123,7 @@ package final class StreamConnection: ChannelInboundHandler {
         write(answer, context)
         context.flush()
         if queryCount >= loop.settings.limits.queriesPerConnectionMax { return close() }
-        waitForTurn()
+        if hasQuery { waitForTurn() } else { takeTurn() }
     }
 
     /// Consumed bytes of the input buffer before their memory is released.

@@ -1,7 +1,6 @@
 import Fairness
 import HistoryStore
 package import LMDB
-import Listeners
 import LogCommands
 import NIOCore
 package import NIOEmbedded
@@ -35,6 +34,7 @@ package final class VirtualReplica {
         var milliseconds: Int64 = 1_795_493_164_000
         var microseconds: Int64 = 0
         var microsecondsPerLook: Int64 = 0
+        var pauseMicroseconds = FairnessLimits.pauseMicroseconds
     }
 
     /// How far the clock for measurements advances each time it is read, as if the work in between
@@ -69,10 +69,22 @@ package final class VirtualReplica {
             outbox: outbox,
             sharedStatus: sharedStatus,
             clock: clock,
-            turns: LoopTurns(on: eventLoop, clock: clock.microseconds),
+            turns: Self.turns(on: eventLoop, time: time, clock: clock),
             limits: ReplicaLimits(),
             scheduleFlush: {}
         )
+    }
+
+    /// From now on a saturated loop goes on without time passing.
+    package func skipPauses() { time.pauseMicroseconds = 0 }
+
+    private static func turns(on loop: EmbeddedEventLoop, time: Time, clock: LoopClock) -> LoopTurns
+    {
+        LoopTurns(clock: clock.microseconds) {
+            loop.assumeIsolated().execute($0)
+        } afterPoll: {
+            loop.assumeIsolated().scheduleTask(in: .microseconds(time.pauseMicroseconds), $0)
+        }
     }
 
     /// A new state in an empty directory.

@@ -62,7 +62,10 @@ struct BlockingTests {
     }
 
     /// Makes each evaluation seem to take 10 ms, so that its query rests for 90.
-    private func slowDown() { node.replica.microsecondsPerLook = 10_000 }
+    private func slowDown() {
+        node.replica.microsecondsPerLook = 10_000
+        node.replica.skipPauses()
+    }
 
     private func register(_ service: String) throws {
         let body = #"{"Node":"a","Address":"10.0.0.9","Service":{"Service":"\#(service)"}}"#
