@@ -14,7 +14,7 @@ public final class LoadTable {
         /// Nil: all subjects for which there was no room.
         public let top: [UInt8]?
         public var counts = LoadCounts()
-        public fileprivate(set) var samples = PathSamples()
+        public var samples = PathSamples()
     }
 
     /// Names a row, for what becomes known after its request was counted.
@@ -99,10 +99,11 @@ public final class LoadTable {
     func row(of client: LoadClient, operation: LoadOperation, subject: RawSpan) -> Int {
         var hash = Self.hash(of: operation, seed: client.hash)
         var length = 0
+        let isWhole = if case .service = operation.space { true } else { false }
         let end = min(subject.byteCount, FairnessLimits.nameBytesMax)
         while length < end {
             let byte = subject[byte: length]
-            if byte == UInt8(ascii: "/"), length > 0, operation.space != .service { break }
+            if byte == UInt8(ascii: "/"), length > 0, !isWhole { break }
             hash = (hash ^ UInt64(byte)) &* Self.multiplier
             length &+= 1
         }
@@ -162,12 +163,8 @@ public final class LoadTable {
 
     // MARK: Samples
 
-    @usableFromInline
-    func takesSample(_ row: Int) -> Bool {
-        if rows[row].samples.countdown == 0 { return true }
-        rows[row].samples.countdown &-= 1
-        return false
-    }
+    @inlinable @inline(__always)
+    func takesSample(_ row: Int) -> Bool { rows[row].samples.isDue() }
 
     @usableFromInline @inline(never)
     func sample(_ subject: RawSpan, from source: LoadSource, bytes: Int, steps: Int, in row: Int) {

@@ -12,8 +12,16 @@ public struct PathSamples: Sendable {
 
     public private(set) var all: [Sample] = []
     /// Requests until the next sample.
-    var countdown = 0
+    @usableFromInline var countdown = 0
     private var requestCount = 0
+
+    /// Counts a request, and tells whether it is to be added.
+    @inlinable @inline(__always)
+    mutating func isDue() -> Bool {
+        if countdown == 0 { return true }
+        countdown &-= 1
+        return false
+    }
 
     /// Reservoir sampling. The gap to the next sample is drawn here, so that the requests within
     /// it need no random number.

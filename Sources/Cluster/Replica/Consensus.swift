@@ -194,8 +194,8 @@ package struct Consensus: ~Copyable {
             effects.append(.forward(to: leader, beats))
         }
         let deadline = now + limits.leaderWaitMilliseconds
-        var proposals = requests.proposals.map { HeldProposal(proposal: $0, deadline: deadline) }
-        requests.proposals = []
+        var proposals = exchange(&requests.proposals, with: [])
+        for place in proposals.indices { proposals[place].deadline = deadline }
         try propose(&proposals, &effects)
         func held(_ origins: [Origin]) -> [HeldBarrier] {
             origins.map { HeldBarrier(origin: $0, deadline: deadline) }

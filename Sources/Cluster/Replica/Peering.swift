@@ -74,7 +74,7 @@ extension Consensus {
         let hadStrays = pending.hasStrays
         for response in responses {
             guard let request = pending.removeSent(response.id) else { continue }
-            let origin = request.proposal.origin
+            let origin = request.origin
             switch response.outcome {
             case .placed(let index, let term):
                 let deadline = now + limits.requestMilliseconds

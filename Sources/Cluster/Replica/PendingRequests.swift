@@ -18,7 +18,7 @@ struct PendingRequests {
     }
 
     private struct Sent {
-        var request: HeldProposal
+        var request: PendingProposal
         var leader: NodeID
         /// When waiting for an outcome ends.
         var deadline: Int64
@@ -31,7 +31,7 @@ struct PendingRequests {
     private(set) var sentBytes = 0
     private var strayCount = 0
     /// In order of arrival.
-    private var held = Deque<HeldProposal>()
+    private var held = Deque<PendingProposal>()
     /// Payload bytes.
     private(set) var heldBytes = 0
     private var heldBarriers: [(origin: Origin, deadline: Int64)] = []
@@ -62,11 +62,11 @@ struct PendingRequests {
     /// Visits all requests.
     private func assertInvariants() {
         assert(
-            heldBytes == held.reduce(0) { $0 + $1.proposal.payload.count },
+            heldBytes == held.reduce(0) { $0 + $1.payload.count },
             "the held bytes are those of the held requests"
         )
         assert(
-            sentBytes == sent.values.reduce(0) { $0 + $1.request.proposal.payload.count },
+            sentBytes == sent.values.reduce(0) { $0 + $1.request.payload.count },
             "the sent bytes are those of the sent requests"
         )
         assert(strayCount == sent.values.count(where: \.isStray), "each stray is counted once")
@@ -83,23 +83,23 @@ struct PendingRequests {
     // MARK: Held
 
     /// Inserted by arrival: a request that a former leader sent back precedes later ones.
-    mutating func hold(_ request: HeldProposal) {
+    mutating func hold(_ request: PendingProposal) {
         let request = numbered(request)
         var position = held.count
         while position > 0, held[position - 1].arrival > request.arrival { position -= 1 }
         held.insert(request, at: position)
-        heldBytes += request.proposal.payload.count
+        heldBytes += request.payload.count
     }
 
-    private mutating func removeHeld(where isGone: (HeldProposal) -> Bool) -> [Origin] {
+    private mutating func removeHeld(where isGone: (PendingProposal) -> Bool) -> [Origin] {
         let gone = held.filter(isGone)
         guard !gone.isEmpty else { return [] }
-        for request in gone { heldBytes -= request.proposal.payload.count }
+        for request in gone { heldBytes -= request.payload.count }
         held.removeAll(where: isGone)
-        return gone.map(\.proposal.origin)
+        return gone.map(\.origin)
     }
 
-    private mutating func numbered(_ request: HeldProposal) -> HeldProposal {
+    private mutating func numbered(_ request: PendingProposal) -> PendingProposal {
         guard request.arrival == 0 else { return request }
         lastArrival += 1
         var request = request
@@ -112,15 +112,15 @@ struct PendingRequests {
     }
 
     /// Removes held requests of the same connection that arrived earlier.
-    mutating func dropHeld(before later: HeldProposal) -> [Origin] {
+    mutating func dropHeld(before later: PendingProposal) -> [Origin] {
         removeHeld { request in
             request.arrival < later.arrival
-                && request.proposal.origin.isOfSameConnection(as: later.proposal.origin)
+                && request.origin.isOfSameConnection(as: later.origin)
         }
     }
 
     /// Removes and returns all held requests.
-    mutating func takeHeld() -> (proposals: [HeldProposal], barriers: [HeldBarrier]) {
+    mutating func takeHeld() -> (proposals: [PendingProposal], barriers: [HeldBarrier]) {
         let proposals = Array(held)
         let barriers = heldBarriers.map { HeldBarrier(origin: $0.origin, deadline: $0.deadline) }
         held.removeAll()
@@ -132,25 +132,25 @@ struct PendingRequests {
     // MARK: Sent
 
     mutating func send(
-        _ request: HeldProposal,
+        _ request: PendingProposal,
         to leader: NodeID,
         until deadline: Int64
     ) -> ForwardedProposal {
         lastForward = ForwardID(lastForward.rawValue &+ 1)
         assert(sent[lastForward] == nil, "a forward ID names one request")
-        sentBytes += request.proposal.payload.count
+        sentBytes += request.payload.count
         sent[lastForward] = Sent(request: numbered(request), leader: leader, deadline: deadline)
-        return ForwardedProposal(id: lastForward, payload: request.proposal.payload)
+        return ForwardedProposal(id: lastForward, payload: request.payload)
     }
 
     /// - Returns: the request that the leader has responded to; nil if it has ended already.
-    mutating func removeSent(_ id: ForwardID) -> HeldProposal? {
+    mutating func removeSent(_ id: ForwardID) -> PendingProposal? {
         remove(id)?.request
     }
 
     private mutating func remove(_ id: ForwardID) -> Sent? {
         guard let one = sent.removeValue(forKey: id) else { return nil }
-        sentBytes -= one.request.proposal.payload.count
+        sentBytes -= one.request.payload.count
         if one.isStray { strayCount -= 1 }
         assert(
             !sent.isEmpty || (sentBytes == 0 && strayCount == 0),
@@ -175,7 +175,7 @@ struct PendingRequests {
     mutating func loseSent(where isLost: (NodeID) -> Bool) -> [Origin] {
         sent.keys.sorted().compactMap { id in
             guard let one = sent[id], isLost(one.leader) else { return nil }
-            return remove(id)?.request.proposal.origin
+            return remove(id)?.request.origin
         }
     }
 
@@ -184,7 +184,7 @@ struct PendingRequests {
         guard hasStrays else { return [] }
         return sent.keys.sorted().compactMap { id in
             guard let one = sent[id], one.isStray, one.deadline <= now else { return nil }
-            return remove(id)?.request.proposal.origin
+            return remove(id)?.request.origin
         }
     }
 
@@ -247,7 +247,7 @@ struct PendingRequests {
         var unknown: [Origin] = []
         for id in sent.keys.sorted() {
             guard let one = sent[id], one.deadline <= now else { continue }
-            unknown.append(one.request.proposal.origin)
+            unknown.append(one.request.origin)
             _ = remove(id)
         }
         if placed.contains(where: { $0.deadline <= now }) {
@@ -256,14 +256,6 @@ struct PendingRequests {
         }
         return (leaderless, unknown)
     }
-}
-
-/// A proposal that waits, or may have to wait, for a leader.
-struct HeldProposal {
-    var proposal: PendingProposal
-    var deadline: Int64
-    /// Arrival order among held and sent proposals; 0 if never held or sent.
-    var arrival: UInt64 = 0
 }
 
 /// A barrier that waits for a leader.

@@ -8,7 +8,7 @@ import RaftStore
 extension Consensus {
     /// Keeps the order of a client's requests: new ones queue behind those that wait.
     mutating func propose(
-        _ proposals: inout [HeldProposal],
+        _ proposals: inout [PendingProposal],
         _ effects: inout [ConsensusEffect]
     ) throws(ReplicaError) {
         guard !pending.holdsProposals, !pending.hasStrays else {
@@ -19,7 +19,7 @@ extension Consensus {
 
     /// - Parameter proposals: a leader stamps them in place, and removes those that it refuses.
     private mutating func submit(
-        _ proposals: inout [HeldProposal],
+        _ proposals: inout [PendingProposal],
         _ effects: inout [ConsensusEffect]
     ) throws(ReplicaError) {
         assert(!pending.holdsProposals && !pending.hasStrays, "no request overtakes one that waits")
@@ -28,11 +28,11 @@ extension Consensus {
         var payloads: [[UInt8]] = []
         payloads.reserveCapacity(proposals.count)
         for place in proposals.indices {
-            if let refusal = admit(&proposals[place].proposal.payload) {
-                effects.append(.refuse([proposals[place].proposal.origin], refusal))
+            if let refusal = admit(&proposals[place].payload) {
+                effects.append(.refuse([proposals[place].origin], refusal))
                 continue
             }
-            payloads.append(proposals[place].proposal.payload)
+            payloads.append(proposals[place].payload)
             if payloads.count <= place { proposals.swapAt(payloads.count - 1, place) }
         }
         proposals.removeLast(proposals.count - payloads.count)
@@ -46,7 +46,7 @@ extension Consensus {
             let deadline = now + limits.requestMilliseconds
             for offset in proposals.indices {
                 let isNew = pending.place(
-                    proposals[offset].proposal.origin,
+                    proposals[offset].origin,
                     at: range.first.advanced(by: offset),
                     term: range.term,
                     until: deadline
@@ -56,13 +56,13 @@ extension Consensus {
         } catch {
             let refusal = try refusal(for: error)
             if refusal == .noLeader { return hold(proposals, &effects) }
-            effects.append(.refuse(proposals.map(\.proposal.origin), refusal))
+            effects.append(.refuse(proposals.map(\.origin), refusal))
         }
     }
 
     /// Forwards proposals to the leader, or holds them until there is one.
     private mutating func forward(
-        _ proposals: [HeldProposal],
+        _ proposals: [PendingProposal],
         _ effects: inout [ConsensusEffect]
     ) {
         guard let leader = leadership?.leader, leader != node.id, !unreachable.contains(leader)
@@ -74,12 +74,12 @@ extension Consensus {
         // Once one is refused for lack of room, so are those after it, to keep their order.
         var isFull = false
         for request in proposals {
-            let payload = request.proposal.payload
+            let payload = request.payload
             isFull =
                 isFull || pending.sentCount >= limits.forwardedMax
                 || pending.sentBytes + payload.count > limits.forwardedBytesMax
             guard !isFull else {
-                effects.append(.refuse([request.proposal.origin], .overloaded))
+                effects.append(.refuse([request.origin], .overloaded))
                 continue
             }
             if bytes + payload.count > limits.forwardBytesMax, !sent.isEmpty {
@@ -97,15 +97,15 @@ extension Consensus {
     }
 
     private mutating func hold(
-        _ proposals: [HeldProposal],
+        _ proposals: [PendingProposal],
         _ effects: inout [ConsensusEffect]
     ) {
         for request in proposals {
-            let bytes = pending.heldBytes + request.proposal.payload.count
+            let bytes = pending.heldBytes + request.payload.count
             if pending.heldCount < limits.heldMax, bytes <= limits.heldBytesMax {
                 pending.hold(request)
             } else {
-                effects.append(.refuse([request.proposal.origin], .noLeader))
+                effects.append(.refuse([request.origin], .noLeader))
             }
         }
     }

@@ -277,13 +277,15 @@ package final class ReplicaHandle {
     /// Opens the newest snapshot, after delivering all events that led to it. Balance it with
     /// `end`; nested calls share the snapshot. Call it before using a connection's own state, which
     /// the events may change.
-    package func begin() throws(LMDBError) {
+    package func begin() throws(LMDBError) { try begin(isForClient: true) }
+
+    private func begin(isForClient: Bool) throws(LMDBError) {
         openDepth += 1
         guard openDepth == 1 else { return }
         if !isProtectionConfirmed { refreshProtectionKnowledge() }
         do {
             try reading.open()
-            try deliverAll()
+            try deliverAll(isForClient: isForClient)
         } catch {
             openDepth = 0
             throw error
@@ -319,16 +321,16 @@ package final class ReplicaHandle {
     package func deliver() throws(LMDBError) {
         isFlushScheduled = true
         defer { flushOutgoing() }
-        try begin()
+        try begin(isForClient: false)
         end()
     }
 
-    private func deliverAll() throws(LMDBError) {
+    private func deliverAll(isForClient: Bool) throws(LMDBError) {
         assert(openDepth == 1, "events are delivered before any read of the snapshot")
         let hasEvents = inbox.isIdle ? false : try deliverEvents()
         // The client that happens to open the snapshot does not pay for the events of all.
-        let turn = turns.begin(at: deliveredAt)
-        defer { if hasEvents { turns.endUncharged(turn) } }
+        let turn = hasEvents && isForClient ? turns.begin(at: deliveredAt) : nil
+        defer { if let turn { turns.endUncharged(turn) } }
         if !woken.isEmpty {
             let queries = woken.sorted()
             woken.removeAll(keepingCapacity: true)
@@ -424,8 +426,11 @@ package final class ReplicaHandle {
             }
             while next < origins.count, origins[next].offset == offset {
                 if origins[next].extraSteps > 0 { chargeExtra(origins[next]) }
-                if origins[next].origin.loop == loop {
-                    complete(origins[next].origin, by: entries[offset])
+                // The commonest outcome is made anew, which is cheaper than a copy of any outcome.
+                if let stat = entries[offset].stat {
+                    complete(origins[next].origin, .applied(index: index, .znode(.stat(stat))))
+                } else {
+                    complete(origins[next].origin, .applied(index: index, entries[offset].outcome))
                 }
                 next += 1
             }
@@ -455,15 +460,6 @@ package final class ReplicaHandle {
         scale.applied(extraSteps: entry.extraSteps, for: share)
     }
 
-    /// The commonest outcome is made anew, which is cheaper than a copy of any outcome.
-    @inline(never)
-    private func complete(_ origin: Origin, by entry: borrowing AppliedEntry) {
-        if case .znode(.stat(let stat)) = entry.outcome {
-            return complete(origin, .applied(index: entry.index, .znode(.stat(stat))))
-        }
-        complete(origin, .applied(index: entry.index, entry.outcome))
-    }
-
     private func complete(_ origin: Origin, _ completion: Completion) {
         guard origin.loop == loop else { return }
         slots.client(of: origin)?.completed(tag: origin.tag, completion)
@@ -482,4 +478,9 @@ package final class ReplicaHandle {
     private func endSession(of slot: ClientSlot?, _ reason: SessionEnd) {
         if let slot { slots.client(in: slot)?.sessionEnded(reason) }
     }
+}
+
+extension AppliedEntry {
+    @inline(__always)
+    fileprivate var stat: Stat? { if case .znode(.stat(let stat)) = outcome { stat } else { nil } }
 }

@@ -9,7 +9,7 @@ package struct ReplicaLimits: Sendable {
     /// The weight of this node's writes that are in the log and not applied: see
     /// `WriteWindow`. A write weighs 1, and 1 more for so many bytes, or steps of applying it.
     package var windowWeight = 512
-    static let bytesPerWeight = 4_096
+    static let bytesPerWeight = 2_048
     static let stepsPerWeight = 512
     /// Where even the fastest writes take longer, the window grows in proportion, up to a factor.
     static let windowMilliseconds = 1

@@ -32,6 +32,10 @@ package struct PendingProposal: Sendable {
     package var origin: Origin
     /// Nil for the server's own commands, which never wait for a turn.
     var sender: WriteSender?
+    /// Until when it may wait for a leader; set by `Consensus`.
+    var deadline: Int64 = 0
+    /// Arrival order among held and sent proposals; 0 if never held or sent.
+    var arrival: UInt64 = 0
 }
 
 /// Identifies a TTL check. Names are compared in lower case.

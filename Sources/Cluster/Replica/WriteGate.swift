@@ -22,12 +22,11 @@ final class WriteGate {
         }
     }
 
-    /// Monotonic milliseconds.
-    var now: Int64 = 0
+    private final class Clock { var milliseconds: Int64 = 0 }
+
+    private let clock = Clock()
     private(set) var window: WriteWindow
-    private lazy var queue = FairQueue(turnSteps: ReplicaLimits.writeTurnSteps) { [unowned self] in
-        now * 1_000
-    }
+    private let queue: FairQueue
     /// None of them is empty.
     private var backlogs: [Origin.Connection: Backlog] = [:]
     private var released: [PendingProposal] = []
@@ -38,7 +37,18 @@ final class WriteGate {
     /// When a write last left the window, or the first one began to wait.
     private var movedAt: Int64 = 0
 
-    init(limits: ReplicaLimits) { window = WriteWindow(weightMin: limits.windowWeight) }
+    init(limits: ReplicaLimits) {
+        window = WriteWindow(weightMin: limits.windowWeight)
+        queue = FairQueue(turnSteps: ReplicaLimits.writeTurnSteps) { [clock] in
+            clock.milliseconds * 1_000
+        }
+    }
+
+    /// Monotonic milliseconds.
+    var now: Int64 {
+        get { clock.milliseconds }
+        set { clock.milliseconds = newValue }
+    }
 
     var canRelease: Bool { !queue.isEmpty && (window.room > 0 || isStalled) }
 
@@ -101,7 +111,8 @@ final class WriteGate {
             if exchange(&flooder, with: sender.share) ?? sender.share != sender.share {
                 return true
             }
-            guard sender.position == .alone, all[place].origin.weight == 1 else { continue }
+            guard sender.position == .alone, all[place].payload.count < ReplicaLimits.writeTurnSteps
+            else { continue }
             let next = place + 1 < all.count ? all[place + 1].origin.connection : nil
             if next != all[place].origin.connection { return true }
         }

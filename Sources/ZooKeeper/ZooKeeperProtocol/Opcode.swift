@@ -1,5 +1,5 @@
 /// Request types (ZooDefs.OpCode of 3.9), and from 500 on ClickHouse Keeper's (OpNum).
-package enum Opcode: Int32, CaseIterable, Sendable {
+public enum Opcode: Int32, CaseIterable, Sendable {
     case create = 1
     case delete = 2
     case exists = 3

@@ -183,6 +183,7 @@ final class ZooKeeperConnection {
     }
 
     /// No more requests are read from a client that does not take its responses.
+    @inline(__always)
     func handle(frame: RawSpan) -> FrameResult {
         if state.phase == .greeting { return Handshake(connection: self).connect(frame) }
         if output.unsentBytes >= limits.unsentBytesMax, let context { output.send(by: context) }
@@ -204,7 +205,8 @@ final class ZooKeeperConnection {
         turn = loop.turns.begin(at: now)
         let consumed = frames.read(buffer.readableBytesSpan, at: now, on: self)
         client.snapshotEnded()
-        let end = loop.microseconds
+        // The steps of writes are known without the clock.
+        let end = meter.unmeasuredReads > 0 || frames.mustWait ? loop.microseconds : now
         if meter.unmeasuredReads > 0 {
             meter.measureReads(buffer.readableBytesSpan.extracting(first: consumed), at: end)
         }
@@ -437,11 +439,13 @@ extension ZooKeeperConnection: LoopClient {
     }
 
     private func respond(to request: RequestPipeline.Request, _ completion: Completion) {
-        if case .reconfig(let pending) = request.detail, case .barrier(let index) = completion {
+        if case .reconfig = request.opcode, case .reconfig(let pending) = request.detail,
+            case .barrier(let index) = completion
+        {
             return respond(to: request, pending.completion(at: index))
         }
         if loop.watch.isOn { meter.report(request, completion, paths: writes.pipeline.paths) }
-        client.audit.write(request, completion)
+        if loop.audit != nil { client.audit.write(request, completion) }
         guard state.acceptsResponses else { return }
         let before = output.unsentBytes
         let zxid: Int64?
@@ -468,7 +472,8 @@ extension ZooKeeperConnection: LoopClient {
         meter.recordReply(zxid: zxid, at: replica.deliveredAt / 1_000)
         meter.measure(request, sentBytes: bytes)
         // A connect reply has been counted.
-        if request.opcode != .createSession { meter.countSent(bytes) }
+        if case .createSession = request.opcode { return }
+        meter.countSent(bytes)
     }
 
     private func perform(_ action: ResponseAction) {

@@ -16,8 +16,10 @@ import Watches
 
     private static let leader = NodeID(1)
 
-    private static func request(_ tag: UInt32, until deadline: Int64) -> HeldProposal {
-        HeldProposal(proposal: proposal(tag), deadline: deadline)
+    private static func request(_ tag: UInt32, until deadline: Int64) -> PendingProposal {
+        var held = proposal(tag)
+        held.deadline = deadline
+        return held
     }
 
     private static func entry(_ index: UInt64, _ term: UInt64) -> Entry {
@@ -68,7 +70,7 @@ import Watches
         let first = table.send(Self.request(1, until: 50), to: Self.leader, until: 100)
         let second = table.send(Self.request(2, until: 50), to: Self.leader, until: 100)
         let result11 = table.removeSent(first.id)
-        #expect(result11?.proposal.origin == Self.origin(1))
+        #expect(result11?.origin == Self.origin(1))
         let result12 = table.loseSent { $0 == Self.leader }
         #expect(result12 == [Self.origin(2)])
         let result13 = table.removeSent(second.id)
@@ -90,7 +92,7 @@ import Watches
         var later = Self.request(5, until: 50)
         later.arrival = bounced.arrival + 1
         var stranger = later
-        stranger.proposal.origin.slot = ClientSlot(rawValue: 2)
+        stranger.origin.slot = ClientSlot(rawValue: 2)
         let none = table.dropHeld(before: stranger)
         #expect(none.isEmpty)
         let dropped = table.dropHeld(before: later)
@@ -117,7 +119,7 @@ import Watches
         let tooLate = table.removeSent(third.id)
         #expect(tooLate == nil)
         let held = table.takeHeld()
-        #expect(held.proposals.map(\.proposal.origin.tag) == [1, 2, 4])
+        #expect(held.proposals.map(\.origin.tag) == [1, 2, 4])
     }
 
     /// The leader gave up a transfer in between: it refused the first and took the second.
@@ -150,7 +152,7 @@ import Watches
         table.hold(Self.request(2, until: 60))
         table.hold(Self.origin(3), until: 60)
         let held = table.takeHeld()
-        #expect(held.proposals.map(\.proposal.origin) == [Self.origin(1), Self.origin(2)])
+        #expect(held.proposals.map(\.origin) == [Self.origin(1), Self.origin(2)])
         #expect(held.barriers.map(\.origin) == [Self.origin(3)])
         #expect(table.heldCount == 0)
     }

@@ -56,6 +56,7 @@ struct ConnectionPhase {
     var isExporting: Bool { if case .export = state { true } else { false } }
 
     /// Whether `resume` goes on with a read.
+    @inline(__always)
     var hasPassed: Bool { if case .passed = state { true } else { false } }
 
     // MARK: Receiving
@@ -64,6 +65,7 @@ struct ConnectionPhase {
         if case .receiving(let request, _) = state { request } else { nil }
     }
 
+    @inline(__always)
     var demand: Demand {
         switch state {
         case .idle: .request

@@ -120,7 +120,8 @@ final class ConsulConnection: LoopClient, RequestReceiver {
     /// Counts work that was done for the request.
     func charge(steps: Int) {
         if record.load.charge(steps: steps, in: loop.replica.load) { return }
-        if phase.demand == .nothingForLong {
+        // A blocking query or a stream may not end for minutes.
+        if record.timing.kind == .waiting || record.load.counts.requests == 0 {
             record.load.count(from: client, in: loop.replica.load)
         }
     }

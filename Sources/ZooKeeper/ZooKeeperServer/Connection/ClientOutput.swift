@@ -4,6 +4,7 @@ import NIOCore
 /// What a client is sent: what is being written, and what its channel has not sent yet.
 final class ClientOutput {
     private let client: ZooKeeperClient
+    private let loop: ZooKeeperLoop
     /// Replies and events that are not handed to the channel yet.
     private var replies = ReplyBuffer()
     /// As the channel last reported; asking it for each request costs more.
@@ -14,7 +15,8 @@ final class ClientOutput {
 
     init(of client: ZooKeeperClient) {
         self.client = client
-        memory = ReservedMemory(of: client.loop.settings.responseMemory)
+        loop = client.loop
+        memory = ReservedMemory(of: loop.settings.responseMemory)
     }
 
     /// What was written and not handed to the channel.
@@ -23,7 +25,7 @@ final class ClientOutput {
     /// Has `body` write replies or events. It must not call what writes or sends by itself.
     @discardableResult
     func write<Result>(_ body: (inout ReplyBuffer) -> Result) -> Result {
-        if !replies.isLent { replies.lend(client.loop.takeBuffer()) }
+        if !replies.isLent { replies.lend(loop.takeBuffer()) }
         return body(&replies)
     }
 
@@ -36,7 +38,7 @@ final class ClientOutput {
         var bytes = replies.drain()
         backlog.add(bytes.readableBytes, isFull: !isWritable)
         context.writeAndFlush(NIOAny(bytes), promise: nil)
-        client.loop.giveBack(&bytes)
+        loop.giveBack(&bytes)
     }
 
     func sendLast(by context: ChannelHandlerContext) -> EventLoopFuture<Void> {
@@ -54,6 +56,6 @@ final class ClientOutput {
         // A channel without the option is a test's, which holds nothing back.
         let unsent = try? channel.syncOptions?.getOption(.bufferedWritableBytes)
         if let unsent { memory.shrink(to: unsent + unsentBytes) }
-        return backlog.check(unsentBytes: unsent, at: client.loop.now, client.loop.limits)
+        return backlog.check(unsentBytes: unsent, at: loop.now, loop.limits)
     }
 }

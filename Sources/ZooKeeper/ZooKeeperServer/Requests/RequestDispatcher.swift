@@ -30,6 +30,7 @@ final class RequestDispatcher {
     /// The connection has closed.
     func stop() { descendants = nil }
 
+    @inline(__always)
     func handle(_ frame: RawSpan, on connection: ZooKeeperConnection) -> FrameResult {
         var reader = JuteReader(frame)
         let request: RequestHeader
@@ -86,9 +87,13 @@ final class RequestDispatcher {
     @_lifetime(copy body) @inline(__always)
     private static func path(in body: RawSpan, of opcode: Opcode?) -> RawSpan {
         let (multiHeaderBytes, lengthBytes) = (9, 4)
-        let start = (opcode == .multi || opcode == .multiRead ? multiHeaderBytes : 0) + lengthBytes
-        guard opcode != .sasl, opcode != .auth, start < body.byteCount,
-            body[byte: start] == UInt8(ascii: "/")
+        let start: Int
+        switch opcode {
+        case .multi, .multiRead: start = multiHeaderBytes + lengthBytes
+        case .sasl, .auth: start = body.byteCount
+        default: start = lengthBytes
+        }
+        guard start < body.byteCount, body[byte: start] == UInt8(ascii: "/")
         else { return body.extracting(first: 0) }
         var reader = SpanReader(body.extracting(droppingFirst: start - lengthBytes))
         let length = (try? reader.integer(as: Int32.self)) ?? 0

@@ -271,7 +271,7 @@ final class ZnodeReads {
             try write(view, znode, header, &out)
         }
         loop.usage.reads.add(bytes: path.byteCount + out.count - before)
-        client.audit.read(opcode, path: path, code: code)
+        if loop.audit != nil { client.audit.read(opcode, path: path, code: code) }
         if code != .ok {
             out.abandon(start)
             out.plain(ReplyHeader(xid: xid, zxid: header.zxid, error: code.rawValue))

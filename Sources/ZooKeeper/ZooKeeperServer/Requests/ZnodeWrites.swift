@@ -70,6 +70,7 @@ final class ZnodeWrites {
 
     /// Sends a command to the log; its outcome comes by `completed`.
     /// - Parameter path: for reports; if it is empty, they decode the command.
+    @inline(__always)
     func submit(
         _ command: [UInt8],
         xid: Int32,
