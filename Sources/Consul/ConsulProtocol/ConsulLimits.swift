@@ -30,6 +30,8 @@ public struct ConsulLimits: Sendable {
     public var throttleMillisecondsMax: Int64 = 1_000
     /// The clients of a blocking query among which the load of one evaluation is divided.
     public static let chargedWaitersMax = 16
+    /// Shares for the clients without a token that one agent names at an HTTP port.
+    public static let unprovenSharesMax = 16
 
     /// The body of a response as sent. Consul has no limit; a buffer holds 4 GiB.
     public var responseBytesMax = 1 << 30

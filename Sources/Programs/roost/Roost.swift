@@ -69,7 +69,7 @@ struct Roost: AsyncParsableCommand {
               6   wrong kind of file, or newer format
               64  wrong usage
             """,
-        version: "0.15.0",
+        version: "0.16.0",
         subcommands: [
             AgentCommand.self,
             ServerCommand.self, KeyCommands.self, WatchCommand.self, SessionCommands.self,

@@ -470,7 +470,7 @@ extension ZooKeeperConnection: LoopClient {
         let bytes = output.unsentBytes - before
         guard bytes > 0 else { return }
         meter.recordReply(zxid: zxid, at: replica.deliveredAt / 1_000)
-        meter.measure(request, sentBytes: bytes)
+        meter.measure(request, sentBytes: bytes, paths: writes.pipeline.paths)
         // A connect reply has been counted.
         if case .createSession = request.opcode { return }
         meter.countSent(bytes)

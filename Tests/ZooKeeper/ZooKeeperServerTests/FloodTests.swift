@@ -1,3 +1,4 @@
+import Bytes
 import Fairness
 import Replica
 import Testing
@@ -24,6 +25,19 @@ import ZooKeeperServer
         try node.replica.advance(milliseconds: 2_000)
         try node.replica.resume()
         #expect(node.replica.heartbeats.zooKeeper.count == (isHeld ? 1 : 0))
+    }
+
+    @Test func `a multi counts for its first path that is not only checked`() throws {
+        let multi = Ask.frame(1, .multi) { writer in
+            for (step, path) in [(Opcode.check, "/guard"), (.delete, "/jobs/1")] {
+                Ask.step(step, into: &writer)
+                writer.juteText(path)
+                writer.integer(Int32(-1))
+            }
+            Ask.endOfSteps(into: &writer)
+        }
+        _ = try client.ask(multi)
+        #expect(node.replica.port.load.take().last?.top == Array("/jobs".utf8))
     }
 
     @Test func `requests and events are counted by operation and path`() throws {

@@ -54,14 +54,15 @@ struct RequestLoad {
         }
     }
 
-    /// Only an agent that the peer port admits may name its client.
+    /// At the HTTP ports anybody could pose as an agent, and name a new client for each request.
+    /// So the clients that one address names there have only a few shares among them.
     mutating func identify(_ request: Request, by notes: RequestNotes) {
         if let named = notes.subject {
             (operation.space, subject) = (named.space, named.name.bytes)
         }
         isLiveness = request.endpoint.flags.contains(.liveness)
         var (address, agent) = (request.client, IPAddress?.none)
-        if request.isFromAdmittedAgent, let named = request.namedClient {
+        if request.isFromAgent, request.client.ip != nil, let named = request.namedClient {
             (address, agent) = (ClientField.client(in: named), request.client.ip)
         }
         port = address.port
@@ -75,7 +76,12 @@ struct RequestLoad {
             accessor.map { LoadClient.Identity.token(accessor: $0.text) }
             ?? (request.isFromAgent ? nil : request.certificate?.identity)
         let name = LoadClient.Name(identity: identity, address: address.ip, agent: agent)
-        known = (LoadClient(name), accessor)
+        var share: ShareID?
+        if identity == nil, agent != nil, !request.isFromAdmittedAgent {
+            let number = address.ip?.text.utf8.reduce(0) { $0 + Int($1) } ?? 0
+            share = ShareID(of: [agent.hashValue, number % ConsulLimits.unprovenSharesMax])
+        }
+        known = (LoadClient(name, share: share), accessor)
     }
 
     /// Work after the response belongs to the request that it has ended.

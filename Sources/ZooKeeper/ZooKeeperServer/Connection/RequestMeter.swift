@@ -65,9 +65,14 @@ final class RequestMeter {
     }
 
     @inline(__always)
-    func add(_ counts: LoadCounts, to request: RequestPipeline.Request) {
+    func add(
+        _ counts: LoadCounts,
+        to request: RequestPipeline.Request,
+        path: @autoclosure () -> String = ""
+    ) {
         if table.add(counts, at: request.loadPlace) { return }
-        count(counts, code: request.opcode.rawValue, path: RawSpan())
+        let bytes = Array(path().utf8)
+        count(counts, code: request.opcode.rawValue, path: bytes.rawSpan)
     }
 
     /// Counts what does not belong to the last request.
@@ -145,12 +150,20 @@ final class RequestMeter {
 
     // MARK: Times
 
-    func measure(_ request: RequestPipeline.Request, sentBytes: Int) {
+    func measure(
+        _ request: RequestPipeline.Request,
+        sentBytes: Int,
+        paths: @autoclosure () -> PathQueue
+    ) {
         let time = loop.replica.deliveredAt
         let took = UInt64(max(0, time - request.startMicroseconds))
         loop.update(deliveredAt: time)
         loop.times.writes.add(took)
-        add(LoadCounts(sentBytes: sentBytes, waitedMicroseconds: Int(took)), to: request)
+        add(
+            LoadCounts(sentBytes: sentBytes, waitedMicroseconds: Int(took)),
+            to: request,
+            path: paths().lastRemoved
+        )
         recordLatency(UInt32(clamping: took / 1_000))
     }
 

@@ -83,13 +83,13 @@ final class RequestDispatcher {
         return result
     }
 
-    /// The path that a request's record begins with, or that of its first step; else empty.
+    /// The path that a request's record begins with, or that of a step of it; else empty.
     @_lifetime(copy body) @inline(__always)
     private static func path(in body: RawSpan, of opcode: Opcode?) -> RawSpan {
-        let (multiHeaderBytes, lengthBytes) = (9, 4)
+        let lengthBytes = 4
         let start: Int
         switch opcode {
-        case .multi, .multiRead: start = multiHeaderBytes + lengthBytes
+        case .multi, .multiRead: start = recordOffset(inMulti: body) + lengthBytes
         case .sasl, .auth: start = body.byteCount
         default: start = lengthBytes
         }
@@ -98,6 +98,18 @@ final class RequestDispatcher {
         var reader = SpanReader(body.extracting(droppingFirst: start - lengthBytes))
         let length = (try? reader.integer(as: Int32.self)) ?? 0
         return body.extracting(droppingFirst: start).extracting(first: max(0, Int(length)))
+    }
+
+    /// Where the record of the first step that is no check begins, or that of the last one.
+    private static func recordOffset(inMulti body: RawSpan) -> Int {
+        var reader = JuteReader(body)
+        var offset = body.byteCount
+        while let step = try? MultiHeader(&reader), !step.isDone {
+            offset = body.byteCount - reader.unread().byteCount
+            guard step.opcode == Opcode.check.rawValue else { break }
+            do throws(JuteError) { _ = try VersionedPathRecord(&reader) } catch { break }
+        }
+        return offset
     }
 
     private func refuseInReadOnlyMode(
