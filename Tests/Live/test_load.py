@@ -43,7 +43,7 @@ def test_the_load_of_a_cluster_is_named_to_those_who_may_know(plan, tmp_path, re
     request.addfinalizer(client.stop)
     client.create("/closed", acl=[make_digest_acl("bob", "pw", all=True)])
     client.create("/closed/inner", ephemeral=True)
-    client.exists("/missing", watch=lambda event: None)
+    client.exists("/missing/child", watch=lambda event: None)
     client.create("/open", bytes(50_000))
 
     public = {"app/a": 2, "app/c&token=…": 1, "/open": 1}
@@ -52,7 +52,8 @@ def test_the_load_of_a_cluster_is_named_to_those_who_may_know(plan, tmp_path, re
     assert (bob["Client"]["User"], bob["Connections"], bob["Watches"], bob["Ephemerals"]) == ("digest:bob", 1, 1, 1)
     busiest = load(third, f"by=operation&sort=writes&client={bob['Client']['ID']}")["Rows"][0]
     assert (busiest["Operation"], busiest["Path"]) == ("create", "/closed")
-    assert "token ci-runner at 127.0.0.1" in [row["Client"]["Name"] for row in load(first, "path=app")["Rows"]]
+    names = {row["Client"]["Name"] for row in load(first, "path=app")["Rows"]}
+    assert names == {"token ci-runner at 127.0.0.1", "token ci-runner at 127.0.0.1 via 127.0.0.1"}
     assert paths(first, "space=znode&local") == {}
     sizes = paths(first, "sort=size&depth=1", field="Entries")
     assert (next(iter(sizes)), sizes["/closed"], sizes["app/"]) == ("/open", 2, 2)
@@ -60,6 +61,7 @@ def test_the_load_of_a_cluster_is_named_to_those_who_may_know(plan, tmp_path, re
     assert [name for name in mntr(second) if "_closed_" in name or "_missing_" in name] == []
 
     assert paths(agent, token=operator) == {**public, "/closed": 2}
+    assert paths(first, "path=/missing/child", operator, "Requests") == {"/missing/child": 1}
     shown = str([load(first, query, operator) for query in ("by=client", "by=operation", "by=path&sort=size")])
     assert [name for name in ("private", "inner", "ci-runner", "token ", "misplaced") if name in shown] == []
     for query, token in [("", ""), ("", writer), ("path=private", operator), ("path=/closed/inner", operator)]:

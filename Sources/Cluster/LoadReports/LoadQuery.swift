@@ -38,7 +38,8 @@ package struct LoadQuery: Equatable, Sendable {
     private(set) var seconds = 60
     private(set) var rowsMax = 20
     private(set) var depth = 2
-    private(set) var client: UInt64?
+    /// IDs; empty: all clients.
+    private(set) var clients: Set<UInt64> = []
     package private(set) var path = LoadPath.unknown
     /// Whether the reader may see ZooKeeper's users and sessions.
     package var showsUsers = true
@@ -66,9 +67,17 @@ package struct LoadQuery: Equatable, Sendable {
             ?? seconds
         rowsMax = try number("limit", in: 1...LoadLimits.rowsMax) ?? rowsMax
         depth = try number("depth", in: 1...LoadLimits.depthMax) ?? depth
-        client = UInt64(parameter("client"), radix: 16)
-        if client == nil, !parameter("client").isEmpty {
-            throw Invalid("client", mustBe: "a client's ID")
+        if !parameter("client").isEmpty {
+            for word in parameter("client").split(
+                separator: ",",
+                maxSplits: LoadLimits.rowsMax - 1,
+                omittingEmptySubsequences: false
+            ) {
+                guard let id = UInt64(word, radix: 16) else {
+                    throw Invalid("client", mustBe: "up to \(LoadLimits.rowsMax) IDs with commas")
+                }
+                clients.insert(id)
+            }
         }
         var bytes = Array(parameter("path").utf8)
         let likely: LoadOperation.Space =
@@ -87,6 +96,10 @@ package struct LoadQuery: Equatable, Sendable {
 
     package var needsSizes: Bool { grouping == .path && (order == .size || order == .entries) }
 
+    func selects(_ client: ClientLabel?) -> Bool {
+        clients.isEmpty || client.map { clients.contains($0.id(for: self)) } == true
+    }
+
     var candidatesMax: Int { rowsMax + LoadLimits.spareRows }
     var tickCount: Int { seconds / LoadLimits.tickSeconds }
     var ticksPerPoint: Int { (tickCount + LoadLimits.pointsMax - 1) / LoadLimits.pointsMax }
@@ -100,7 +113,8 @@ package struct LoadQuery: Equatable, Sendable {
     /// The values of `fields`, with a space between them.
     package var text: String {
         "\(grouping) \(order) \(seconds) \(rowsMax) \(depth) "
-            + "\(client.map { String($0, radix: 16) } ?? "") \(showsUsers) \(showsTokens) "
+            + clients.map { String($0, radix: 16) }.joined(separator: ",")
+            + " \(showsUsers) \(showsTokens) "
             + "\(path.space.name) "
             + String(decoding: path.bytes, as: UTF8.self)
     }

@@ -27,7 +27,9 @@ package struct LoadReport: Sendable {
         }
         if let sizes {
             let used = Set(rows.map(\.path))
-            rows += sizes.rows(for: query).filter { query.client == nil || used.contains($0.path) }
+            rows += sizes.rows(for: query).filter {
+                query.clients.isEmpty || used.contains($0.path)
+            }
         }
         rank(for: query)
         if query.needsSizes { rows.removeAll { $0.size == nil } }
@@ -112,8 +114,8 @@ struct LoadRow: Sendable {
 
     fileprivate mutating func add(_ other: LoadRow) {
         client = client ?? other.client
-        if operation.isEmpty { operation = other.operation }
         if counts == LoadCounts() { (path, source) = (other.path, other.source) }
+        if operation.isEmpty, path == other.path { operation = other.operation }
         counts.add(other.counts)
         series.add(points: other.series)
         // A client waits at several servers at the same time.

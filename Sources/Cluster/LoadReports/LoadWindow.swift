@@ -25,7 +25,7 @@ struct LoadWindow {
             spread(cell, over: ticks, in: &report.series)
             if let key = key(of: cell) { rows[key, default: LoadRow()].counts.add(cell.counts) }
         }
-        if query.grouping == .client, query.client == nil, query.path != .unknown {
+        if query.grouping == .client, query.clients.isEmpty, query.path != .unknown {
             // The cells of small clients have lost their paths, which the list of paths keeps.
             var (total, series) = (LoadCounts(), noPoints)
             forEachCell(of: .path) { cell, ticks in
@@ -61,10 +61,10 @@ struct LoadWindow {
     ) {
         var list = grouping ?? query.grouping
         if list == .operation, query.path != .unknown { list = .path }
-        if query.client != nil { list = .client }
+        if !query.clients.isEmpty { list = .client }
         for interval in intervals {
             for cell in interval.cells[list] ?? [] where query.path.contains(cell.path) {
-                if query.client == nil || query.client == cell.client.map(id) {
+                if query.selects(cell.client) {
                     body(cell, interval.ticks)
                 }
             }
@@ -93,7 +93,7 @@ struct LoadWindow {
     private func addClients(_ holdings: ClientHoldings, to rows: inout [UInt64: LoadRow]) {
         func update(_ client: ClientLabel, _ change: (inout LoadRow) -> Void) {
             let id = id(of: client)
-            guard query.client ?? id == id, query.path == .unknown || rows[id] != nil else {
+            guard query.selects(client), query.path == .unknown || rows[id] != nil else {
                 return
             }
             change(&rows[id, default: LoadRow(client: client)])
@@ -118,7 +118,8 @@ struct LoadWindow {
         if query.grouping == .path {
             row.path = cells.first?.path.prefix(depth: query.depth) ?? .unknown
         } else {
-            row.path = mainPath(of: cells, weight)
+            // Path and operation are shown as a pair, so they must have occurred together.
+            row.path = mainPath(of: cells.filter { $0.operation == operation }, weight)
         }
         if query.grouping == .client,
             let (cell, lead) = busiest(of: cells, \.leadSteps, by: \.source),

@@ -21,6 +21,9 @@ private func read(_ target: String, _ fields: String = "") throws -> SharedRead?
         let (key, znode) = ("/v1/kv/a?index=5", "/v1/roost/znodes/a?index=5")
         #expect(try read(key, field)?.head == read(key)?.head)
         #expect(try read(znode, field)?.head != read(znode)?.head)
+        for (target, count) in [key: 1, znode: 0, "/v1/query/q/execute?index=5": 0] {
+            #expect(try read(target, field)?.clientFields.count == count)
+        }
     }
 
     @Test func `queries are equal unless the target or a header that counts differs`() throws {

@@ -18,11 +18,17 @@ import Testing
         return LoadClient(.init(identity: user.map { .user($0) }, address: address))
     }
 
-    private func send(_ path: String, from client: LoadClient, times: Int = 1, port: UInt16 = 1) {
+    private func send(
+        _ path: String,
+        from client: LoadClient,
+        times: Int = 1,
+        port: UInt16 = 1,
+        code: Int16 = 4
+    ) {
         let bytes = Array(path.utf8)
         let operation = LoadOperation(
             .zooKeeper,
-            code: 4,
+            code: code,
             space: path.hasPrefix("/") ? .znode : .key
         )
         for _ in 0..<times {
@@ -88,6 +94,31 @@ import Testing
         #expect(LoadReport(joining: [copy, LoadReport()], sizes: nil, for: try query()).isCounting)
     }
 
+    @Test(arguments: [1, 1_000])
+    func `a flood over many children is their parent's at the default depth`(clients: Int) throws {
+        for number in 0..<5_000 { send("/queue/\(number)", from: client(number % clients)) }
+        send("/small/x", from: client(0), times: 100)
+        tick()
+        #expect(paths(history.report(try query(["by": "path"])).rows).first == "/queue")
+    }
+
+    @Test func `a client's path is one of its busiest operation`() throws {
+        send("", from: client(1), times: 5, code: 9)
+        send("/a", from: client(1))
+        tick()
+        let row = history.report(try query()).rows[0]
+        #expect(row.operation == "op9" && row.path == .unknown)
+    }
+
+    @Test func `a filter may name several clients`() throws {
+        for number in 1...3 { send("/a", from: client(number), times: number) }
+        tick()
+        let ids = history.report(try query()).clients.prefix(2).map { String($0.id, radix: 16) }
+        #expect(
+            history.report(try query(["client": ids.joined(separator: ",")])).total.requests == 5
+        )
+    }
+
     @Test func `names for mntr are distinct words`() {
         var counts = NamespaceCounts()
         for path in ["/a-b", "/a__2Db", "/a_b"] { send(path, from: client(1)) }
@@ -149,7 +180,7 @@ import Testing
     }
 
     @Test func `queries and reports cross to other servers, and add up`() throws {
-        let filtered = try query(["path": "a b/ c", "client": "ff", "sort": "held"])
+        let filtered = try query(["path": "a b/ c", "client": "ff,1", "sort": "held"])
         #expect(try LoadQuery(text: filtered.text) == filtered)
         send("/a", from: client(1, user: "digest:bob"), times: 5)
         tick()

@@ -60,7 +60,7 @@ import Testing
             CLIENT         CPU%  REQ/S  WR/S   B/S   MS  PATH         OPERATION
             * 10.0.0.7       87    41k   40k  5.2M   18  /app/jobs    setData
             x509:a at ::1     0    0.5     0     0  0.3  service web  DNS SRV
-            (others)          0      3     0     0    0
+            (others)          0      3     0     0    -
             """
         #expect(lines().joined(separator: "\n") == expected)
     }
@@ -96,14 +96,20 @@ import Testing
         )
     }
 
-    @Test mutating func `a client is found by any name that only it has`() throws {
-        for name in ["2", "x509:a", "::1"] { #expect(try report.client(named: name).id == "2") }
+    @Test mutating func `an address or a user selects all clients that have it`() throws {
         report.rows.append(.init(client: .init(id: "3", address: "10.0.0.7", user: "x509:a")))
         let report = report
-        #expect(try report.client(named: "10.0.0.7").id == "1")
-        for name in ["x509:a", "10.0.0"] {
-            #expect(throws: CommandFailure.self) { try report.client(named: name) }
-        }
+        let expected = [
+            "2": ["2"], "10.0.0.7": ["1", "3"], "x509:a": ["2", "3"], "a": ["2", "3"],
+        ]
+        for (text, ids) in expected { #expect(try report.clientIDs(matching: text) == ids) }
+        #expect(throws: CommandFailure.self) { try report.clientIDs(matching: "10.0.0") }
+    }
+
+    @Test func `a shortened client keeps its address`() {
+        let name = "token shop at 10.0.0.2 via 10.0.0.1"
+        #expect(LoadScreen.shortened(client: name, to: 30) == "token shop at 10.0.0.2")
+        #expect(LoadScreen.shortened(client: name, to: 18) == "token sh… 10.0.0.2")
     }
 }
 
@@ -121,6 +127,12 @@ import Testing
         #expect(command.options.interval == 5 && command.options.reading.json)
         #expect(command.options.reading.common.address == "a:1")
         #expect(command.sort == .size && command.load.client == "b")
+    }
+
+    @Test func `sizes begin one part below the filter`() throws {
+        for (words, depth) in ["": 2, "--sort size": 1, "--sort entries --path /a/b": 3] {
+            #expect(try (parse("top paths " + words) as? TopPaths)?.chosenDepth == depth)
+        }
     }
 
     @Test func `top runs without a subcommand`() throws {

@@ -1,3 +1,4 @@
+import HTTP
 import NIOCore
 
 /// A client's request for the servers. It gets its response from an exchange of its own, from one
@@ -9,6 +10,8 @@ final class PassedRequest {
     /// Nil unless it has one for itself.
     private var exchange: ServerExchange?
     private var relay: ChangeRelay?
+    /// `SharedRead.clientFields`.
+    private(set) var clientFields: [HeaderField] = []
     /// Takes it out of what it waits for.
     var leave: (() -> Void)?
 
@@ -23,6 +26,7 @@ final class PassedRequest {
     }
 
     func start(as read: SharedRead) {
+        clientFields = read.clientFields
         let deadline = pool.now + read.waitMilliseconds
         if read.index > 0 {
             request.wait = .init(milliseconds: read.waitMilliseconds, deadline: deadline)

@@ -20,6 +20,7 @@ struct Sharers<Client> {
     }
 
     var isEmpty: Bool { clients.isEmpty }
+    var oldest: Client? { clients.min { $0.key < $1.key }?.value.client }
 
     /// - Returns: for `remove`.
     mutating func add(_ client: Client, deadline: Int64) -> Int {
@@ -50,7 +51,7 @@ struct Sharers<Client> {
     }
 }
 
-/// Sends one request for equal blocking queries.
+/// Sends one request for equal blocking queries, in the name of the client that came first.
 final class SharedQueries {
     private final class Query {
         let head: ForwardedHead
@@ -91,7 +92,8 @@ final class SharedQueries {
 
     private func send(_ query: Query) {
         guard let wait = query.sharers.send() else { return queries[query.head] = nil }
-        let request = ServerRequest(head: query.head, isRepeatable: true, wait: wait)
+        var request = ServerRequest(head: query.head, isRepeatable: true, wait: wait)
+        request.head.fields += query.sharers.oldest?.clientFields ?? []
         let exchange = ServerExchange(request, pool: pool) { [self] event in
             received(event, for: query)
         }

@@ -17,6 +17,8 @@ struct SharedRead {
     /// What a server is sent. It has the token and every header that may change the response, so
     /// reads are equal if this is. That of a cached read has no index and no wait.
     let head: ForwardedHead
+    /// The `ClientField`s that `head` lacks, if they only tell a server whose load this is.
+    let clientFields: [HeaderField]
     let index: UInt64
     let waitMilliseconds: Int64
     let control: CacheControl
@@ -26,7 +28,8 @@ struct SharedRead {
     private static let ignoredFields = [
         "user-agent", "accept", "cache-control", "content-length", "content-type",
     ]
-    private static let fieldsIgnoredElsewhere = ignoredFields + [ClusterTag.header.lowercased()]
+    private static let clientFieldName = ClusterTag.header.lowercased()
+    private static let fieldsIgnoredElsewhere = ignoredFields + [clientFieldName]
 
     /// Nil for all other requests, and for invalid ones, which a server refuses.
     /// - Parameter forwarded: its head as `ForwardedRequest` made it.
@@ -56,6 +59,10 @@ struct SharedRead {
         kind = cached ?? .blocking
         let ignored = caching == .byClient ? Self.ignoredFields : Self.fieldsIgnoredElsewhere
         head = Self.commonHead(of: forwarded, without: ignored, dropsWait: cached != nil)
+        // An execution may sort by the distance from its client.
+        clientFields =
+            caching == .byClient || isExecution
+            ? [] : forwarded.fields.filter { $0.name == Self.clientFieldName }
         index = options.index
         waitMilliseconds = options.waitMilliseconds
         var control = CacheControl(request.cacheControl)

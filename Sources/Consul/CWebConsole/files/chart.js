@@ -20,7 +20,7 @@ function roundedUp(value) {
 
 /**
  * @param {string} title
- * @param {Series[]} series
+ * @param {(Series & {mean?: number})[]} series The legend shows the mean, or else the last value.
  * @param {(value: number) => string} format
  * @param {number[]} times Of all samples, also those in which a series has no value.
  */
@@ -43,9 +43,10 @@ export function chart(title, series, format, times) {
     h(
       'figcaption',
       h('span.grow', title, ' ', times.length > 1 && h('small', `last ${duration(end - times[0])}`)),
-      series.map(({ label, points }, index) => {
+      series.map(({ label, points, mean }, index) => {
         const last = points.find(([time]) => time === end);
-        return h(`span.legend.series${index}`, label, ' ', h('b', last ? format(last[1]) : '–'));
+        const value = mean === undefined ? last && last[1] : mean;
+        return h(`span.legend.series${index}`, label, ' ', h('b', value === undefined ? '–' : format(value)));
       }),
     ),
     h(

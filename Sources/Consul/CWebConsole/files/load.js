@@ -70,6 +70,12 @@ function menu(query, parameter) {
   return h('label.check', h('span.muted', label), h('select', { value: chosen(query, parameter), oninput }, options));
 }
 
+/** @param {string} path */
+function depthBelow(path) {
+  const depths = Object.keys(MENUS.depth[2]);
+  return depths[path.split('/').filter(Boolean).length] || depths.pop();
+}
+
 /**
  * The report, with the `sort` that it was read by.
  * @param {Query} query
@@ -78,7 +84,9 @@ function menu(query, parameter) {
  * @returns {Report}
  */
 function useLoad(query, by, order = 'sort') {
-  const [seconds, sort, depth] = ['seconds', order, 'depth'].map((parameter) => chosen(query, parameter));
+  const [seconds, sort] = ['seconds', order].map((parameter) => chosen(query, parameter));
+  // A subtree of many small children has no large row at a greater depth.
+  const depth = order === 'largest' ? depthBelow(query.path || '') : chosen(query, 'depth');
   const subject = { by, client: query.client, path: query.path, space: query.space };
   const limit = order === 'sort' && query.more === by ? ROWS_MAX : ROWS_SHOWN;
   const asked = { ...subject, seconds, sort, limit, depth: by === 'path' && depth };
@@ -111,8 +119,7 @@ function named({ seconds, sort }, part, row) {
     const href = link('load', `client/${row.Client.ID}`, { seconds, sort, changes: row.Space === 'key' ? 'keys' : '' });
     return h('a', { href }, name(text));
   }
-  const depths = Object.keys(MENUS.depth[2]);
-  const depth = depths[row.Path.split('/').filter(Boolean).length] || depths.pop();
+  const depth = depthBelow(row.Path);
   return h('a', { href: link('load', `${row.Space}/${row.Path}`, { seconds, sort, depth }) }, name(text));
 }
 
@@ -142,7 +149,9 @@ function plot(query, by) {
       return [End - (sums.length - index) * StepSeconds * 1000, sum / StepSeconds / unit];
     });
   const series = Rows.slice(0, ROWS_PLOTTED).map((/** @type {any} */ row) => {
-    return { label: name(NAMES[by](row) || 'none'), points: points(row.Series) };
+    const sum = row.Series.reduce((/** @type {number} */ all, /** @type {number} */ one) => all + one, 0);
+    const mean = sum / row.Series.length / StepSeconds / unit;
+    return { label: name(NAMES[by](row) || 'none'), points: points(row.Series), mean };
   });
   const times = points(Total.Series).map(([time]) => time);
   return h('div.panel', chart(`${title} by ${by}`, series, format, times));
@@ -184,7 +193,8 @@ function traffic(query, by, noun, tools) {
       return tableRow(query, by, row, [[busiest, detail && [' ', h('small', name(detail))]], ...cells(row)]);
     });
     if (Others.Requests + Others.Notifications > 0) {
-      rows.push({ key: ' others', cells: [h('span.muted', 'All others'), null, ...cells(Others)] });
+      // The rest is a difference of estimates, and so has no latency.
+      rows.push({ key: ' others', cells: [h('span.muted', 'All others'), null, ...cells(Others).slice(0, -1), '–'] });
     }
     if (!rows.length) return empty('No load in this time');
     return table([noun, 'Mostly', ...figures(Others, Seconds).map(([label]) => `${label}#`)], rows);
@@ -284,9 +294,10 @@ function panels(query, { Servers, Rows: [first], Seconds, IsCounting }) {
     gaps,
     query.client && IsCounting && stillCounting(),
     h('div.pair', plot(query, query.client ? 'operation' : 'client'), plot(query, 'path')),
-    query.client ? [holdings(first, Seconds), changes(query, first.Client)] : traffic(query, 'client', 'Client'),
+    query.client ? holdings(first, Seconds) : traffic(query, 'client', 'Client'),
     traffic(query, 'path', 'Path', [estimate, menu(query, 'depth')]),
     traffic(query, 'operation', 'Operation'),
+    query.client && changes(query, first.Client),
     !query.client && h('div.pair', !query.path && holders(query), query.space !== 'service' && subtrees(query)),
   );
 }

@@ -40,7 +40,9 @@ struct LoadAccess {
             guard shown == path else {
                 throw .text(
                     403,
-                    "Permission denied: ?path= is hidden, or lies below a missing znode"
+                    path.space == .znode
+                        ? "Permission denied: ?path= lies below a znode that you may not read"
+                        : "Permission denied: you may not read ?path="
                 )
             }
         }
@@ -86,7 +88,7 @@ struct LoadAccess {
     }
 
     /// The longest prefix that the client may see. It sees the name of a znode if it may list all
-    /// above that; a znode that is gone may have been closed, and so hides what was below it.
+    /// that exist above that. A missing znode hides nothing, since clients poll for missing paths.
     private func visible(_ path: LoadPath, in view: borrowing StateView) throws(StateError) -> (
         path: LoadPath, showsSize: Bool
     ) {
@@ -102,6 +104,8 @@ struct LoadAccess {
             if znodes.isManagement { return (path, true) }
             guard try znodes.mayRead([LoadPath.slash], in: view) else { return (.unknown, false) }
             for prefix in prefixes where try !znodes.mayRead(prefix.bytes, in: view) {
+                let bytes = prefix.bytes
+                guard try view.znode(bytes.rawSpan) != nil else { return (path, false) }
                 return (prefix, false)
             }
             return (path, true)

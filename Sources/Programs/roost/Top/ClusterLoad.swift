@@ -114,27 +114,19 @@ struct ClusterLoad: Decodable {
         } + (isCounting == true ? [counting] : [])
     }
 
-    /// The client that a person means by its ID or name, or else by its address or identity.
-    func client(named text: String) throws(CommandFailure) -> Client {
-        let all = rows.compactMap(\.client)
-        var found = all.filter { [$0.id, $0.name].contains(text) }
-        if found.isEmpty {
-            found = all.filter { [$0.address, $0.user, $0.accessor].contains(text) }
+    /// The IDs of all clients with this ID, name, address or identity. A user needs no scheme.
+    func clientIDs(matching text: String) throws(CommandFailure) -> [String] {
+        let found = rows.compactMap(\.client).filter { client in
+            let user = String(client.user.drop { $0 != ":" }.dropFirst())
+            return [client.id, client.name, client.address, client.user, user, client.accessor]
+                .contains(text)
         }
-        guard let first = found.first else {
-            // The server also knows the IDs of clients beyond these rows.
-            if UInt64(text, radix: 16) != nil { return Client(id: text) }
-            throw .conditionNotMet(
-                "'\(text)' is not among the busiest clients; raise --seconds, or give "
-                    + "its ID from roost top clients --json"
-            )
-        }
-        guard found.count == 1 else {
-            throw .usage(
-                "\(found.count) clients match '\(text)'; "
-                    + "for \(first.name) use --client '\(first.id)'"
-            )
-        }
-        return first
+        if !found.isEmpty { return found.map(\.id) }
+        // The server also knows the IDs of clients beyond these rows.
+        if UInt64(text, radix: 16) != nil { return [text] }
+        throw .conditionNotMet(
+            "'\(text)' is not among the busiest clients; give an address, user or ID from "
+                + "roost top clients --json, or raise --seconds"
+        )
     }
 }

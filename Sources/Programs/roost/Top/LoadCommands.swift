@@ -44,7 +44,10 @@ struct TopPaths: AsyncParsableCommand {
     var sort: LoadSort?
     @Option(
         parsing: .unconditional,
-        help: "Parts of a path to tell apart, 1 to 6. [default: 2, or one more than --path has]"
+        help: """
+            Parts of a path to tell apart, 1 to 6. [default: one more than --path has; without \
+            it 2, or 1 for size and entries]
+            """
     ) var depth: Int?
     @OptionGroup var load: LoadOptions
     @OptionGroup var options: TopOptions
@@ -53,10 +56,15 @@ struct TopPaths: AsyncParsableCommand {
         if let depth { try LoadOptions.check("--depth", depth, in: 1...LoadLimits.depthMax) }
     }
 
+    /// Sizes begin at the top, since a subtree of many small children has no large row below it.
+    var chosenDepth: Int {
+        let above =
+            load.path?.split(separator: "/").count ?? (sort == .size || sort == .entries ? 0 : 1)
+        return depth ?? min(above + 1, LoadLimits.depthMax)
+    }
+
     func run() async throws {
-        let below = (load.path?.split(separator: "/").count ?? 1) + 1
-        let depth = depth ?? min(below, LoadLimits.depthMax)
-        try await options.show(LoadView(.path, load, sort: sort, depth: depth))
+        try await options.show(LoadView(.path, load, sort: sort, depth: chosenDepth))
     }
 }
 

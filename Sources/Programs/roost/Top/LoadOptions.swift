@@ -17,7 +17,7 @@ struct LoadOptions: ParsableArguments {
 
     @Option(parsing: .unconditional, help: "Seconds to look back, 2 to 900.") var seconds = 10
     @Option(parsing: .unconditional, help: "Maximum number of rows.") var limit = 15
-    @Option(help: "Only this client: its name, address, identity or ID.") var client: String?
+    @Option(help: "Only the clients with this name, address, user or ID.") var client: String?
     @Option(help: "Only this path and what is below it.") var path: String?
     @Option(help: "What --path names. [default: znode if it begins with /, else key]")
     var space: Space?
@@ -46,9 +46,24 @@ struct LoadOptions: ParsableArguments {
 
     var pathFilter: [(String, String?)] {
         guard let path else { return [] }
-        return [
-            ("path", path), ("space", (space ?? (path.hasPrefix("/") ? .znode : .key)).rawValue),
-        ]
+        return [("path", path), ("space", chosenSpace.rawValue)]
+    }
+
+    private var chosenSpace: Space { space ?? (path?.hasPrefix("/") == true ? .znode : .key) }
+
+    var hintsWithoutLoad: [String] {
+        guard space == nil, path?.contains("/") == false else { return [] }
+        return ["--path was read as a key; for a service, add --space service."]
+    }
+
+    /// - Parameter refusal: the text of a 403.
+    func advice(after refusal: String) -> String {
+        let isOfPath = refusal.contains("?path=")
+        if isOfPath, chosenSpace == .znode {
+            return "give an identity from its access list by --auth-file"
+        }
+        let right = isOfPath ? "access to the path" : #"operator = "read""#
+        return "give a token with \(right) by --token-file or CONSUL_HTTP_TOKEN"
     }
 }
 

@@ -70,6 +70,8 @@ struct LoadScreen {
 
     // MARK: The table
 
+    private static let latency = "MS"
+
     private var figures: [(title: String, value: (Row) -> Double?)] {
         let last: (String, (Row) -> Double?)
         switch sort {
@@ -85,7 +87,9 @@ struct LoadScreen {
         case .notifications: last = ("NOTIF/S", { rate($0.notifications) })
         case .held: last = ("HELD%", { $0.heldMicroseconds.map(percent) })
         default:
-            last = ("MS", { $0.requests > 0 ? $0.waitedMicroseconds / $0.requests / 1e3 : nil })
+            last = (
+                Self.latency, { $0.requests > 0 ? $0.waitedMicroseconds / $0.requests / 1e3 : nil }
+            )
         }
         return [
             ("CPU%", { percent(microseconds: $0.processorMicroseconds) }),
@@ -97,7 +101,10 @@ struct LoadScreen {
     private var table: [String] {
         let rest = report.others.requests + report.others.notifications > 0 ? [report.others] : []
         let numbers = figures.map { title, value in
-            let cells = [title] + (report.rows + rest).map { value($0).map(Figure.compact) ?? "-" }
+            // The rest is a difference of estimates, whose quotient means nothing.
+            let values =
+                report.rows.map(value) + rest.map { title == Self.latency ? nil : value($0) }
+            let cells = [title] + values.map { $0.map(Figure.compact) ?? "-" }
             let width = Self.width(of: cells)
             return cells.map { String(repeating: " ", count: width - $0.count) + $0 }
         }
@@ -129,8 +136,21 @@ struct LoadScreen {
         if widths.reduce(4, +) <= room { return columns }
         let first = min(widths[0], max(room / 2, room - 2 - widths[1]))
         return zip(columns, [first, room - 2 - first]).map { cells, width in
-            cells.map { shortened($0, to: max(width, "OPERATION".count)) }
+            let shorten = cells.first == "CLIENT" ? shortened(client:to:) : shortened(_:to:)
+            return cells.map { shorten($0, max(width, "OPERATION".count)) }
         }
+    }
+
+    /// Of "IDENTITY at ADDRESS via AGENT", the agent goes first, and then the identity's end.
+    static func shortened(client text: String, to width: Int) -> String {
+        if text.count <= width { return text }
+        var words = text.split(separator: " ")
+        if words.dropLast().last == "via" { words.removeLast(2) }
+        let direct = words.joined(separator: " ")
+        guard direct.count > width, let address = words.last, address.count + 2 < width else {
+            return shortened(direct, to: width)
+        }
+        return "\(direct.prefix(width - address.count - 2))… \(address)"
     }
 
     /// Leaves out the middle, since addresses and paths differ at their ends.

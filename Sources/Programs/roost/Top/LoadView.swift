@@ -6,8 +6,8 @@ struct LoadView: TopView {
     private let options: LoadOptions
     private let sort: LoadSort
     private let depth: Int?
-    /// The ID of the client that --client names, once it is found.
-    private var clientID: String?
+    /// The IDs of the clients that --client names, with commas, once they are found.
+    private var clientIDs: String?
 
     private static let what = "reading the load"
 
@@ -29,7 +29,7 @@ struct LoadView: TopView {
             sort: sort,
             width: Terminal.columns,
             paint: .output
-        ).lines
+        ).lines + (report.rows.isEmpty ? options.hintsWithoutLoad : [])
     }
 
     func printOnce(_ client: ConsulClient, asJSON: Bool) async throws {
@@ -47,16 +47,16 @@ struct LoadView: TopView {
     }
 
     private mutating func read(_ client: ConsulClient) async throws(CommandFailure) -> ClusterLoad {
-        if let name = options.client, clientID == nil {
+        if let name = options.client, clientIDs == nil {
             let all = try await report(client, [("limit", "\(LoadLimits.rowsMax)")])
-            clientID = try all.client(named: name).id
+            clientIDs = try all.clientIDs(matching: name).joined(separator: ",")
         }
         var query = options.pathFilter
         query += [
             ("by", grouping.rawValue), ("sort", sort.rawValue), ("limit", "\(options.limit)"),
         ]
         if let depth { query.append(("depth", "\(depth)")) }
-        if let clientID { query.append(("client", clientID)) }
+        if let clientIDs { query.append(("client", clientIDs)) }
         return try await report(client, query)
     }
 
@@ -73,11 +73,9 @@ struct LoadView: TopView {
         if response.status == 200 {
             return try ConsulClient.decode(ClusterLoad.self, response, what: Self.what)
         }
-        let rights = #"operator = "read""# + (options.path == nil ? "" : " and access to the path")
-        let advice = "give a token with \(rights) by --token-file or CONSUL_HTTP_TOKEN"
         let text =
             response.status == 403
-            ? "\(response.text); \(advice)"
+            ? "\(response.text); \(options.advice(after: response.text))"
             : "this server does not count its load; that needs a Roost newer than 0.15.0"
         throw .refused(status: response.status, text: text, what: Self.what)
     }
