@@ -92,8 +92,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         """,
         "RequestTracing": "Bytes JSON Logging MetricTypes Platform Replica Tracing",
         "VirtualReplica": """
-        Fairness HistoryStore LMDB Listeners LogCommands NIOCore NIOEmbedded Raft Replica
-        StateMachine Watches
+        Fairness HistoryStore LMDB LogCommands NIOCore NIOEmbedded Raft Replica StateMachine Watches
         """,
         "ClusterOverviewTests": "", "KeyRotationTests": "SeededRandom", "LoadReportsTests": "",
         "MembershipDriverTests": "NIOPosix VirtualReplica", "MembershipTests": "SeededRandom",
