@@ -58,9 +58,7 @@ struct Diagnosis {
     /// What an operator should know, although the cluster is well.
     var notices: [Finding] {
         cluster.members.flatMap { member in
-            let held = member.report?.heldClients ?? []
-            let names = cluster.namesClients || held.isEmpty ? held : ["a client"]
-            return names.map { client in
+            (member.report?.heldClients ?? []).map { client in
                 Finding(
                     "client-held-back",
                     .info,

@@ -21,8 +21,6 @@ package struct Overview: Sendable {
     package private(set) var hasLeadersView = false
     /// Of the state, by their names in the response; empty: unknown.
     package var counts: [(name: String, count: UInt64)] = []
-    /// Whether everybody who may read the overview may also read the load.
-    package var namesClients = false
     /// Nil unless a leader of 0.14.0 or later has said it.
     private var leadersTolerance: Int?
     /// Takes the place of all findings.

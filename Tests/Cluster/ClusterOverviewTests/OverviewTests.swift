@@ -40,8 +40,6 @@ import Testing
         var (overview, report) = (cluster(), OwnReport())
         report.heldClients = ["10.0.0.7"]
         overview.members[2].report = OwnReport(json: report.json)
-        #expect(!String(decoding: overview.json, as: UTF8.self).contains("10.0.0.7"))
-        overview.namesClients = true
         let text = String(decoding: overview.json, as: UTF8.self)
         #expect(text.contains("n3 holds back 10.0.0.7") && text.contains("3 of 3 servers"))
         #expect(overview.findings == [])

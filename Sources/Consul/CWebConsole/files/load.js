@@ -263,16 +263,22 @@ function holdings(row, seconds) {
  * @param {{Address: string, Agent: string, Accessor: string}} client
  */
 function changes(query, { Address, Agent, Accessor }) {
-  const isKeys = query.changes === 'keys';
-  const address = Address || Agent;
+  // History has the agent's address, unless the agent has proved that it is one.
+  const isByAgent = query.changes === 'agent' && Agent !== '';
+  const isKeys = query.changes === 'keys' || isByAgent;
+  const address = isByAgent ? Agent : Address || Agent;
+  const isRelayed = Agent !== '' && address !== Agent;
   if (!address && !Accessor) return null;
   const who = Accessor ? { accessor: Accessor } : { client: address };
+  /** @type {Parameters<typeof tabs>[1]} */
+  const choices = [
+    ['Znodes', linkWith({ changes: '', before: '' }), !isKeys],
+    ['Keys', linkWith({ changes: 'keys', before: '' }), isKeys && !isByAgent],
+  ];
+  if (Agent && !Accessor) choices.push(['Keys, by its agent', linkWith({ changes: 'agent', before: '' }), isByAgent]);
   return panel(
-    Accessor ? 'Changes with its token' : ['Changes from ', name(address), Agent && Address && ', through any agent'],
-    tabs('Changes', [
-      ['Znodes', linkWith({ changes: '', before: '' }), !isKeys],
-      ['Keys', linkWith({ changes: 'keys', before: '' }), isKeys],
-    ]),
+    Accessor ? 'Changes with its token' : ['Changes from ', name(address), isRelayed && ', through any agent'],
+    tabs('Changes', choices),
     withHistory(({ changesView }) => {
       return isKeys ? changesView(keys, { prefix: '', ...who }) : changesView(znodes, { znode: '/', ...who });
     }),

@@ -86,8 +86,6 @@ package actor OverviewCollector {
             overview.members[place].hasResponded = true
             overview.members[place].report = response.content.flatMap(OwnReport.init(json:))
         }
-        // The default policy grants the overview, but not the load.
-        overview.namesClients = configuration.protection.enforced.acls != .allow
         overview.counts = await counts ?? []
         return overview
     }
