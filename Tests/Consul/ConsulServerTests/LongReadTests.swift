@@ -226,8 +226,9 @@ private final class HeldThreads: Sendable {
         }
         let target = "kv/p?keys&index=\(try response(of: send("kv/p?keys")).index)"
         let many = try (0..<40).map { try send("\(target)&separator=_\($0)") }
-        let other = try send(target, token: Self.secret)
+        let other = try send("kv/p/b?keys&index=\(node.replica.index)", token: Self.secret)
         try write("kv/p/b", "1")
+        #expect(try other.received().isEmpty)
         node.replica.eventLoop.advanceTime(by: .microseconds(FairnessLimits.pauseMicroseconds))
         #expect(try response(of: other).body.contains("p/b"))
         #expect((1..<40).contains(node.loop.blockedCount))

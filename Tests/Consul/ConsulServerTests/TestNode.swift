@@ -1,4 +1,5 @@
 import ConsulServer
+import Fairness
 import Foundation
 import LogCommands
 import Logging
@@ -164,7 +165,14 @@ struct TestClient {
     /// Sends a request and returns the whole response.
     func ask(_ method: String, _ path: String, _ body: String = "") throws -> TestAnswer {
         try request(method, path, body)
-        return TestAnswer(try received())
+        var text = try received()
+        // In a saturated loop the request waits for its turn, for which time must pass.
+        while text.isEmpty, node.replica.port.turns.isSaturated {
+            node.replica.eventLoop.advanceTime(by: .microseconds(FairnessLimits.pauseMicroseconds))
+            try node.replica.settle()
+            text = try received()
+        }
+        return TestAnswer(text)
     }
 }
 

@@ -54,8 +54,6 @@ final class BlockingQueries {
     /// The paused entries, so that the timer need not read all.
     private var paused: Set<BlockingQueryID> = []
     private let backlog = QueryBacklog()
-    /// Keeps evaluations out of the turn of a connection whose snapshot has delivered the change.
-    private let lane = Lane(share: .server)
     private var chargeCount = 0
     private var evaluator: Evaluator?
     private var timer: Scheduled<Void>?
@@ -252,9 +250,12 @@ final class BlockingQueries {
         -> (result: QueryResult?, steps: Int)
     {
         let turns = loop.replica.turns
-        let turn = turns.begin(at: turns.now)
+        // In no turn of its own, which the backlog's client would not be charged for.
+        let (began, before) = (turns.now, turns.steps)
         let result = loop.evaluator.attempt(query, on: loop)
-        return (result, turns.end(turn, of: lane, at: turns.now))
+        let elapsed = Int(turns.now - began) * FairnessLimits.stepsPerMicrosecond
+        turns.spend(steps: max(0, before + elapsed - turns.steps))
+        return (result, turns.steps - before)
     }
 
     /// Divides an evaluation among the query's clients, or among some of them in rotation.
