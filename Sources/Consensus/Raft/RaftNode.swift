@@ -66,6 +66,8 @@ package struct RaftNode: ~Copyable {
     /// Ticks since the election timer was reset, and those by which it exceeds the timeout.
     var electionElapsed = 0
     var electionJitter = 0
+    /// Elections in which this node still lets the others campaign first.
+    var electionsToYield = 0
     var timeout: ElectionTimeout
     /// When a follower last heard its leader, a leader a quorum, or a candidate asked for votes.
     var lastContact: (term: Term, tick: UInt64)?

@@ -8,4 +8,10 @@ import Testing
         let seed = try #require(seeds.first { LinkRun(seed: $0, mutant: mutant).run() != nil })
         #expect(LinkRun(seed: seed).run() == nil, "Tools/develop/simulate --links --seed \(seed)")
     }
+
+    @Test func `a leader with bad links does not win after the others have split their votes`() {
+        let run = LinkRun(seed: 304_086_719)
+        #expect(run.scenario == .smallPacketsOnly)
+        #expect(run.run() == nil)
+    }
 }

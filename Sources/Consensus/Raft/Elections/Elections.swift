@@ -60,13 +60,13 @@ extension RaftNode {
     }
 
     /// A leader whose entries did not get through has the longest log, and would win again. So it
-    /// lets the others campaign first.
+    /// lets the others campaign first, also after they have split their votes.
     private mutating func stepDownWithoutQuorum() {
         let hasBadLinks = !memberships.current.isQuorum {
             tracker.progress(of: $0)?.brokenTransfers ?? 0 == 0
         }
+        if hasBadLinks { electionsToYield = limits.yieldedElectionsMax }
         becomeFollower(term: term, leader: nil)
-        if hasBadLinks { electionElapsed = -2 * timeout.ticks }
     }
 
     /// What this node waited for in its term has arrived, even if it had given up meanwhile.
@@ -91,6 +91,7 @@ extension RaftNode {
 
     mutating func startElection(isTransfer: Bool = false) {
         guard mayCampaign else { return }
+        electionsToYield = 0
         leaderSilence = max(leaderSilence, timeout.ticks)
         if limits.isPreVoteEnabled, !isTransfer {
             become(.preCandidate)
@@ -255,7 +256,12 @@ extension RaftNode {
         if newer > term { adopt(newer) }
         become(.follower)
         leader = newLeader
-        if newLeader != nil { recordLeaderContact() }
+        if newLeader != nil {
+            recordLeaderContact()
+        } else if electionsToYield > 0 {
+            electionsToYield -= 1
+            electionElapsed = -2 * timeout.ticks
+        }
     }
 
     /// A message from the leader of this term arrived.
@@ -264,6 +270,7 @@ extension RaftNode {
         recordContact(at: now)
         leaderSilence = 0
         electionElapsed = 0
+        electionsToYield = 0
         isRemoved = false
         hasHeardLeader = true
     }

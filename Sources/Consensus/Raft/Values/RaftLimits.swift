@@ -10,6 +10,8 @@ package struct RaftLimits: Hashable, Sendable {
     /// A follower whose connection breaks so often in a row while entries are due, and none
     /// arrives, does not count as contact to a quorum: its link may carry only small packets.
     package var brokenTransfersMax = 3
+    /// A leader that has stepped down for such links campaigns last in so many elections in a row.
+    package var yieldedElectionsMax = 8
     /// When the leader's process has ended, each voter starts its election this many ticks after
     /// the previous voter in the membership.
     package var successionTicks = 2
