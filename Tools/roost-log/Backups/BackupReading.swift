@@ -42,10 +42,11 @@ extension StateSource {
             case .index(let index): .entry(LogIndex(index))
             case .time(let time): .time(time)
             }
-        self.init(
-            try ChainReplay(to: wanted, of: backups, scratch: scratch).state,
-            scratch: scratch
-        )
+        let replay = try ChainReplay(to: wanted, of: backups, scratch: scratch)
+        if case .time(let time) = wanted {
+            do { try replay.requireReach(of: time) } catch { Output.printError("\(error)") }
+        }
+        self.init(replay.state, scratch: scratch)
     }
 }
 

@@ -170,7 +170,12 @@ extension ServerPool {
         _ body: @escaping @Sendable () async throws -> Void
     ) async {
         do { try await timing.delayingCancellation(by: ClientLimits.cleanupGrace, body) } catch {
-            logger.warning(message, metadata: (error as? RoostError)?.metadata)
+            var failure = error as? RoostError
+            if failure?.code == .cancelled {
+                let grace = ClientLimits.cleanupGrace.goText
+                failure = RoostError(.unavailable, "no response within \(grace)")
+            }
+            logger.warning(message, metadata: failure?.metadata)
         }
     }
 }

@@ -77,7 +77,7 @@ package struct ChainReplay {
         else { return }
         throw .outside(
             "the backup has nothing after \(TimeText.text(milliseconds: end)); for that state "
-                + "leave out --to"
+                + "name no time"
         )
     }
 

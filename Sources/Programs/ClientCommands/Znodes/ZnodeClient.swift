@@ -142,7 +142,7 @@ struct ZnodeClient {
         guard case .refused(let status, let text, let what) = failure,
             text.hasPrefix("NoAuth:") || text.hasPrefix("AuthRequired:") && text.contains("digest")
         else { return failure }
-        let advice = "give credentials with --auth-file or ROOST_ZNODE_AUTH"
+        let advice = "this command proves the identities in --auth-file or ROOST_ZNODE_AUTH"
         return .refused(status: status, text: "\(text) (\(advice))", what: what)
     }
 }
