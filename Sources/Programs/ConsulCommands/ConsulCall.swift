@@ -69,7 +69,8 @@ struct ConsulCall: Sendable {
         {
             Terminal.printError("warning: ignored ROOST_HTTP_ADDR; consul reads CONSUL_HTTP_ADDR")
         }
-        let address = flags["http-addr"] ?? environment["CONSUL_HTTP_ADDR"] ?? "127.0.0.1:8500"
+        let named = environment["CONSUL_HTTP_ADDR"] ?? ServerAddress.local
+        let address = flags["http-addr"] ?? ClientVariables.addresses(in: named).first ?? named
         var client = try ConsulClient(
             // CONSUL_HTTP_SSL wins over the address's scheme.
             address: String(

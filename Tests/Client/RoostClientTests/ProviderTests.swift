@@ -83,7 +83,7 @@ import Testing
         try await cluster.call("/v1/kv/app/?recurse").reply("", status: 404)
         try await cluster.call("/v1/kv/app/?consistent").reply("", status: 404)
         try await cluster.call("/v1/kv/app/?recurse").reply(listing(record("app/a", "1", index: 1)))
-        try await cluster.call("&wait=")
+        try await cluster.call("/changes")
         #expect(try provider.value(forKey: "a", type: .int).value == 1)
     }
 

@@ -160,7 +160,15 @@ import Testing
         try await cluster.call("GET").reply(held(by: "other"))
         try await cluster.call("index=")
         let second = Task { try await roost.withLock("l", timeout: .seconds(5)) { _ in } }
-        for time in [2_000, 5_000] { try await cluster.fire(at: time) }
+        try await cluster.fire(at: 2_000)
+        #expect(cluster.waiting.isEmpty)
+        // It looks for itself before its time is up.
+        try await cluster.fire(at: 3_000)
+        try await create("u")
+        try await cluster.call("GET").reply(held(by: "other"))
+        try await cluster.call("index=")
+        try await cluster.fire(at: 5_000)
+        try await release("u")
         #expect(await second.failure?.code == .timedOut)
         let third = Task { try await roost.withLock("l") { _ in } }
         first.cancel()
@@ -168,6 +176,21 @@ import Testing
         try await grant("t")
         try await release("t")
         try await third.value
+    }
+
+    @Test func `queued tasks do not fail one after another`() async throws {
+        let first = Task { try await roost.withLock("l") { _ in } }
+        let creation = try await cluster.call("session/create")
+        var others: [Task<Void, any Error>] = []
+        // A task has joined the queue when it has the timer of its first look.
+        for time in [2_000, 4_000] {
+            others.append(Task { try await roost.withLock("l", timeout: .seconds(600)) { _ in } })
+            try await cluster.fire(at: time)
+        }
+        creation.reply("Permission denied", status: 403)
+        let both = [try await cluster.call("create"), try await cluster.call("create")]
+        for call in both { call.reply("Permission denied", status: 403) }
+        for task in [first] + others { #expect(await task.failure?.code == .denied) }
     }
 
     @Test func `a silent server does not pass for a lock that is taken`() async throws {

@@ -113,8 +113,8 @@ extension RoostProvider: Service {
         for try await entries in roost.keys.states(prefix: current.prefix) {
             if entries.isEmpty {
                 try await checkRight()
-                // Consul filters a blocking query by the rights that its token had at the start.
-                guard try await roost.keys.list(prefix: current.prefix).isEmpty else { continue }
+                // The right may have returned since the read, so the loop must begin anew.
+                guard try await roost.keys.list(prefix: current.prefix).isEmpty else { return }
             }
             publish(current.with(entries))
         }

@@ -111,7 +111,9 @@ final class StateMirror<Row: MirroredRow> {
             written.updateValue(row, forKey: Row.identity(of: change))
         } while event.position.isInTransaction
         if let later = correction, later.index <= event.position.index {
-            (rows, correction) = (later.rows, nil)
+            // A read is empty while its token lacks the right, and a write shows that it has it.
+            if !later.rows.isEmpty || written.isEmpty { rows = later.rows }
+            correction = nil
         }
         guard !written.isEmpty else { return }
         // One pass over the rows, however many the write has changed.

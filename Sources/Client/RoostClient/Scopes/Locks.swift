@@ -156,12 +156,10 @@ private struct Contender: Sendable {
 
     func acquire(within timeout: Duration?) async throws -> Holding {
         let (firstLook, expiry, timing) = (Trigger(), Trigger(), servers.timing)
-        // A short timeout could pass in the queue although a place is free.
-        let isBrief = timeout.map { $0 <= ClientLimits.firstLookTimeout } ?? false
-        let (queues, turn) = (isBrief ? LockQueues() : servers.lockQueues, Trigger())
-        let foundTaken = queues.join(lock, turn: turn)
+        let (queues, turn, foundTaken) = (servers.lockQueues, Trigger(), Trigger())
+        queues.join(lock, turn: turn)
         defer { queues.leave(lock, turn: turn) }
-        if isBrief { foundTaken.onFire { firstLook.fire() } }
+        foundTaken.onFire { firstLook.fire() }
         var timers: [Timing.Action] = []
         defer { for cancel in timers { cancel() } }
         if let timeout {
@@ -169,6 +167,8 @@ private struct Contender: Sendable {
             timers = [
                 timing.schedule(deadline) { firstLook.onFire { expiry.fire() } },
                 timing.schedule(timing.now() + ClientLimits.firstLookTimeout) { firstLook.fire() },
+                // The timeout must not pass in the queue, since a place may be free.
+                timing.schedule(deadline - ClientLimits.firstLookTimeout) { turn.fire() },
             ]
         }
         do {
@@ -183,7 +183,10 @@ private struct Contender: Sendable {
             throw RoostError(.conflict, "cannot take lock '\(name)': \(error.message)")
         } catch {
             try Task.checkCancellation()
-            guard expiry.hasFired else { throw error }
+            guard expiry.hasFired else {
+                queues.admitAll(to: lock)
+                throw error
+            }
             guard foundTaken.hasFired else {
                 throw RoostError(.unavailable, "no server has told in time who has lock '\(name)'")
             }

@@ -36,8 +36,7 @@ extension Roost {
         /// `TLS_SERVER_NAME`, `NAMESPACE` and `PARTITION`.
         public init(environment: [String: String]) throws(RoostError) {
             let variables = ClientVariables(environment)
-            servers = (variables["HTTP_ADDR"] ?? ServerAddress.local).split(separator: ",")
-                .map { $0.trimmingCharacters(in: .whitespaces) }
+            servers = ClientVariables.addresses(in: variables["HTTP_ADDR"] ?? ServerAddress.local)
             switch variables.token {
             case .secret(let secret): token = secret
             case .file(let path): token = try Self.token(inFile: path)

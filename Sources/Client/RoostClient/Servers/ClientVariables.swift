@@ -34,6 +34,15 @@ package struct ClientVariables: Sendable {
         }.first
     }
 
+    /// The servers in the value of `HTTP_ADDR`; commands use the first. A socket's path may have
+    /// commas, unless another address follows it.
+    package static func addresses(in value: String) -> [String] {
+        if value.hasPrefix("unix:"), !value.drop(while: { $0 != "," }).contains(":") {
+            return [value]
+        }
+        return value.split(separator: ",").map { $0.trimmingCharacters(in: .whitespaces) }
+    }
+
     /// The secret in a token's file; nil unless the file has exactly one word.
     package static func secret(inFile contents: Data) -> String? {
         let text = String(validating: contents.prefix(ClientLimits.tokenBytesMax), as: UTF8.self)

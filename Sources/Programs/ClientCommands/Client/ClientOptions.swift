@@ -33,8 +33,7 @@ package struct ClientOptions: ParsableArguments {
         try ClientEnvironment.check()
         let environment = ProcessInfo.processInfo.environment
         let named = environment["ROOST_HTTP_ADDR"] ?? environment["CONSUL_HTTP_ADDR"]
-        // Programs that use the library may have several servers in the variable.
-        let first = named.map { $0.hasPrefix("unix:") ? $0 : String($0.prefix { $0 != "," }) }
+        let first = named.map { ClientVariables.addresses(in: $0).first ?? $0 }
         var client = try ConsulClient(
             address: other ?? address ?? first ?? ServerAddress.local,
             security: try tls.resolved(forCommand: environment),
