@@ -123,11 +123,37 @@ import Testing
         #expect(try node.znode("/q") == ["persistent", data.isEmpty ? "settings" : data])
     }
 
-    @Test func `to bring back what is missing opens no newer znode`() throws {
+    @Test(arguments: [[], [ACLEntry(permissions: .read, identity: .anyone)]])
+    func `a newer znode is not opened unseen, or for what is missing`(others: [ACLEntry]) throws {
         let local = ACLEntry(permissions: .all, identity: Identity(scheme: "ip", id: "127.0.0.1"))
-        try node.apply(.createZnode(.init(path: "/q", data: [], acl: [local]), .none))
+        let preview = node.index
+        try node.apply(.createZnode(.init(path: "/q", data: [], acl: [local] + others), .none))
+        try node.ask("PUT", "\(rewind)&cas=\(preview)", expecting: 409)
         #expect(try node.ask("PUT", "\(rewind)&missing").column("Path", of: "Skipped") == ["/q"])
-        #expect(try node.ask("GET", "znode?path=/q").column("Scheme", of: "ACL") == ["ip"])
+        #expect(try node.ask("GET", "znode?path=/q").column("Scheme", of: "ACL").first == "ip")
+    }
+
+    @Test func `an ephemeral znode keeps only what is below it from returning`() throws {
+        for path: ByteString in ["/a", "/a/e", "/a/e/b", "/a/e/b/c"] { try node.create(path, "v") }
+        let route = "rewind?znode=/a&to=\(node.index)&missing"
+        try node.delete("/a")
+        try node.create("/a")
+        try node.create("/a/e", "mine", as: .ephemeral)
+        let skipped = try node.ask("PUT", route).column("Path", of: "Skipped")
+        #expect(skipped == ["/a/e", "/a/e/b", "/a/e/b/c"])
+        #expect(try node.znode("/a") == ["persistent", "v"])
+    }
+
+    @Test func `to overwrite a later write drops no new job and repeats no finished one`() throws {
+        try node.ask("PUT", rewind)
+        let route = "rewind?znode=/q&to=\(node.index)&cas=\(node.index)"
+        try node.delete("/q/0000000000")
+        try node.enqueue("d")
+        try node.apply(.setData(SetDataOperation(path: "/q", data: [1]), .none))
+        try node.ask("PUT", route, expecting: 409)
+        try node.ask("PUT", "\(route)&overwrite")
+        #expect(try node.znode("/q") == ["persistent", "settings"])
+        #expect(try node.queue() == ["b", "c", "d"])
     }
 
     @Test func `a single item raises the counter of its new parent`() throws {

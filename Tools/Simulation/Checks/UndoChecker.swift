@@ -184,7 +184,12 @@ final class UndoChecker {
             let isOfSession = (old ?? found?.content)?.kind == .ephemeral
             let isPlaceholder =
                 found?.stat?.isPlaceholder == true && Self.number(of: name) == nil && old != nil
-            if isOfSession || reversal.isOnlyMissing && found != nil && !isPlaceholder {
+                && [[.open], old?.accessList].contains(found?.content.accessList)
+            let isBelowEphemeral = now.contains {
+                $1.content.kind == .ephemeral && name.bytes.starts(with: $0.bytes + "/".utf8)
+            }
+            let isTaken = found != nil && !isPlaceholder || isBelowEphemeral
+            if isOfSession || reversal.isOnlyMissing && isTaken {
                 return !written.contains(name)
             }
             let isBehind = left?.stat?.nextSequence ?? .max < past[name]?.stat?.nextSequence ?? 0

@@ -11,7 +11,7 @@ enum OwnParameters {
     /// Those that are off unless they are given. Handlers only ask whether one is there.
     private static let switches = [
         "stale", "consistent", "verbose", "recurse", "exact", "parents", "sequential", "ephemeral",
-        "container", "dry-run", "force", "missing",
+        "container", "dry-run", "force", "missing", "overwrite",
     ]
 
     /// What some route, command or protocol takes for a condition, a mode or the object of a write.
@@ -35,9 +35,9 @@ enum OwnParameters {
         "PUT /v1/roost/znode":           ["path", "version", "cas"],
         "DELETE /v1/roost/znode":        ["path", "version", "cas", "recurse"],
         "PUT /v1/roost/znode/acl":       ["path", "version"],
-        "PUT /v1/roost/undo":            ["entry", "missing", "cas", "values", "limit"],
+        "PUT /v1/roost/undo":            ["entry", "missing", "cas", "overwrite", "values", "limit"],
         "PUT /v1/roost/rewind":          ["key", "prefix", "znode", "service", "exact", "to",
-                                          "missing", "cas", "values", "limit"],
+                                          "missing", "cas", "overwrite", "values", "limit"],
         "PUT /v1/roost/deletion":        ["key", "prefix", "znode", "service", "exact", "cas",
                                           "limit"],
         "PUT /v1/roost/members/remove":  ["member"],

@@ -21,9 +21,10 @@ struct ReversalPlan {
         var owner: Int64 { past.owner ?? present?.owner ?? 0 }
 
         /// Whether a client has made an empty znode in place of the deleted one. With a reusable
-        /// number that is an item of its own.
+        /// number that is an item of its own, and a list of its own may protect what is below it.
         var fillsPlaceholder: Bool {
             past.deletedAt != nil && present?.stat?.isPlaceholder == true && !hasReusableNumber
+                && (present?.acl == .open || !aspects.contains(.list))
         }
     }
 
@@ -218,12 +219,9 @@ struct ReversalPlan {
     /// Clients keep adding and removing the children of queues and locks, so a refusal for that
     /// would be repeated at each attempt.
     private func reasonToGiveWay(_ step: Step) -> String? {
-        if request.isOnlyMissing, let present = step.present {
-            let isProtected = step.aspects.contains(.list) && !present.acl.isWorldReadable
-            if isProtected || !step.fillsPlaceholder {
-                let end = present.owner == 0 ? "" : ", and is not persistent"
-                return "a newer \(kind.rawValue) has its name\(end)"
-            }
+        if request.isOnlyMissing, let present = step.present, !step.fillsPlaceholder {
+            let end = present.owner == 0 ? "" : ", and is not persistent"
+            return "a newer \(kind.rawValue) has its name\(end)"
         }
         let isItem = kind == .znode && ZnodePaths.sequence(of: step.name) != nil
         if step.present?.createIndex ?? 0 > previewIndex, step.action == .delete || isItem {
@@ -243,7 +241,8 @@ struct ReversalPlan {
     /// Whether it would take back a change that the preview has not shown. Empty parents that come
     /// and go in place of a deleted znode are no such change.
     private func isUnseen(_ step: Step) -> Bool {
-        guard step.past.changedAt > previewIndex, !request.isOnlyMissing else { return false }
+        if request.isOnlyMissing || request.overwrites { return false }
+        guard step.past.changedAt > previewIndex else { return false }
         guard kind == .znode, step.action == .create || step.fillsPlaceholder else { return true }
         return step.past.deletedAt ?? 0 > previewIndex && !neededParents.contains(step.name)
     }
@@ -303,15 +302,23 @@ struct ReversalPlan {
         skips += occupied.sorted().map { Skip(name: $0, reason: "it has children that stay") }
     }
 
-    private func requireParents(in view: borrowing StateView) throws {
+    /// With `?missing` a newer ephemeral znode stays, so nothing can return below it.
+    private mutating func requireParents(in view: borrowing StateView) throws {
         let planned = Set(steps.map(\.name))
         var orphans: [ByteString] = []
+        var blocked: Set<ByteString> = []
         for step in steps where step.action == .create {
             let above = ZnodePaths.parent(of: step.name)
-            if !planned.contains(above), try present(above, in: view)?.isOfSession != false {
-                orphans.append(step.name)
+            if blocked.contains(above) { blocked.insert(step.name) }
+            if planned.contains(above) { continue }
+            switch try present(above, in: view)?.isOfSession {
+            case false: continue
+            case true where request.isOnlyMissing: blocked.insert(step.name)
+            default: orphans.append(step.name)
             }
         }
+        steps.removeAll { blocked.contains($0.name) }
+        skips += blocked.sorted().map { Skip(name: $0, reason: "a znode above it is ephemeral") }
         guard orphans.isEmpty else {
             let message = "has lost its parent, so nothing was changed; rewind a znode above it"
             throw Response.refusal(409, message, names: orphans)

@@ -30,6 +30,9 @@ struct ReversalRequest: Sendable {
     let isOnlyMissing: Bool
     /// `?cas=`: the index of a preview. Nothing that was written after it is overwritten.
     let previewIndex: UInt64?
+    /// `?overwrite`: writes after the preview are taken back too. What has been added since, and
+    /// what has left a queue, is still left alone.
+    let overwrites: Bool
     let itemsMax: Int
     let showsValues: Bool
 
@@ -82,6 +85,7 @@ struct ReversalRequest: Sendable {
         isPreview = request.method == .get
         isOnlyMissing = parameters.has("missing")
         previewIndex = try Self.previewIndex(in: parameters)
+        overwrites = parameters.has("overwrite")
         itemsMax = try ChangeSelection.itemsMax(in: parameters, limits: limits)
         showsValues = try ChangeSelection.showsValues(in: parameters)
     }
@@ -103,7 +107,7 @@ extension RequestAudit {
     func describeReversal(of request: Request) {
         let routes = ["/v1/roost/undo", "/v1/roost/rewind", "/v1/roost/deletion"]
         guard routes.contains(request.endpoint.row.name) else { return }
-        for name in ["missing", "exact"] where request.parameters.has(name) {
+        for name in ["missing", "overwrite", "exact"] where request.parameters.has(name) {
             details[name] = "true"
         }
         for name in ["entry", "key", "prefix", "znode", "to"] where request.parameters.has(name) {

@@ -55,6 +55,9 @@ struct Reversal {
     {
         if !json {
             preview.print(title: title)
+            if preview.skips > preview.skipped.count, !options.dryRun {
+                Terminal.printError("--dry-run names more of what is left alone")
+            }
             let isMixed = preview.creates > 0 && preview.creates < preview.count
             if isMixed, !options.missing, !options.yes { Terminal.printError(Self.missingAdvice) }
         }
@@ -84,16 +87,16 @@ struct Reversal {
             do throws(CommandFailure) {
                 let done = try await route.carryOut(preview)
                 if json { return done }
-                if route.keepsToPreview {
-                    done.printDifferences(from: preview)
-                } else {
+                if route.overwrites {
                     done.print(title: "Others have written meanwhile; instead")
+                } else {
+                    done.printDifferences(from: preview)
                 }
                 return done
             } catch {
                 attemptsLeft -= 1
                 guard error.status == 409, attemptsLeft > 0 else { throw error }
-                route.keepsToPreview = false
+                route.overwrites = true
             }
         }
     }

@@ -111,7 +111,6 @@ struct ReversalReport: Codable {
         for item in skipped { Terminal.line("left alone  \(item.name): \(item.reason ?? "")") }
         if skips > skipped.count {
             Terminal.line("... and \(skips - skipped.count) more left alone")
-            Terminal.printError("the same command with --dry-run names them")
         }
     }
 }

@@ -10,8 +10,8 @@ struct ReversalRoute {
     /// The number of keys or znodes that a report lists.
     var itemsMax = 1
     var onlyMissing = false
-    /// False: what has been written since the preview is taken back too.
-    var keepsToPreview = true
+    /// Whether writes since the preview are taken back too. Servers before 0.17.1 still refuse.
+    var overwrites = false
 
     init(undoing entry: UInt64, client: ConsulClient) {
         self.client = client
@@ -36,12 +36,11 @@ struct ReversalRoute {
     }
 
     func carryOut(_ preview: ReversalReport) async throws(CommandFailure) -> ReversalReport {
-        let fixed: [(String, String?)] = query.map { $0.0 == "to" ? ("to", "\(preview.to)") : $0 }
+        var fixed: [(String, String?)] = query.map { $0.0 == "to" ? ("to", "\(preview.to)") : $0 }
+        fixed.append(("cas", "\(preview.index)"))
+        if overwrites { fixed.append(("overwrite", nil)) }
         do {
-            return try await send(
-                .put,
-                fixed + (keepsToPreview ? [("cas", "\(preview.index)")] : [])
-            )
+            return try await send(.put, fixed)
         } catch {
             if error.isTransient, error.status != 429 {
                 Terminal.printError(

@@ -52,8 +52,9 @@ struct RewindCommand: AsyncParsableCommand {
             then, also with --missing, so an earlier moment brings back stale values and finished \
             jobs. Local times are in the zone that date uses.
 
-            It refuses if something in the difference changes before you confirm, or if the \
-            history does not reach back that far. Locks and ephemeral znodes are left alone.
+            It refuses if the history does not reach back that far, or if something in the \
+            difference changes before you confirm; --yes takes such a change back too. Locks and \
+            ephemeral znodes are left alone.
 
             Exit code 1: refused, or not confirmed; nothing was changed.
 
