@@ -19,6 +19,7 @@ struct LogBackup {
     private var appender: LogAppender?
     /// Monotonic milliseconds.
     private var dueAt: Int64 = 0
+    private var checkAt: Int64 = 0
     private var readySince: Int64?
     private var isFailing = false
 
@@ -42,6 +43,7 @@ struct LogBackup {
         let status = shared.status
         let log = shared.engine.logMetadata.committed
         do {
+            if appender?.hasItsFolder == true { try checkFiles(at: now) }
             if appender?.hasItsFolder != true {
                 if appender != nil {
                     shared.logger.warning(
@@ -58,6 +60,21 @@ struct LogBackup {
         } catch is StoreError where isOvertaken {
             dueAt = now
         } catch { fail(error) }
+    }
+
+    /// Drops the appender if files that the newest state needs are gone. The next one writes again
+    /// what the log still has, or asks for a snapshot.
+    private mutating func checkFiles(at now: Int64) throws {
+        guard now >= checkAt, shared.progress.withLock({ $0.isWhole }) else { return }
+        checkAt = now + SnapshotTransferLimits.fileCheckMilliseconds
+        // One listing can miss both a new snapshot and the one that it replaces.
+        for _ in 0..<2 where try appender?.findsItsFiles() == true { return }
+        appender = nil
+        shared.metrics.backupFailed()
+        shared.logger.warning(
+            "files of the newest backup are gone and will be replaced; copy them, do not move them",
+            metadata: ["directory": "\(backups.directory)"]
+        )
     }
 
     /// Whether the log has dropped the entries that were being read.

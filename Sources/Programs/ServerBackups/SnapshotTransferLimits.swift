@@ -11,6 +11,8 @@ enum SnapshotTransferLimits {
     static let backupPollMilliseconds: Int64 = 100
     /// Between two files of the backup's log, and between two attempts.
     static let logFileMilliseconds: Int64 = 2_000
+    /// Between two checks that the newest backup's files still exist.
+    static let fileCheckMilliseconds: Int64 = 60_000
     /// A server that has been ready for so long knows all that was committed before its start.
     static let catchUpMilliseconds: Int64 = 3_000
     /// A snapshot is given up if the backups' volume takes nothing of it for so long.

@@ -229,6 +229,20 @@ import Testing
         }
     }
 
+    @Test(arguments: [10, 60] as [UInt64])
+    func `deleted files are noticed, and the log is written again`(_ end: UInt64) throws {
+        var appender = try backUp(directory("n1"), through: end)
+        var found = [try appender.findsItsFiles()]
+        for file in try directory("n1").log.files() { try FileSystem.remove(file.path) }
+        found.append(try appender.findsItsFiles())
+        appender = try backUp(directory("n1"), through: end)
+        found.append(try appender.findsItsFiles())
+        #expect(try restored(to: .newest) == original(at: end))
+        try FileSystem.remove(BackupSet(path).snapshots[0].file.path)
+        found.append(try appender.findsItsFiles())
+        #expect(found == [true, false, true, false])
+    }
+
     @Test func `a server that has not caught up waits`() throws {
         try backUp(directory("n1"), through: 40)
         let behind = log.committed(through: LogIndex(30), in: Term(1))

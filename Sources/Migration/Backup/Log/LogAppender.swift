@@ -12,6 +12,7 @@ package struct LogAppender: Sendable {
     /// The newest entries can be restored only from a snapshot at or after this index.
     package private(set) var snapshotIndexMin: LogIndex
     private let folder: FileStatus
+    private var hasWritten: Bool
 
     /// Finds where the backup ends, and compares that entry with the log's. If they differ, the
     /// cluster runs on an older copy of its data, and a new branch begins.
@@ -30,6 +31,7 @@ package struct LogAppender: Sendable {
         try backups.adoptNewestBranch()
         let files = try backups.log.files()
         let snapshot = try backups.snapshots().own.compactMap(\.index).max()
+        hasWritten = !files.isEmpty
         let newest = files.max { $0.last < $1.last }
         let end = max(newest?.last ?? .zero, snapshot ?? .zero)
         let isAhead = end > log.range.last
@@ -44,7 +46,9 @@ package struct LogAppender: Sendable {
             next = newest.last.next
             snapshotIndexMin = last == nil ? newest.last : run.lowerBound.previous
         } else {
-            next = snapshot?.next ?? Self.beginning(in: log, applied: applied)
+            // With the snapshot's own entry, the log of an idle server has a file too.
+            let first = snapshot.map { $0 >= log.range.first ? $0 : $0.next }
+            next = first ?? Self.beginning(in: log, applied: applied)
             // No entry has shown that the snapshot is of the same branch.
             snapshotIndexMin = max(next.previous, applied)
         }
@@ -82,6 +86,18 @@ package struct LogAppender: Sendable {
         return (now.device, now.inode) == (folder.device, folder.inode)
     }
 
+    /// Whether the directory has a snapshot, and files that lead from it to the last written entry.
+    package mutating func findsItsFiles() throws -> Bool {
+        // The log is listed first, since it is pruned only behind a snapshot that exists by then.
+        let runs = BackupChain.runs(of: try backups.log.files().map(\.range))
+        if hasWritten, runs.isEmpty { return false }
+        guard let snapshot = try backups.snapshots().own.compactMap(\.index).max() else {
+            return false
+        }
+        let last = next.previous
+        return snapshot >= last || runs.contains { $0.contains(snapshot.next) && $0.contains(last) }
+    }
+
     /// Whether a file should be written before its time, or compaction might come first.
     package func isUrgent(_ log: CommittedLog) -> Bool {
         next <= log.range.last
@@ -107,6 +123,7 @@ package struct LogAppender: Sendable {
             let share = try FileSystem.space(at: backups.directory).totalBytes / 16
             let bytesMax = min(share > 0 ? share : .max, BackupLimits.logFileBytes)
             next = try backups.log.append(from: next, of: log, bytesMax: bytesMax)
+            hasWritten = true
         }
         return gap
     }
