@@ -41,7 +41,12 @@ struct DumpCommand: ParsableCommand {
 
     func run() throws {
         let filter = try entries.announcedFilter()
-        if options.hasBackups { return try options.inspectBackups { try dump($0, filter, to: $1) } }
+        if options.hasBackups {
+            return try options.inspectBackups { backups, output in
+                let code = try dump(backups, filter, to: output)
+                return backups.hasRenamedLog(in: entries.range) ? ExitCodes.logDamage : code
+            }
+        }
         try options.inspect { try dump($0.log, filter, to: $1) }
     }
 

@@ -17,8 +17,10 @@ package struct ArchiveHead: Equatable, Sendable {
     /// Milliseconds since 1970.
     package var time: Int64
     package var counts: StateCounts
-    /// `BackupSeries.branch`, if its server also backs up its log.
+    /// `BackupSeries.branch`, if that is above 0 or its server also backs up its log.
     package var logBranch: UInt32?
+    /// Its server backs up no log, although `logBranch` is set.
+    package var omitsLog = false
     /// It was taken outside the schedule, because the backup's log had a gap.
     package var isExtra = false
 
@@ -39,6 +41,7 @@ package struct ArchiveHead: Equatable, Sendable {
     /// Term, index and time, as in Consul.
     package var id: String { "\(manifest.term.rawValue)-\(manifest.index.rawValue)-\(time)" }
 
+    var hasLog: Bool { logBranch != nil && !omitsLog }
     var series: BackupSeries { BackupSeries(clusterID: clusterID, branch: logBranch ?? 0) }
 
     func encoded() throws(BackupError) -> [UInt8] {
@@ -74,6 +77,10 @@ package struct ArchiveHead: Equatable, Sendable {
         json.name("Milliseconds")
         json.integer(Int(time))
         counts.write(to: &json)
+        if omitsLog {
+            json.name("OmitsLog")
+            json.integer(UInt64(1))
+        }
         if let logBranch {
             json.name("LogBranch")
             json.integer(UInt64(logBranch))
@@ -126,6 +133,7 @@ package struct ArchiveHead: Equatable, Sendable {
         node = own.text("Node")
         time = Int64(clamping: own.number("Milliseconds") ?? 0)
         counts = StateCounts(own)
+        omitsLog = own.number("OmitsLog") == 1
         logBranch = own.number("LogBranch").map { UInt32(clamping: $0) }
         isExtra = own.number("Extra") == 1
     }

@@ -124,6 +124,7 @@ struct BackupSchedule {
         let copy = try exporter.copyOnThisThread { head in
             let branch = backups.series.branch
             head.logBranch = shared.writesLog || branch > 0 ? branch : nil
+            head.omitsLog = !shared.writesLog && branch > 0
             head.isExtra = isExtra
         }
         shared.progress.withLock { $0.copy = copy.archive }

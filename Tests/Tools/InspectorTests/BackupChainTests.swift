@@ -1,6 +1,7 @@
 import Bytes
 import Foundation
 import LogCommands
+import Moments
 import Platform
 import SeededRandom
 import StateMachine
@@ -31,7 +32,11 @@ import Testing
         BackupDirectory(directory: path, node: name, series: BackupSeries(clusterID: [cluster]))
     }
 
-    private func writeSnapshot(of name: String, logBranch: UInt32? = nil) throws {
+    private func writeSnapshot(
+        of name: String,
+        logBranch: UInt32? = nil,
+        describe: (inout ArchiveHead) -> Void = { _ in }
+    ) throws {
         let snapshot = try #require(try InspectedSnapshot.list("\(node.path)/snapshots").first)
         var head = ArchiveHead(
             manifest: try #require(snapshot.manifest),
@@ -41,6 +46,7 @@ import Testing
             counts: StateCounts(try original(at: 10))
         )
         head.logBranch = logBranch
+        describe(&head)
         var writer = try ArchiveWriter(head, state: File(snapshot.path, .readOnly))
         try UnfinishedFile.write(at: directory(name).unfinishedPath, in: path) { file in
             while let piece = try writer.next() { try file.append(piece.rawSpan) }
@@ -139,6 +145,8 @@ import Testing
         let victim = try directory("n1").log.files()[1].path
         try FileSystem.rename(victim, to: victim + ending)
         #expect(try refusal()?.reason.hasPrefix(victim + ending) == true)
+        #expect(try BackupSet(path).hasRenamedLog(in: LogIndex(1)...LogIndex(21)))
+        #expect(try !BackupSet(path).hasRenamedLog(in: LogIndex(1)...LogIndex(20)))
         #expect(try restored(to: .clientIndex(20)) == original(at: 20))
         try backUp(directory("n2"), through: 60)
         #expect(try refusal() == nil)
@@ -241,6 +249,65 @@ import Testing
         try FileSystem.remove(BackupSet(path).snapshots[0].file.path)
         found.append(try appender.findsItsFiles())
         #expect(found == [true, false, true, false])
+    }
+
+    @Test(arguments: [false, true])
+    func `a log that ends before the newest snapshot is named`(_ isLate: Bool) throws {
+        try backUp(directory("n2"), through: 5)
+        try writeSnapshot(of: "n2", logBranch: 0) { $0.time += isLate ? 60_000 : 0 }
+        let check = try ChainCheck(BackupSet(path), scratch: "/tmp")
+        #expect((isLate ? check.logFindings : check.notes).joined().contains("entries 6 to 10"))
+        #expect((isLate ? check.notes : check.logFindings).isEmpty)
+        #expect(try restored(to: .newest) == original(at: 10))
+    }
+
+    @Test func `a later branch needs no log if its server writes none`() throws {
+        try FileSystem.remove(BackupSet(path).snapshots[0].file.path)
+        try writeSnapshot(of: "n1", logBranch: 1) { $0.omitsLog = true }
+        #expect(try refusal() == nil)
+    }
+
+    @Test func `another cluster's unreadable files are offered, and prevent no restore`() throws {
+        try backUp(directory("n1"), through: 30)
+        let other = try backUp(directory("n2", cluster: 8), through: 60).backups
+        for file in try other.log.files() {
+            try FileSystem.rename(file.path, to: file.path + ".gz")
+        }
+        let choice = #expect(throws: ChainError.self) { try BackupSet(self.path) }
+        #expect(choice?.description.contains(other.series.text) == true)
+        try writeSnapshot(of: "n2", logBranch: 1)
+        let paths = [70, 71, 72].map { other.path(at: "20270102T000000Z", index: $0) }
+        try FileSystem.rename(other.path(at: "20270101T000000Z", index: 10), to: paths[0])
+        let unreadable = [paths[1], paths[2] + ".gz"]
+        for name in unreadable + [paths[0] + ".sha256"] { _ = try File(name, .replace) }
+        let backups = try BackupSet(path, cluster: directory("n1").series.text)
+        #expect(try ChainReplay(to: .newest, of: backups, scratch: "/tmp").index == LogIndex(30))
+        #expect(backups.flaws.map(\.path) == unreadable)
+    }
+
+    @Test func `an older compressed snapshot is named when it is needed`() throws {
+        let older = directory("n1").path(at: "20260101T000000Z", index: 3) + ".gz"
+        _ = try File(older, .replace)
+        let backups = try BackupSet(path)
+        #expect(backups.flaws.isEmpty)
+        #expect(throws: ChainError.self) {
+            try ChainReplay(to: .clientIndex(5), of: backups, scratch: "/tmp")
+        }
+        #expect(backups.flaws.map(\.path) == [older])
+    }
+
+    @Test func `a time well past the backup's end is reported`() throws {
+        try backUp(directory("n1"), through: 60)
+        let late = ScratchNode.firstTime + 60_001 + BackupLimits.lagMilliseconds
+        let backups = try BackupSet(path)
+        var warnings: [String] = []
+        for time in [late - 1, late] {
+            let state = try StateSource(backups, at: .time(time), scratch: "/tmp") {
+                warnings.append($0)
+            }
+            #expect(state.index == LogIndex(60))
+        }
+        #expect(warnings.map { $0.contains("has nothing after") } == [true])
     }
 
     @Test func `a server that has not caught up waits`() throws {

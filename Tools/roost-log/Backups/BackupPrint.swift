@@ -62,6 +62,7 @@ struct BackupPrint {
 
     func verify(scratch: String, replays: Bool) throws -> ExitCode {
         let check = try ChainCheck(backups, scratch: scratch, replays: replays)
+        for note in check.notes { Output.printError(note) }
         var findings = check.logFindings.map { Finding(.logDamage, "log", Damage(.chain, $0)) }
         findings += check.mismatches.map { Finding(.stateMismatch, "state", Damage(.chain, $0)) }
         findings += backups.flaws.map {

@@ -35,7 +35,12 @@ extension InspectedDirectory {
 
 extension StateSource {
     /// The state in a directory of backups; nil: the newest.
-    init(_ backups: BackupSet, at point: PointInTime?, scratch: String) throws {
+    init(
+        _ backups: BackupSet,
+        at point: PointInTime?,
+        scratch: String,
+        warn: (String) -> Void = { Output.printError($0) }
+    ) throws {
         let wanted: BackupPoint =
             switch point {
             case nil: .newest
@@ -44,7 +49,7 @@ extension StateSource {
             }
         let replay = try ChainReplay(to: wanted, of: backups, scratch: scratch)
         if case .time(let time) = wanted {
-            do { try replay.requireReach(of: time) } catch { Output.printError("\(error)") }
+            do { try replay.requireReach(of: time) } catch { warn("\(error)") }
         }
         self.init(replay.state, scratch: scratch)
     }

@@ -99,6 +99,8 @@ struct HistoryCommand: ParsableCommand {
             isDamaged = isDamaged || search.isDamaged
         }
         for gap in gaps { Output.printError(backups.text(ofGap: gap)) }
+        if let end = backups.missingEnd { Output.printError(end.text) }
+        if backups.hasRenamedLog(in: entries.range) { isDamaged = true }
         return isDamaged ? ExitCodes.logDamage : .success
     }
 

@@ -25,6 +25,10 @@ package final class BackupSet {
     private var flawsByPath: [String: FileFlaw] = [:]
     /// Those that no readable file replaces.
     private(set) var renamed: [RenamedFile] = []
+    /// Renamed snapshots that precede all readable ones.
+    private(set) var renamedEarlier: [RenamedFile] = []
+    /// If so, a snapshot without a readable description may be another cluster's.
+    private(set) var hasOtherSeries = false
     /// Whether an entry was met that files promise by their names, but do not yield.
     var hasMetDamage = false
     /// What the user is told anyway; see `reportingFlaws`.
@@ -54,9 +58,22 @@ package final class BackupSet {
             let flaw = flawsByPath.values.min { $0.path < $1.path } ?? renamed.first?.flaw
             throw flaw ?? ChainError.empty
         }
-        let series = try Self.series(named: cluster, in: path, among: snapshots, files)
+        let read = snapshots.map(\.file.path) + files.map(\.path)
+        let names = Set(read.compactMap { $0.split(separator: "/").last })
+        renamed.removeAll { names.contains($0.originalName) }
+        let all = Set(snapshots.map(\.head.series) + files.map(\.series)).union(
+            renamed.compactMap { $0.log?.series }
+        )
+        let series = try Self.series(named: cluster, of: all) { series in
+            BackupSet(path, series: series, snapshots: snapshots, files: files).choice(
+                renamed: renamed
+            )
+        }
         self.init(path, series: series, snapshots: snapshots, files: files)
         self.flawsByPath = flawsByPath
+        hasOtherSeries = all.count > 1
+        let oldest = self.snapshots.first?.clientIndex ?? 0
+        renamedEarlier = renamed.filter { $0.snapshotIndex ?? .max < oldest }
         self.renamed = renamed.filter { $0.isNeeded(by: self) }
         for file in self.renamed { record(file.flaw) }
     }
@@ -67,7 +84,7 @@ package final class BackupSet {
         self.snapshots = snapshots.filter { $0.head.series == series }
         self.files = files.filter { $0.series == series }
         chain = BackupChain(
-            snapshots: self.snapshots.map { ($0.index, $0.head.logBranch != nil) },
+            snapshots: self.snapshots.map { ($0.index, $0.head.hasLog) },
             files: self.files.map(\.range),
             due: Self.entryDue(by: self.snapshots)
         )
@@ -75,7 +92,7 @@ package final class BackupSet {
 
     /// Only a server's latest snapshots may be ahead of its log, or of the log's copy.
     private static func entryDue(by snapshots: [Snapshot]) -> LogIndex {
-        let logged = snapshots.filter { $0.head.logBranch != nil }
+        let logged = snapshots.filter(\.head.hasLog)
         let latest = Dictionary(logged.map { ($0.head.node, $0.head.time) }, uniquingKeysWith: max)
         let due = logged.last {
             latest[$0.head.node, default: 0] - $0.head.time > BackupLimits.lagMilliseconds
@@ -96,8 +113,28 @@ package final class BackupSet {
 
     /// Nil unless the snapshots were written with a log, of which no file is here.
     var missingLog: String? {
-        guard files.isEmpty, snapshots.last?.head.logBranch != nil else { return nil }
+        guard files.isEmpty, snapshots.last?.head.hasLog == true else { return nil }
         return "the log with the writes after the snapshots is missing; also copy the folders *.log"
+    }
+
+    /// Names the entries between the log's end and a later snapshot, unless they are a gap. They
+    /// are overdue if the log is further behind than a server or a copy usually leaves it.
+    package var missingEnd: (text: String, isOverdue: Bool)? {
+        guard let end = chain.runs.last?.upperBound,
+            let newest = snapshots.last(where: \.head.hasLog)
+        else { return nil }
+        let named = max(end, chain.gaps.last?.upperBound ?? end)
+        guard named < newest.index else { return nil }
+        let text =
+            "the log ends before \(newest.file.path): it lacks \((named.next...newest.index).text) "
+            + "and any later writes; copy the folders *.log again"
+        let due = newest.head.time - BackupLimits.lagMilliseconds
+        return (text, (time(at: end) ?? due) < due)
+    }
+
+    /// Whether a file with some of these entries is needed, but not read because of its ending.
+    package func hasRenamedLog(in range: ClosedRange<LogIndex>) -> Bool {
+        renamed.contains { $0.log?.range.overlaps(range) == true }
     }
 
     /// Runs `body`, and then reports each flaw that neither its error nor `reported` names.
@@ -173,22 +210,22 @@ package final class BackupSet {
 
     private static func series(
         named name: String?,
-        in path: String,
-        among snapshots: [Snapshot],
-        _ files: [LogFileName]
+        of all: Set<BackupSeries>,
+        describe: (BackupSeries) -> String
     ) throws(ChainError) -> BackupSeries {
-        let all = Set(snapshots.map(\.head.series) + files.map(\.series))
         // A snapshot's description has the whole ID.
         let wanted = name.map { $0.count == 32 ? String($0.prefix(16)) : $0 }
         let chosen = all.filter { wanted == nil || $0.text == wanted }
         if chosen.count == 1, let only = chosen.first { return only }
-        let texts = all.map { series in
-            let own = BackupSet(path, series: series, snapshots: snapshots, files: files)
-            let spans = BackupReport(own).restorable.map(\.text)
-            let held = spans.last.map { $0 + (spans.count > 1 ? ", and earlier states" : "") }
-            let example = own.snapshots.last?.file.path ?? own.files.last?.path ?? path
-            return "--cluster \(series.text) (\(held ?? "no snapshot"); see \(example))"
-        }
-        throw .clusters(texts.sorted())
+        throw .clusters(all.map(describe).sorted())
+    }
+
+    /// Describes this series to somebody who must choose among several.
+    private func choice(renamed: [RenamedFile]) -> String {
+        let spans = BackupReport(self).restorable.map(\.text)
+        let held = spans.last.map { $0 + (spans.count > 1 ? ", and earlier states" : "") }
+        let unread = renamed.last { $0.log?.series == series }?.path ?? path
+        let example = snapshots.last?.file.path ?? files.last?.path ?? unread
+        return "--cluster \(series.text) (\(held ?? "no readable snapshot"); see \(example))"
     }
 }

@@ -8,6 +8,8 @@ import StateMachine
 package struct ChainCheck {
     /// Gaps, and entries that no intact file has or on which files disagree.
     package private(set) var logFindings: [String] = []
+    /// What is missing, but may be so in the backup of a running server.
+    package private(set) var notes: [String] = []
     /// Snapshots that the log does not lead to.
     package private(set) var mismatches: [String] = []
     /// The newest state; nil if it cannot be restored.
@@ -18,6 +20,9 @@ package struct ChainCheck {
     package init(_ backups: BackupSet, scratch: String, replays: Bool = true) throws {
         logFindings = backups.chain.gaps.map(backups.text)
         if let missing = backups.missingLog { logFindings.append(missing) }
+        if let end = backups.missingEnd {
+            if end.isOverdue { logFindings.append(end.text) } else { notes.append(end.text) }
+        }
         checkLog(of: backups)
         var hasSnapshot = false
         for snapshot in backups.snapshots {

@@ -62,11 +62,13 @@ package struct ChainReplay {
             self = replay
             return
         }
+        for file in backups.renamedEarlier { backups.record(file.flaw) }
         guard let oldest = backups.snapshots.first, !backups.flaws.contains(where: \.isOfSnapshot)
         else { throw ChainError.noSnapshot }
         let index = if case .entry = point { oldest.index.rawValue } else { oldest.clientIndex }
         let time = TimeText.text(milliseconds: oldest.head.time)
-        throw ChainError.outside("the backup begins later, at index \(index) (\(time))")
+        let advice = backups.renamedEarlier.isEmpty ? "" : ", unless you unpack older snapshots"
+        throw ChainError.outside("the backup begins later, at index \(index) (\(time))\(advice)")
     }
 
     /// Throws if the backup ends well before a time: its cluster may have been idle, but the files
@@ -140,11 +142,14 @@ package struct ChainReplay {
     /// The replay has used up all files.
     private func checkEnd(_ point: BackupPoint) throws(ChainError) {
         for flaw in backups.flaws where flaw.isOfSnapshot {
+            let isOwn = backups.snapshots.contains { $0.file.path == flaw.path }
+            guard isOwn || !backups.hasOtherSeries else { continue }
             let named = BackupDirectory.clientIndex(ofSnapshotAt: flaw.path) ?? 0
             if named > summary.clientIndex { throw .broken("\(flaw)", reached: summary) }
         }
         for file in backups.renamed
         where file.follows(entry: index, clientIndex: summary.clientIndex) {
+            guard file.log != nil || !backups.hasOtherSeries else { continue }
             throw .broken("\(file.flaw)", reached: summary)
         }
         if let missing = backups.missingLog { throw .broken(missing, reached: summary) }

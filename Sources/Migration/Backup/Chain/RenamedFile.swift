@@ -3,15 +3,18 @@ import Raft
 /// A server's file with a further ending, as compression, encryption or an unfinished copy leave
 /// it. It is not read, but its name tells what the backup should have.
 struct RenamedFile {
-    private let path: String
-    private let log: LogFileName?
+    let path: String
+    /// Without the folder and the further ending.
+    let originalName: Substring
+    let log: LogFileName?
     /// As clients see it; nil for a file of the log.
-    private let snapshotIndex: UInt64?
+    let snapshotIndex: UInt64?
 
     init?(path: String) {
         var name = path.split(separator: "/").last ?? ""
         while !name.isEmpty, !BackupSet.hasKnownEnding(name) { name.removeLast() }
         (self.path, log) = (path, LogFileName(path: String(name)))
+        originalName = name
         snapshotIndex = BackupDirectory.clientIndex(ofSnapshotAt: String(name))
         if log == nil, snapshotIndex == nil { return nil }
     }

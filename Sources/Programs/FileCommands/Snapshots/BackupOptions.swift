@@ -64,7 +64,7 @@ struct BackupOptions: ParsableArguments {
         let result = try reading(path) { backups in
             let check = try ChainCheck(backups, scratch: scratch)
             let ofChain = check.logFindings + check.mismatches
-            for finding in ofChain { Terminal.printError(finding) }
+            for text in ofChain + check.notes { Terminal.printError(text) }
             backups.reported += ofChain
             let findings = ofChain + backups.flaws.map(\.description)
             return Verification(

@@ -77,6 +77,7 @@ struct DirectoryRestore {
         for gap in backups.chain.gaps {
             Terminal.printError("\(backups.text(ofGap: gap)); this restore does not need them")
         }
+        if let end = backups.missingEnd { Terminal.printError(end.text) }
         if backups.files.isEmpty {
             Terminal.printError("\(path) has no log (*.rlog), so no writes after its snapshots")
         }
