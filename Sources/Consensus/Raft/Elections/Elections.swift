@@ -80,7 +80,7 @@ extension RaftNode {
 
     /// Sets a new random timeout, which makes split votes rare (thesis §3.4).
     mutating func resetElectionTimer() {
-        electionElapsed = 0
+        electionElapsed = electionsToYield > 0 ? -2 * timeout.ticks : 0
         electionJitter = Int.random(in: 0..<max(1, limits.electionTicks), using: &random)
     }
 
@@ -256,12 +256,8 @@ extension RaftNode {
         if newer > term { adopt(newer) }
         become(.follower)
         leader = newLeader
-        if newLeader != nil {
-            recordLeaderContact()
-        } else if electionsToYield > 0 {
-            electionsToYield -= 1
-            electionElapsed = -2 * timeout.ticks
-        }
+        electionsToYield = max(0, electionsToYield - 1)
+        if newLeader != nil { recordLeaderContact() }
     }
 
     /// A message from the leader of this term arrived.
