@@ -65,6 +65,7 @@ extension Consensus {
     private mutating func stopServing(_ found: Divergence, _ effects: inout [ConsensusEffect]) {
         assert(corruption.isCorrupt, "a state that stops serving takes no more entries")
         node.setUnfitToLead(true)
+        backlog.snapshot = nil
         effects.append(.diverged(found))
     }
 

@@ -144,7 +144,7 @@ package struct Consensus: ~Copyable {
             leaderHeardAt = self.now
         }
         loseLateStrays(&effects)
-        try retryStorage(&effects)
+        try tickStorage(&effects)
         try retryHeld(&effects)
         expireRequests(&effects)
         try compareStates(&effects)
@@ -270,7 +270,7 @@ package struct Consensus: ~Copyable {
         _ effects: inout [ConsensusEffect]
     ) throws(ReplicaError) -> Ready? {
         let ready: Ready?
-        do { ready = try node.ready(takesWrite: writeUnderWay == nil) } catch { throw .raft(error) }
+        do { ready = try node.ready(takesWrite: takesWrite) } catch { throw .raft(error) }
         if node.forgotten != publishedForgotten { publishForgotten(&effects) }
         return ready
     }

@@ -21,7 +21,7 @@ package enum ConsensusEffect: Sendable {
     case respond(NodeID, [ForwardResponse])
     /// Send a snapshot to a follower, then call `snapshotSent`.
     case sendSnapshot(SnapshotTransfer)
-    /// Take a snapshot now, whatever the log's size, then call `recordSnapshot`.
+    /// Take a snapshot now, whatever the log's size, then post `snapshotTaken`.
     case takeSnapshot
     /// This leader expires these leases. For the log file.
     case expired([Lease])

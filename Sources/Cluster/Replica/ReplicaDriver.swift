@@ -5,9 +5,9 @@ package import RaftStore
 /// performs the effects. It also publishes the status, and tells the event loops what they must
 /// know at once.
 ///
-/// It has no thread and no clock. Its owner calls `turn`. For as long as there is a write, it
-/// passes that to the log and calls `finish`. There may be more turns while the log waits for its
-/// disk.
+/// It has no thread and no clock. Its owner calls `turn`. For as long as there is a write, or else
+/// `Consensus.beginUpkeep` has work, it passes that to the log and calls `finish`. There may be
+/// more turns while the log waits for its disk.
 package struct ReplicaDriver: ~Copyable {
     /// Effects of a change made here are performed by the next call.
     package var consensus: Consensus
@@ -74,9 +74,7 @@ package struct ReplicaDriver: ~Copyable {
             try consensus.handle(gate.release(), &effects)
         }
         if exchange(&isSteeringDue, with: false) { surroundings.steer(&consensus, now: now) }
-        let write = try advance(surroundings)
-        if write == nil { try consensus.collectGarbage() }
-        return write
+        return try advance(surroundings)
     }
 
     /// The log has stored the write of `turn` or of the last `finish`, or has failed to.
@@ -88,6 +86,17 @@ package struct ReplicaDriver: ~Copyable {
     ) throws(ReplicaError) -> LogWrite? {
         try consensus.finish(write, error: error, &effects)
         publish(write, isStored: error == nil, surroundings)
+        return try advance(surroundings)
+    }
+
+    /// The log has done its upkeep, or has failed to.
+    /// - Returns: the next write to store.
+    package mutating func finish(
+        _ upkeep: LogUpkeep,
+        error: StoreError?,
+        _ surroundings: some ReplicaSurroundings
+    ) throws(ReplicaError) -> LogWrite? {
+        try consensus.finish(upkeep, error: error, &effects)
         return try advance(surroundings)
     }
 

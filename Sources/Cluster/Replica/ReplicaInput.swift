@@ -83,7 +83,7 @@ extension Consensus {
         case .digestReport(let report, let peer): handle(report, from: peer)
         case .digestReply(let reply, let peer): handle(reply, from: peer, &effects)
         case .stateRoom(let reason): setStateRoom(reason)
-        case .snapshotTaken(let manifest): try recordSnapshot(manifest)
+        case .snapshotTaken(let manifest): snapshotTaken(manifest)
         case .removed, .excluded, .addressesChanged, .steer, .stop: break
         }
     }

@@ -8,6 +8,8 @@ struct StorageBacklog {
     var writes: [LogWrite] = []
     /// The newest snapshot that is not on record.
     var snapshot: SnapshotManifest?
+    /// Whether upkeep has found the disk full since the last tick.
+    var pausesUpkeep = false
 
     /// Whether a write installs this snapshot.
     func installs(_ snapshot: SnapshotDescriptor) -> Bool {
@@ -20,6 +22,8 @@ enum WriteUnderWay {
     case entries
     /// One that replaces the log by a leader's snapshot.
     case snapshot
+    /// Raft does not know of it, so its duration is counted here.
+    case upkeep(ticks: Int)
 }
 
 /// Writes to the log, and snapshots on record.
@@ -54,15 +58,23 @@ extension Consensus {
             return postpone(write)
         }
         stored(write, &effects)
-        // On a slow disk every tick may come during a write.
-        if let snapshot = backlog.snapshot { try recordSnapshot(snapshot) }
         try beginReplacement(&effects)
     }
 
     /// False while a write takes so long that the disk seems to hang, and while one replaces the
     /// log. The node is then silent, so that its peers, probes and clients do without it.
     package var takesInputs: Bool {
-        writeUnderWay == nil || writeUnderWay == .entries && !node.isStorageStalled
+        switch writeUnderWay {
+        case nil: true
+        case .entries: !node.isStorageStalled
+        case .snapshot: false
+        case .upkeep(let ticks): ticks < node.limits.storageStallTicks
+        }
+    }
+
+    /// A snapshot is recorded before the next write, since under load there always is one.
+    var takesWrite: Bool {
+        writeUnderWay == nil && (backlog.snapshot == nil || dueSnapshot == nil)
     }
 
     private mutating func postpone(_ write: LogWrite) {
@@ -70,9 +82,12 @@ extension Consensus {
         node.storageFailed()
     }
 
-    mutating func retryStorage(_ effects: inout [ConsensusEffect]) throws(ReplicaError) {
+    mutating func tickStorage(_ effects: inout [ConsensusEffect]) throws(ReplicaError) {
+        if case .upkeep(let ticks) = writeUnderWay {
+            return writeUnderWay = .upkeep(ticks: ticks + 1)
+        }
+        backlog.pausesUpkeep = false
         try retryWrites(&effects)
-        if let snapshot = backlog.snapshot { try recordSnapshot(snapshot) }
     }
 
     private mutating func retryWrites(_ effects: inout [ConsensusEffect]) throws(ReplicaError) {
@@ -137,41 +152,62 @@ extension Consensus {
 
     // MARK: Own snapshots
 
-    /// Records a snapshot and compacts the log up to the one before it, keeping `trailingEntries`
-    /// for followers that lag a little. If the disk is full, recording is retried at the next tick,
-    /// and nothing is dropped until then.
-    package mutating func recordSnapshot(_ manifest: SnapshotManifest) throws(ReplicaError) {
-        guard writeUnderWay == nil else { return backlog.snapshot = manifest }
-        backlog.snapshot = nil
+    mutating func snapshotTaken(_ manifest: SnapshotManifest) {
         // A snapshot of a corrupt state is useless.
-        guard corruption.divergence == nil else { return }
-        // A snapshot of the leader may have arrived meanwhile.
-        if let newest = log.newestManifest, manifest.index <= newest.index { return }
-        let kept = log.byteCount <= limits.trailingLogBytesMax ? limits.trailingEntries : 0
-        let target: LogIndex
-        do {
-            try log.record(manifest, keeping: ReplicaLimits.snapshotsOnRecord)
-            // The older snapshot is useful only with the entries after it.
-            guard let oldest = log.manifests.first, log.manifests.count > 1,
-                manifest.index.rawValue > kept
-            else { return }
-            target = min(LogIndex(manifest.index.rawValue - kept), oldest.index)
-            try log.compact(upTo: target)
-        } catch {
-            guard case .diskFull = error else { throw .log(error) }
-            backlog.snapshot = manifest
-            return
-        }
-        compactedUpTo = target
-        node.compacted(upTo: target)
+        if corruption.divergence == nil { backlog.snapshot = manifest }
     }
 
-    /// Frees some of the room of dropped entries; call it when idle. A full disk is tolerated: a
-    /// later call tries again.
-    package mutating func collectGarbage() throws(ReplicaError) {
-        guard writeUnderWay == nil, log.hasGarbage else { return }
-        do { try log.collectGarbage() } catch {
+    private var dueSnapshot: SnapshotManifest? {
+        guard let manifest = backlog.snapshot, !backlog.pausesUpkeep else { return nil }
+        // A snapshot of the leader may have arrived meanwhile.
+        if let newest = log.newestManifest, manifest.index <= newest.index { return nil }
+        return manifest
+    }
+
+    /// Call it when `advance` has no write. The owner passes the result to `log.perform`, and then
+    /// calls `finish`. Turns may go on in between, so that a slow flush delays no heartbeat.
+    package mutating func beginUpkeep() -> LogUpkeep? {
+        guard writeUnderWay == nil, !backlog.pausesUpkeep else { return nil }
+        if backlog.snapshot != nil { backlog.snapshot = dueSnapshot }
+        guard backlog.snapshot != nil || log.hasGarbage else { return nil }
+        writeUnderWay = .upkeep(ticks: 0)
+        running.beginWrite()
+        return backlog.snapshot.map { .record($0, keeping: ReplicaLimits.snapshotsOnRecord) }
+            ?? .collectGarbage
+    }
+
+    /// Call `advance` afterwards.
+    /// - Parameter error: that of `log.perform`. It is thrown, unless the disk is full: then the
+    ///   upkeep is retried after the next tick, and nothing is dropped until then.
+    package mutating func finish(
+        _ upkeep: LogUpkeep,
+        error: StoreError?,
+        _ effects: inout [ConsensusEffect]
+    ) throws(ReplicaError) {
+        precondition(writeUnderWay != nil, "upkeep ends once")
+        writeUnderWay = nil
+        running.endWrite()
+        if let error {
             guard case .diskFull = error else { throw .log(error) }
+            backlog.pausesUpkeep = true
+        } else if case .record(let manifest, _) = upkeep {
+            if backlog.snapshot == manifest { backlog.snapshot = nil }
+            try compact(behind: manifest)
         }
+        try beginReplacement(&effects)
+    }
+
+    /// Compacts the log up to the snapshot before this one, keeping `trailingEntries` for followers
+    /// that lag a little.
+    private mutating func compact(behind manifest: SnapshotManifest) throws(ReplicaError) {
+        let kept = log.byteCount <= limits.trailingLogBytesMax ? limits.trailingEntries : 0
+        // The older snapshot is useful only with the entries after it.
+        guard let oldest = log.manifests.first, log.manifests.count > 1,
+            manifest.index.rawValue > kept
+        else { return }
+        let target = min(LogIndex(manifest.index.rawValue - kept), oldest.index)
+        do { try log.compact(upTo: target) } catch { throw .log(error) }
+        compactedUpTo = target
+        node.compacted(upTo: target)
     }
 }

@@ -97,6 +97,13 @@ import Watches
             return try driver.finish(write, error: nil, surroundings)
         }
 
+        /// - Returns: the next write.
+        func keepUp(wait: any DiskWait) throws -> LogWrite? {
+            guard let upkeep = driver.consensus.beginUpkeep() else { return nil }
+            try log.perform(upkeep, wait: wait)
+            return try driver.finish(upkeep, error: nil, surroundings)
+        }
+
         func propose(tag: UInt32, byteCount: Int = 64) {
             let origin = Origin(loop: 0, slot: ClientSlot(rawValue: 0), generation: 0, tag: tag)
             let payload = [UInt8](repeating: 1, count: byteCount)
@@ -201,21 +208,6 @@ import Watches
 
     @Test func `a write whose parts are stored one by one does not count as stalled`() throws {
         /// Lets 400 ms pass in each wait; ten ticks are a stall.
-        final class SlowDisk: DiskWait {
-            let node: Node
-            var now: Int64 = 0
-
-            init(_ node: Node) { self.node = node }
-
-            func begin() {
-                for _ in 0..<8 {
-                    now += 50
-                    #expect(throws: Never.self) { try node.turn(at: now) }
-                }
-            }
-
-            func end() {}
-        }
         let node = try Node(voters: 1...1)
         try node.store(try node.turn(at: 0))
         for tag: UInt32 in 1...4 { node.propose(tag: tag, byteCount: 1_500) }
@@ -224,7 +216,26 @@ import Watches
         #expect(disk.now >= 1_600 && node.surroundings.ticks.count == 1 + disk.now / 50)
     }
 
-    @Test func `a snapshot is recorded after the write under way`() throws {
+    /// Takes turns while the log waits, as the relief thread does.
+    private final class SlowDisk: DiskWait {
+        let node: Node
+        var now: Int64 = 0
+        var ticksPerWait = 8
+
+        init(_ node: Node) { self.node = node }
+
+        func begin() {
+            for _ in 0..<ticksPerWait {
+                now += 50
+                #expect(throws: Never.self) { try node.turn(at: now) }
+            }
+        }
+
+        func end() {}
+    }
+
+    @Test(arguments: [8, 30])
+    func `a snapshot is recorded between writes, with ticks unless it hangs`(ticks: Int) throws {
         let node = try Node(voters: 1...1)
         try node.store(try node.turn(at: 0))
         node.propose(tag: 1)
@@ -238,9 +249,14 @@ import Watches
             formatVersion: 2
         )
         node.inbox.post(.snapshotTaken(manifest))
+        node.propose(tag: 2)
         #expect(try node.turn(at: 2) == nil)
+        #expect(try node.storeOnly(try #require(write)) == nil)
         #expect(node.log.manifests.isEmpty)
-        try node.store(write)
+        let disk = SlowDisk(node)
+        disk.ticksPerWait = ticks
+        #expect(try node.keepUp(wait: disk)?.entries.isEmpty == false)
+        #expect(node.surroundings.ticks.count == 1 + min(ticks, RaftLimits().storageStallTicks))
         #expect(node.log.manifests == [manifest])
     }
 

@@ -38,6 +38,15 @@ import Watches
         )
     }
 
+    private func keepUp(_ consensus: inout Consensus) throws {
+        var effects: [ConsensusEffect] = []
+        while let upkeep = consensus.beginUpkeep() {
+            var failed: StoreError?
+            do { try log.perform(upkeep, wait: nil) } catch { failed = error }
+            try consensus.finish(upkeep, error: failed, &effects)
+        }
+    }
+
     /// With the log compacted up to the newest snapshot, the older one was useless: a bad bit in
     /// the newest lost the node.
     @Test func `the log is kept behind the older of two snapshots`() throws {
@@ -60,8 +69,8 @@ import Watches
         }
         var firsts: [UInt64] = []
         for index: UInt64 in [20, 40, 42, 58] {
-            try consensus.recordSnapshot(manifest(index, term: 1))
-            try consensus.collectGarbage()
+            consensus.snapshotTaken(manifest(index, term: 1))
+            try keepUp(&consensus)
             firsts.append(try log.firstIndex().rawValue)
         }
         #expect(firsts == [1, 21, 38, 43], "of one alone all is kept; then the older, or five")
@@ -71,11 +80,13 @@ import Watches
         var consensus = try consensus()
         let manifest = manifest(0, term: 0)
         log.isFull = true
-        try consensus.recordSnapshot(manifest)
+        consensus.snapshotTaken(manifest)
+        try keepUp(&consensus)
         #expect(log.manifests.isEmpty)
         log.isFull = false
         var effects: [ConsensusEffect] = []
         try consensus.tick(now: 50, wall: 50, &effects)
+        try keepUp(&consensus)
         #expect(log.manifests == [manifest])
     }
 }

@@ -252,7 +252,7 @@ final class NodeProcess {
         let tick = driver.nextTick
         // A tick also counts if it ends the process.
         defer { if driver.nextTick > tick { run.tally.ticks += 1 } }
-        if let write = try driver.turn(now: monotonic, wall: wall, self) { store(write) }
+        proceed(with: try driver.turn(now: monotonic, wall: wall, self))
     }
 
     /// - Parameter next: when the tick is due, in monotonic milliseconds.
@@ -269,12 +269,21 @@ final class NodeProcess {
         }
     }
 
+    /// As `ReplicaThread`. Turns go on during upkeep.
+    private func proceed(with write: LogWrite?) {
+        if let write { return store(write) }
+        guard let upkeep = driver.consensus.beginUpkeep() else { return }
+        planStored(after: run.dice.skewed(20...host.writeMicroseconds)) {
+            process throws(ReplicaError) in try process.stored(upkeep)
+        }
+    }
+
     private func store(_ write: LogWrite) {
         underWay = write
         isRelieved = run.dice.chance(run.settings.reliefPermille)
         if host.writeMicroseconds > 500 { host.meets(.slowDisk, in: run) }
         let latency = run.dice.skewed(20...host.writeMicroseconds)
-        planStored(write, after: latency)
+        planStored(after: latency) { process throws(ReplicaError) in try process.stored(write) }
         guard let end = host.endInWrite else { return }
         plan(after: latency / 2, kind: 12) { process in
             // The fault may have been repaired meanwhile.
@@ -283,17 +292,31 @@ final class NodeProcess {
         }
     }
 
-    private func planStored(_ write: LogWrite, after latency: Int64) {
+    /// - Parameter store: changes the log, and returns the next write.
+    private func planStored(
+        after latency: Int64,
+        _ store: @escaping (NodeProcess) throws(ReplicaError) -> LogWrite?
+    ) {
         plan(after: latency, kind: 7) { process in
             if process.host.stalledUntil > process.run.now {
                 process.host.meets(.diskStall, in: process.run)
-                return process.planStored(write, after: 20_000)
+                return process.planStored(after: 20_000, store)
             }
-            process.act(kind: 7) { process throws(ReplicaError) in try process.stored(write) }
+            process.act(kind: 7) { process throws(ReplicaError) in
+                process.proceed(with: try store(process))
+                process.planTurn()
+                process.planTick(at: process.driver.nextTick)
+            }
         }
     }
 
-    private func stored(_ write: LogWrite) throws(ReplicaError) {
+    private func stored(_ upkeep: LogUpkeep) throws(ReplicaError) -> LogWrite? {
+        var failed: StoreError?
+        do { try host.log.perform(upkeep, wait: nil) } catch { failed = error }
+        return try driver.finish(upkeep, error: failed, self)
+    }
+
+    private func stored(_ write: LogWrite) throws(ReplicaError) -> LogWrite? {
         run.tally.writes += 1
         var failed: StoreError?
         do { try host.log.write(write, wait: Relief(self)) } catch { failed = error }
@@ -301,9 +324,7 @@ final class NodeProcess {
             underWay = nil
             throw reliefError
         }
-        if let next = try driver.finish(write, error: failed, self) { store(next) }
-        planTurn()
-        planTick(at: driver.nextTick)
+        return try driver.finish(write, error: failed, self)
     }
 
     // MARK: Applying

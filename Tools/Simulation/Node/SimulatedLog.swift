@@ -186,8 +186,8 @@ final class SimulatedLog: DurableLog {
         for manifest in recorded { try record(manifest, keeping: recorded.count) }
     }
 
-    func collectGarbage() throws(StoreError) {
-        try log.collectGarbage()
+    func perform(_ upkeep: LogUpkeep, wait: (any DiskWait)?) throws(StoreError) {
+        try log.perform(upkeep, wait: wait)
         follow()
     }
 

@@ -2,7 +2,7 @@ package import Raft
 
 /// A replica's log. Implemented by `WriteAheadLog`, and by the simulator's observer around one.
 ///
-/// When `write`, `record` or `collectGarbage` returns, its effect survives a power failure; when it
+/// When `write`, `record` or `perform` returns, its effect survives a power failure; when it
 /// throws `diskFull`, nothing was changed.
 package protocol DurableLog: LogStorage {
     var hardState: HardState { get }
@@ -32,10 +32,18 @@ package protocol DurableLog: LogStorage {
     func recordAlone(_ manifest: SnapshotManifest) throws(StoreError)
     /// Drops the entries up to `index` with the next write; a recorded snapshot must cover them.
     func compact(upTo index: LogIndex) throws(StoreError)
-    /// Deletes some dropped entries.
-    func collectGarbage() throws(StoreError)
+    /// - Parameter wait: is told whenever this waits for the disk.
+    func perform(_ upkeep: LogUpkeep, wait: (any DiskWait)?) throws(StoreError)
     /// Marks the log as closed cleanly. It must not be used afterwards.
     func close() throws(StoreError)
+}
+
+/// A change of the log that needs a flush, and that Raft does not wait for.
+package enum LogUpkeep: Sendable {
+    /// As `DurableLog.record`.
+    indirect case record(SnapshotManifest, keeping: Int)
+    /// Frees the room of dropped entries, which any write does too.
+    case collectGarbage
 }
 
 /// The time in which a write waits for the disk. Meanwhile another thread may read the log, which

@@ -362,7 +362,10 @@ package final class WriteAheadLog {
 
     private func store(_ changed: StateRecords) throws(StoreError) {
         if let failure { throw failure }
-        do throws(StoreError) { try disk.store(changed, replacing: records) } catch {
+        let old = records
+        do throws(StoreError) {
+            try waitingForDisk { () throws(StoreError) in try disk.store(changed, replacing: old) }
+        } catch {
             if error.isFatal { failure = error }
             throw error
         }
@@ -386,9 +389,20 @@ package final class WriteAheadLog {
     }
 
     /// Drops entries in a write of its own, for idle times.
-    package func collectGarbage() throws(StoreError) {
+    package func collectGarbage(wait: (any DiskWait)? = nil) throws(StoreError) {
         guard hasGarbage else { return }
-        try write(LogWrite(id: .zero, hardState: hardState))
+        try write(LogWrite(id: .zero, hardState: hardState), wait: wait)
+    }
+
+    package func perform(_ upkeep: LogUpkeep, wait: (any DiskWait)?) throws(StoreError) {
+        switch upkeep {
+        case .collectGarbage: try collectGarbage(wait: wait)
+        case .record(let manifest, let count):
+            precondition(diskWait == nil, "one write is under way at a time")
+            diskWait = wait
+            defer { diskWait = nil }
+            try record(manifest, keeping: count)
+        }
     }
 
     /// Marks the log as closed cleanly. It must not be used afterwards.

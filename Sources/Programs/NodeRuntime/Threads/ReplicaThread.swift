@@ -75,7 +75,19 @@ final class ReplicaThread: @unchecked Sendable {
     }
 
     private func turn() throws(ReplicaError) {
-        var write = try takeInputs()
+        try store(try takeInputs())
+        while let upkeep = driver.consensus.beginUpkeep() {
+            let log = driver.consensus.log
+            var failed: StoreError?
+            do { try log.perform(upkeep, wait: lock) } catch { failed = error }
+            try store(try driver.finish(upkeep, error: failed, surroundings))
+        }
+        if !driver.isStopping, !wakeup.poll() { waitForInput() }
+    }
+
+    /// Stores the write and all that follow it.
+    private func store(_ first: consuming LogWrite?) throws(ReplicaError) {
+        var write = consume first
         while let due = write {
             surroundings.willStore()
             let log = driver.consensus.log
@@ -84,7 +96,6 @@ final class ReplicaThread: @unchecked Sendable {
             write = try driver.finish(due, error: failed, surroundings)
             wasLastCommitSmall = due.entries.count <= RuntimeLimits.pollEntriesMax
         }
-        if !driver.isStopping, !wakeup.poll() { waitForInput() }
     }
 
     private func takeInputs() throws(ReplicaError) -> LogWrite? {
