@@ -138,6 +138,7 @@ package struct Consensus: ~Copyable {
         if logProgress != log.progress {
             logProgress = log.progress
             node.storageProgressed()
+            if case .upkeep = writeUnderWay { writeUnderWay = .upkeep(ticks: 0) }
         }
         node.tick()
         if leadership?.leader != nil, node.status().ticksSinceLeader <= ReplicaLimits.recentTicks {

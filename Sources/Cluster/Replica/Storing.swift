@@ -22,7 +22,7 @@ enum WriteUnderWay {
     case entries
     /// One that replaces the log by a leader's snapshot.
     case snapshot
-    /// Raft does not know of it, so its duration is counted here.
+    /// Raft does not know of it, so its ticks without progress are counted here.
     case upkeep(ticks: Int)
 }
 
@@ -84,7 +84,9 @@ extension Consensus {
 
     mutating func tickStorage(_ effects: inout [ConsensusEffect]) throws(ReplicaError) {
         if case .upkeep(let ticks) = writeUnderWay {
-            return writeUnderWay = .upkeep(ticks: ticks + 1)
+            writeUnderWay = .upkeep(ticks: ticks + 1)
+            if !takesInputs { handOver() }
+            return
         }
         backlog.pausesUpkeep = false
         try retryWrites(&effects)

@@ -104,6 +104,19 @@ import Watches
             return try driver.finish(upkeep, error: nil, surroundings)
         }
 
+        func takeSnapshot() -> SnapshotManifest {
+            let manifest = SnapshotManifest(
+                index: log.contents.last,
+                term: log.hardState.term,
+                membership: log.contents.memberships[0],
+                byteCount: 1,
+                sha256: [UInt8](repeating: 0, count: 32),
+                formatVersion: 2
+            )
+            inbox.post(.snapshotTaken(manifest))
+            return manifest
+        }
+
         func propose(tag: UInt32, byteCount: Int = 64) {
             let origin = Origin(loop: 0, slot: ClientSlot(rawValue: 0), generation: 0, tag: tag)
             let payload = [UInt8](repeating: 1, count: byteCount)
@@ -207,7 +220,6 @@ import Watches
     }
 
     @Test func `a write whose parts are stored one by one does not count as stalled`() throws {
-        /// Lets 400 ms pass in each wait; ten ticks are a stall.
         let node = try Node(voters: 1...1)
         try node.store(try node.turn(at: 0))
         for tag: UInt32 in 1...4 { node.propose(tag: tag, byteCount: 1_500) }
@@ -216,18 +228,23 @@ import Watches
         #expect(disk.now >= 1_600 && node.surroundings.ticks.count == 1 + disk.now / 50)
     }
 
-    /// Takes turns while the log waits, as the relief thread does.
+    /// Takes turns while the log waits, as the relief thread does; ten ticks are a stall.
     private final class SlowDisk: DiskWait {
         let node: Node
         var now: Int64 = 0
         var ticksPerWait = 8
+        /// What node 2 sends before each tick.
+        var response: Message.Body?
 
         init(_ node: Node) { self.node = node }
 
         func begin() {
             for _ in 0..<ticksPerWait {
                 now += 50
-                #expect(throws: Never.self) { try node.turn(at: now) }
+                #expect(throws: Never.self) {
+                    if let response { try node.receive(response, at: now) }
+                    return try node.turn(at: now)
+                }
             }
         }
 
@@ -240,15 +257,7 @@ import Watches
         try node.store(try node.turn(at: 0))
         node.propose(tag: 1)
         let write = try node.turn(at: 1)
-        let manifest = SnapshotManifest(
-            index: node.log.contents.last,
-            term: node.log.hardState.term,
-            membership: node.log.contents.memberships[0],
-            byteCount: 1,
-            sha256: [UInt8](repeating: 0, count: 32),
-            formatVersion: 2
-        )
-        node.inbox.post(.snapshotTaken(manifest))
+        let manifest = node.takeSnapshot()
         node.propose(tag: 2)
         #expect(try node.turn(at: 2) == nil)
         #expect(try node.storeOnly(try #require(write)) == nil)
@@ -258,6 +267,18 @@ import Watches
         #expect(try node.keepUp(wait: disk)?.entries.isEmpty == false)
         #expect(node.surroundings.ticks.count == 1 + min(ticks, RaftLimits().storageStallTicks))
         #expect(node.log.manifests == [manifest])
+    }
+
+    @Test(arguments: [8, 30])
+    func `a leader hands over only if the record of a snapshot hangs`(ticks: Int) throws {
+        let node = try Node(voters: 1...3)
+        try node.lead()
+        _ = node.takeSnapshot()
+        try node.store(try node.turn(at: 61))
+        let disk = SlowDisk(node)
+        (disk.now, disk.ticksPerWait, disk.response) = (61, ticks, .heartbeatResponse(round: 1))
+        _ = try node.keepUp(wait: disk)
+        #expect(node.surroundings.sent.contains { $0.body == .timeoutNow } == (ticks == 30))
     }
 
     @Test func `a follower's default read needs no quorum while the lease lasts`() throws {

@@ -312,7 +312,8 @@ final class NodeProcess {
 
     private func stored(_ upkeep: LogUpkeep) throws(ReplicaError) -> LogWrite? {
         var failed: StoreError?
-        do { try host.log.perform(upkeep, wait: nil) } catch { failed = error }
+        do { try host.log.perform(upkeep, wait: Relief(self)) } catch { failed = error }
+        if let reliefError { throw reliefError }
         return try driver.finish(upkeep, error: failed, self)
     }
 
