@@ -146,6 +146,7 @@ import Testing
 
     @Test func `to overwrite a later write drops no new job and repeats no finished one`() throws {
         try node.ask("PUT", rewind)
+        try node.create("/q/0000000000/data")
         let route = "rewind?znode=/q&to=\(node.index)&cas=\(node.index)"
         try node.delete("/q/0000000000")
         try node.enqueue("d")
@@ -154,6 +155,23 @@ import Testing
         try node.ask("PUT", "\(route)&overwrite")
         #expect(try node.znode("/q") == ["persistent", "settings"])
         #expect(try node.queue() == ["b", "c", "d"])
+    }
+
+    @Test(arguments: ["overwrite", "missing"])
+    func `a new job with an old number gets no old children`(mode: String) throws {
+        try node.create("/q")
+        try node.enqueue("")
+        for path: ByteString in ["/q/0000000000/a", "/q/0000000000/b"] {
+            try node.create(path, "old")
+        }
+        try node.delete("/q")
+        let route = "rewind?znode=/q&to=\(node.index - 1)&cas=\(node.index)&\(mode)"
+        try node.create("/q")
+        try node.enqueue("")
+        try node.create("/q/0000000000/a", "new")
+        try node.ask("PUT", route)
+        #expect(try node.znode("/q/0000000000/a") == ["persistent", "new"])
+        try node.ask("GET", "znode?path=/q/0000000000/b", expecting: 404)
     }
 
     @Test func `a single item raises the counter of its new parent`() throws {

@@ -20,6 +20,10 @@ struct ReversalPlan {
         /// The kind that a znode gets, as stored.
         var owner: Int64 { past.owner ?? present?.owner ?? 0 }
 
+        /// Whether the old children could return below what has this name now. With a reusable
+        /// number that is another item.
+        var takesOldChildren: Bool { present?.isOfSession == false && !hasReusableNumber }
+
         /// Whether a client has made an empty znode in place of the deleted one. With a reusable
         /// number that is an item of its own, and a list of its own may protect what is below it.
         var fillsPlaceholder: Bool {
@@ -64,6 +68,8 @@ struct ReversalPlan {
     private var conflicts: [ByteString] = []
     /// The paths above the znodes that had been deleted at the time of the preview.
     private var neededParents: Set<ByteString> = []
+    /// Deleted znodes that do not return, such as finished jobs, and all below them.
+    private var abandoned: Set<ByteString> = []
 
     var kind: ChangeKind { versions.kind }
     private var previewIndex: UInt64 { request.previewIndex ?? .max }
@@ -86,6 +92,9 @@ struct ReversalPlan {
         }
         noteTransients()
         for (name, past) in versions.byName.sorted(by: { $0.key < $1.key }) {
+            if !abandoned.isEmpty, abandoned.contains(ZnodePaths.parent(of: name)) {
+                abandoned.insert(name)
+            }
             if let step = try difference(of: name, from: past, in: view) { add(step) }
         }
         guard conflicts.isEmpty else {
@@ -174,14 +183,20 @@ struct ReversalPlan {
             if stat.nextSequence < past.sequence { step.aspects.insert(.sequence) }
         }
         // A new item with the number and the data of an old one is still another item.
-        let isTaken = request.isOnlyMissing && step.hasReusableNumber
+        let givesWay = request.isOnlyMissing || present.createIndex > previewIndex
+        let isTaken = givesWay && step.hasReusableNumber
         return step.aspects.isEmpty && !isTaken ? nil : step
     }
 
     // MARK: Deciding
 
     private mutating func add(_ step: Step) {
-        if !versions.isOfLists, let reason = reasonToLeave(step) ?? reasonToGiveWay(step) {
+        if abandoned.contains(step.name) {
+            skips.append(Skip(name: step.name, reason: "a znode above it does not return"))
+        } else if !versions.isOfLists, let reason = reasonToLeave(step) ?? reasonToGiveWay(step) {
+            if kind == .znode, step.past.deletedAt != nil, !step.takesOldChildren {
+                abandoned.insert(step.name)
+            }
             skips.append(Skip(name: step.name, reason: reason))
         } else if isUnseen(step) {
             conflicts.append(step.name)
@@ -302,23 +317,15 @@ struct ReversalPlan {
         skips += occupied.sorted().map { Skip(name: $0, reason: "it has children that stay") }
     }
 
-    /// With `?missing` a newer ephemeral znode stays, so nothing can return below it.
-    private mutating func requireParents(in view: borrowing StateView) throws {
+    private func requireParents(in view: borrowing StateView) throws {
         let planned = Set(steps.map(\.name))
         var orphans: [ByteString] = []
-        var blocked: Set<ByteString> = []
         for step in steps where step.action == .create {
             let above = ZnodePaths.parent(of: step.name)
-            if blocked.contains(above) { blocked.insert(step.name) }
-            if planned.contains(above) { continue }
-            switch try present(above, in: view)?.isOfSession {
-            case false: continue
-            case true where request.isOnlyMissing: blocked.insert(step.name)
-            default: orphans.append(step.name)
+            if !planned.contains(above), try present(above, in: view)?.isOfSession != false {
+                orphans.append(step.name)
             }
         }
-        steps.removeAll { blocked.contains($0.name) }
-        skips += blocked.sorted().map { Skip(name: $0, reason: "a znode above it is ephemeral") }
         guard orphans.isEmpty else {
             let message = "has lost its parent, so nothing was changed; rewind a znode above it"
             throw Response.refusal(409, message, names: orphans)
