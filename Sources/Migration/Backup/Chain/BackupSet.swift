@@ -27,8 +27,8 @@ package final class BackupSet {
     private(set) var renamed: [RenamedFile] = []
     /// Renamed snapshots that precede all readable ones.
     private(set) var renamedEarlier: [RenamedFile] = []
-    /// If so, a snapshot without a readable description may be another cluster's.
-    private(set) var hasOtherSeries = false
+    /// Whether a snapshot that cannot be read may be another cluster's, and this one has a log.
+    private(set) var toleratesUnreadSnapshots = false
     /// Whether an entry was met that files promise by their names, but do not yield.
     var hasMetDamage = false
     /// What the user is told anyway; see `reportingFlaws`.
@@ -71,7 +71,7 @@ package final class BackupSet {
         }
         self.init(path, series: series, snapshots: snapshots, files: files)
         self.flawsByPath = flawsByPath
-        hasOtherSeries = all.count > 1
+        toleratesUnreadSnapshots = all.count > 1 && !self.files.isEmpty
         let oldest = self.snapshots.first?.clientIndex ?? 0
         renamedEarlier = renamed.filter { $0.snapshotIndex ?? .max < oldest }
         self.renamed = renamed.filter { $0.isNeeded(by: self) }

@@ -143,13 +143,13 @@ package struct ChainReplay {
     private func checkEnd(_ point: BackupPoint) throws(ChainError) {
         for flaw in backups.flaws where flaw.isOfSnapshot {
             let isOwn = backups.snapshots.contains { $0.file.path == flaw.path }
-            guard isOwn || !backups.hasOtherSeries else { continue }
+            guard isOwn || !backups.toleratesUnreadSnapshots else { continue }
             let named = BackupDirectory.clientIndex(ofSnapshotAt: flaw.path) ?? 0
             if named > summary.clientIndex { throw .broken("\(flaw)", reached: summary) }
         }
         for file in backups.renamed
         where file.follows(entry: index, clientIndex: summary.clientIndex) {
-            guard file.log != nil || !backups.hasOtherSeries else { continue }
+            guard file.log != nil || !backups.toleratesUnreadSnapshots else { continue }
             throw .broken("\(file.flaw)", reached: summary)
         }
         if let missing = backups.missingLog { throw .broken(missing, reached: summary) }
