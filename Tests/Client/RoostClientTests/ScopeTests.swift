@@ -181,9 +181,10 @@ import Testing
     @Test func `queued tasks do not fail one after another`() async throws {
         let first = Task { try await roost.withLock("l") { _ in } }
         let creation = try await cluster.call("session/create")
+        cluster.jump(to: .milliseconds(100))
         var others: [Task<Void, any Error>] = []
         // A task has joined the queue when it has the timer of its first look.
-        for time in [2_000, 4_000] {
+        for time in [2_100, 4_100] {
             others.append(Task { try await roost.withLock("l", timeout: .seconds(600)) { _ in } })
             try await cluster.fire(at: time)
         }
