@@ -44,6 +44,7 @@ struct DumpCommand: ParsableCommand {
         if options.hasBackups {
             return try options.inspectBackups { backups, output in
                 let code = try dump(backups, filter, to: output)
+                if let end = backups.missingEnd { Output.printError(end.text) }
                 return backups.hasRenamedLog(in: entries.range) ? ExitCodes.logDamage : code
             }
         }

@@ -48,6 +48,7 @@ extension StateSource {
             case .time(let time): .time(time)
             }
         let replay = try ChainReplay(to: wanted, of: backups, scratch: scratch)
+        if let end = backups.missingEnd { warn(end.text) }
         if case .time(let time) = wanted {
             do { try replay.requireReach(of: time) } catch { warn("\(error)") }
         }

@@ -31,7 +31,7 @@ struct ReversalRequest: Sendable {
     /// `?cas=`: the index of a preview. Nothing that was written after it is overwritten.
     let previewIndex: UInt64?
     /// `?overwrite`: writes after the preview are taken back too. What has been added since, and
-    /// what has left a queue, is still left alone.
+    /// sequential znodes that were deleted since, are still left alone.
     let overwrites: Bool
     let itemsMax: Int
     let showsValues: Bool
