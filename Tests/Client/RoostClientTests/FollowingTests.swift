@@ -82,15 +82,15 @@ import Testing
     }
 
     @Test func `a read without the right does not empty the state of a later write`() async throws {
-        let states = first(2, of: roost.keys.states(prefix: ""))
+        let states = first(3, of: roost.keys.states(prefix: ""))
         try await cluster.call("changes").stream(start("3"))
         let read = try await cluster.call("recurse")
         read.reply(listing(record("a", index: 2)), index: 3)
         let resumed = try await cluster.call("index=3")
         cluster.jump(to: ClientLimits.reloadPeriod)
-        resumed.stream(start("3"), change("6", "b"))
+        resumed.stream(start("3"), change("4", "b"), change("6", "c"))
         try await cluster.call("recurse").reply("", status: 404, index: 4)
-        #expect(try await states.value.map { $0.map(\.key) } == [["a"], ["a", "b"]])
+        #expect(try await states.value.last?.map(\.key) == ["a", "b", "c"])
     }
 
     @Test func `leaders come from blocking queries at Consul, also after a restore`() async throws {

@@ -154,21 +154,14 @@ import Testing
         #expect(await scope.failure?.code == (isFree ? nil : .timedOut))
     }
 
-    @Test func `the tasks of one client contend one at a time`() async throws {
+    @Test(arguments: [0, 7])
+    func `the tasks of one client contend one at a time`(seconds: Int) async throws {
         let first = Task { try await roost.withLock("l") { _ in } }
         try await create()
         try await cluster.call("GET").reply(held(by: "other"))
         try await cluster.call("index=")
-        let second = Task { try await roost.withLock("l", timeout: .seconds(5)) { _ in } }
-        try await cluster.fire(at: 2_000)
-        #expect(cluster.waiting.isEmpty)
-        // It looks for itself before its time is up.
-        try await cluster.fire(at: 3_000)
-        try await create("u")
-        try await cluster.call("GET").reply(held(by: "other"))
-        try await cluster.call("index=")
-        try await cluster.fire(at: 5_000)
-        try await release("u")
+        let second = Task { try await roost.withLock("l", timeout: .seconds(seconds)) { _ in } }
+        try await cluster.fire(at: seconds * 1_000)
         #expect(await second.failure?.code == .timedOut)
         let third = Task { try await roost.withLock("l") { _ in } }
         first.cancel()

@@ -156,10 +156,10 @@ private struct Contender: Sendable {
 
     func acquire(within timeout: Duration?) async throws -> Holding {
         let (firstLook, expiry, timing) = (Trigger(), Trigger(), servers.timing)
-        let (queues, turn, foundTaken) = (servers.lockQueues, Trigger(), Trigger())
-        queues.join(lock, turn: turn)
-        defer { queues.leave(lock, turn: turn) }
-        foundTaken.onFire { firstLook.fire() }
+        let queues = servers.lockQueues
+        let ticket = queues.join(lock)
+        defer { queues.leave(lock, ticket: ticket) }
+        ticket.foundTaken.onFire { firstLook.fire() }
         var timers: [Timing.Action] = []
         defer { for cancel in timers { cancel() } }
         if let timeout {
@@ -167,15 +167,16 @@ private struct Contender: Sendable {
             timers = [
                 timing.schedule(deadline) { firstLook.onFire { expiry.fire() } },
                 timing.schedule(timing.now() + ClientLimits.firstLookTimeout) { firstLook.fire() },
-                // The timeout must not pass in the queue, since a place may be free.
-                timing.schedule(deadline - ClientLimits.firstLookTimeout) { turn.fire() },
             ]
         }
         do {
             return try await expiry.cancelling(isolation: nil) {
-                await turn.wait()
+                await ticket.turn.wait()
                 while true {
-                    if let held = try await attempt(onWait: { foundTaken.fire() }) { return held }
+                    if let held = try await attempt(onWait: { queues.foundTaken(lock) }) {
+                        queues.entered(lock)
+                        return held
+                    }
                     try await timing.sleep(for: ClientLimits.firstPause)
                 }
             }
@@ -184,10 +185,10 @@ private struct Contender: Sendable {
         } catch {
             try Task.checkCancellation()
             guard expiry.hasFired else {
-                queues.admitAll(to: lock)
+                queues.failed(lock)
                 throw error
             }
-            guard foundTaken.hasFired else {
+            guard ticket.foundTaken.hasFired || ticket.sawEntry.hasFired else {
                 throw RoostError(.unavailable, "no server has told in time who has lock '\(name)'")
             }
             throw RoostError(.timedOut, "timed out waiting for lock '\(name)'")

@@ -158,8 +158,8 @@ final class ServerPool: RequestSender {
         if ConnectionFailure.isOfCertificate(cause) {
             reason = "its certificate is not trusted; check tls.caFile and tls.serverName"
         }
-        if reason.contains("ALERT_CERTIFICATE_REQUIRED") {
-            reason = "it requires a client certificate; set tls.certificateFile and tls.keyFile"
+        if reason.contains(/ALERT_(CERTIFICATE_REQUIRED|BAD_CERTIFICATE)/) {
+            reason = "it requires a valid client certificate; set tls.certificateFile and keyFile"
         }
         if ConnectionFailure.isQueueTimeout(cause) { reason += ", or watchesMax is reached" }
         let message = "\(what) failed: no response from \(address) (\(reason))"
