@@ -87,7 +87,11 @@ final class UndoChecker {
                 $0.index == origin && $0.sentAfter < index && holds($0, at: index)
             }
             guard isExplained else {
-                return run.invariants.fail("entry \(index) is no undo or rewind that was asked for")
+                let asked = reversals.first { $0.index == index }.map { "\($0)" } ?? "no response"
+                return run.invariants.fail(
+                    "entry \(index) is no undo or rewind that was asked for (\(asked)), after:\n"
+                        + history(through: index)
+                )
             }
             run.tally.reversals += 1
             let before = state(after: index - 1)
@@ -149,20 +153,36 @@ final class UndoChecker {
         states.last { $0.index <= index }?.items ?? [:]
     }
 
+    /// The last changes, for the report of a violation.
+    private func history(through index: UInt64) -> String {
+        states.filter { $0.index <= index }.suffix(16).flatMap { entry, items in
+            (changes[entry] ?? [:]).sorted { $0.key < $1.key }.map { name, action in
+                let kind = items[name].map { " \($0.content.kind) \($0.content.value)" } ?? ""
+                return "\(entry) \(action) \(name.text)\(kind)"
+            }
+        }.joined(separator: "\n")
+    }
+
     // MARK: Judging
 
     private func holds(_ reversal: Reversal, at index: UInt64) -> Bool {
         let all = Set(changes.values.flatMap(\.keys))
         let znodes = all.filter { $0.bytes.first == UInt8(ascii: "/") }
         let (names, target): (Set<ByteString>, UInt64)
-        var isOfLists = false
+        var (isOfLists, mayBeOfLists) = (false, false)
         switch reversal.scope {
         case .entry(let entry):
             let undone = (changes[entry] ?? [:]).filter { !reversal.isOnlyMissing || $1 == .delete }
             (names, target) = (Set(undone.keys), entry - 1)
             isOfLists = undone.values.allSatisfy { $0 == .acl }
         case .keys(let to): (names, target) = (all.subtracting(znodes), to)
-        case .znodes(let to): (names, target) = (znodes, to)
+        case .znodes(let to):
+            (names, target) = (znodes, to)
+            // A rewind of nothing but lists also restores those of ephemeral znodes.
+            let known = changes.filter { $0.key > to && $0.key <= reversal.sentAfter }.values
+            mayBeOfLists = ([changes[index] ?? [:]] + known).joined().allSatisfy {
+                $0.value == .acl || !znodes.contains($0.key)
+            }
         }
         let written = Set((changes[index] ?? [:]).keys)
         let (past, before, now) = (
@@ -177,7 +197,7 @@ final class UndoChecker {
         }
         return names.subtracting(Set(later).subtracting(written)).allSatisfy { name in
             let (old, found, left) = (past[name]?.content, before[name], now[name])
-            if isOfLists {
+            if isOfLists || mayBeOfLists && written.contains(name) {
                 return left?.content.accessList == old?.accessList
                     && left?.content.value == found?.content.value
             }
