@@ -356,7 +356,8 @@ def test_a_subtree_names_its_ephemeral_znodes_goes_as_one_entry_and_is_undone(se
     page = reader.open(server, "znodes/kafka/topics")
     expect(page.locator(".list li code")).to_have_text([f"leader {number}" for number in range(12)])
     reader.open(server, "znodes/kafka")
-    expect(page.locator(".list li")).to_have_count(2)
+    # The znode that was visited stays expanded.
+    expect(page.locator(".list li")).to_have_count(2 + 12)
     begin(reader, "Delete", "This deletes 16 znodes")
     expect(page.locator("dialog .notice li")).to_have_text(["/kafka/ids/1"])
     finish(reader, "Delete", "Deleted /kafka.")

@@ -100,8 +100,7 @@ def test_a_sparse_copy_serves_on_a_disk_without_room_for_its_holes(launch, disk)
 def test_a_state_that_is_ahead_shows_damage_after_a_power_loss(launch):
     server = launch()
     # The server's own last write, half a second after its start, must not come behind the znodes.
-    eventually(lambda: "Agent alive and reachable" in requests.get(f"{server.http}/v1/health/node/n1").text,
-               20, "the server's check has its output")
+    eventually(lambda: "updateCheck" in roost_log(server, "dump").stdout, 20, "the leader has reported its health")
     client = create_znodes(server, 5)
     last = client.exists("/kept/4").czxid
     eventually(lambda: json.loads(roost_log(server, "status", "--json").stdout)["appliedIndex"] >= last,
