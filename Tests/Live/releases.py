@@ -20,7 +20,7 @@ from servers import http_get
 from test_rolling import caught_up
 from waiting import eventually
 
-NEWEST_LEVEL = 8
+NEWEST_LEVEL = 9
 
 
 def without_own_variables(environment):
@@ -121,7 +121,7 @@ def tool(server, *words, code=0):
 
 def downgrade(node, release):
     """Of a stopped node, whose next start is with that release."""
-    if release.level < NEWEST_LEVEL:
+    if release.level < 8:  # later releases read the directory as it is
         version = {1: "0.5.0", 2: "0.6.0", 3: "0.7.0", 4: "0.9.0", 5: "0.10.0", 6: "0.11.0",
                    7: "0.12.0"}[release.level]
         tool(node, "downgrade", "--data-dir", node.data, "--to", version)

@@ -150,10 +150,7 @@ extension Consensus {
 
     /// Writes the leader's time into a command before it is proposed.
     func stamp(_ payload: inout [UInt8]) {
-        let showsTime = CommandKind(of: payload.rawSpan)?.showsTime == true
-        let time = showsTime ? wall : stamps.time(now: monotonic)
-        CommandHeader.stamp(&payload, timeMilliseconds: time)
-        CommandHeader.stampPermit(&payload, wallMilliseconds: wall)
+        stamps.stamp(&payload, now: monotonic, wall: wall, level: levelControl.level)
     }
 
     /// On a full disk, commands that free room are still accepted, using the log's reserve.

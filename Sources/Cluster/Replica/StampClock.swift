@@ -4,13 +4,18 @@ import Raft
 import RaftStore
 
 /// The clock by which lock-delays end. The leader stamps its time on every entry, except on those
-/// whose time clients see, which get the wall clock's.
+/// whose time clients see, which get the wall clock's. From level 9 on every entry is dated by the
+/// wall clock, and has this clock's time in addition if the two differ.
 ///
 /// It advances with the monotonic clock and never goes back, also across leaders and restarts, so a
 /// step of the wall clock neither prolongs nor ends a lock-delay. Only at the beginning of a term
 /// it jumps to a wall clock that is ahead, which accounts for time in which no node ran. A new
 /// leader whose wall clock is ahead of the others' therefore ends delays early by the difference.
 struct StampClock {
+    /// Within this distance of the wall clock its time is also the date, which spares most entries
+    /// a second time.
+    private static let toleranceMilliseconds: UInt64 = 20
+
     private var last: Int64
     /// When `last` was current, in monotonic milliseconds; nil if it is from before the start.
     private var updatedAt: Int64?
@@ -34,12 +39,21 @@ struct StampClock {
         updatedAt = now
     }
 
+    /// Writes the times into a command that is about to be proposed.
+    func stamp(_ payload: inout [UInt8], now: Int64, wall: Int64, level: ClusterLevel) {
+        let steady = CommandKind(of: payload.rawSpan)?.showsTime == true ? wall : time(now: now)
+        let needsBoth = (steady &- wall).magnitude > Self.toleranceMilliseconds && level >= .nine
+        CommandHeader.stamp(&payload, timeMilliseconds: needsBoth ? wall : steady)
+        CommandHeader.stampPermit(&payload, wallMilliseconds: wall)
+        if needsBoth { CommandHeader.addSteadyTime(steady, to: &payload) }
+    }
+
     /// The entry's stamp; nil if it has none, or the wall clock's.
     static func stamp(of entry: Entry) -> Int64? {
         guard entry.kind == .normal, let kind = CommandKind(of: entry.payload.rawSpan),
             !kind.showsTime
         else { return nil }
-        return CommandHeader.time(of: entry.payload.rawSpan)
+        return CommandHeader.steadyTime(of: entry.payload.rawSpan)
     }
 
     /// The newest stamp up to `applied` within the last `stampSearchEntries`; 0 if there is none.

@@ -8,7 +8,8 @@ internal import LogCommands
 /// record   UInt32 bytes that follow; UInt8 version, 1; UInt8 kept, 1 or 0; index varint;
 ///          the leader's time in milliseconds, zig-zag; UInt32 bytes of the author; author;
 ///          if kept: items; else for keys, znodes and services: nullable, the common prefix of
-///          the names that changed; then perhaps guarded items
+///          the names that changed; then perhaps guarded items. From level 9 on, kept may be 2:
+///          as 0, and the prefixes are followed by the number of deleted keys, a varint
 /// author   UInt8 marks: 1 IPv4, 2 IPv6, 4 token, 8 session, 16 identities
 ///          [1] UInt32 [2] 16 bytes, and the port UInt16; [4] accessor, 16 bytes; [8] Int64;
 ///          [16] `IdentityList`
@@ -40,6 +41,7 @@ enum RecordFormat {
     static let lengthBytes = 4
     /// Of the flag "kept" within a record.
     static let keptOffset = 5
+    static let onlyCounted: UInt8 = 2
     /// Of a record up to its author's identities.
     static var headBytesMax: Int { 2 * lengthBytes + 2 + 2 * ByteWriter.varintBytesMax + 43 }
     static var statBytesMax: Int { 11 * ByteWriter.varintBytesMax }

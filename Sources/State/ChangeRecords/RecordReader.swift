@@ -29,7 +29,7 @@ public struct RecordReader: ~Escapable {
         var order = EntryOrder(range)
         while var entry = try reader.next() {
             try order.admit(entry.index)
-            if !entry.isKept { _ = try entry.lostNames() }
+            if !entry.isKept { _ = try entry.lostDeletion() }
             while let change = try entry.next() { _ = try change.decoded() }
         }
     }
@@ -95,7 +95,22 @@ public struct EntryView: ~Escapable {
         return lost[.znode] == [] || lost[.key] == [] && lost[.service] == []
     }
 
-    fileprivate func lostNames() throws(RecordError) -> CommonPrefixes {
+    /// If it was not kept: how many keys it deleted, and a prefix that they share. Nil if it
+    /// deleted none, or is from below level 9.
+    public func lostDeletion() throws(RecordError) -> (count: UInt64, prefix: [UInt8])? {
+        guard !isKept else { return nil }
+        var rest = reader
+        do throws(BytesError) {
+            guard let prefix = try CommonPrefixes(from: &rest)[.key], !rest.isAtEnd else {
+                return nil
+            }
+            return (try rest.varint(), prefix)
+        } catch {
+            throw .malformed(error)
+        }
+    }
+
+    private func lostNames() throws(RecordError) -> CommonPrefixes {
         var rest = reader
         do throws(BytesError) { return try CommonPrefixes(from: &rest) } catch {
             throw .malformed(error)
@@ -172,7 +187,7 @@ extension EntryView {
 public struct EntryBookmark: Equatable, Sendable {
     /// Of the next change.
     public let ordinal: UInt32
-    let index: UInt64
+    public let index: UInt64
     fileprivate let byteCount: Int
     fileprivate let offset: Int
     fileprivate let node: Range<Int>
@@ -191,12 +206,12 @@ struct EntryHead {
     init(from reader: inout SpanReader) throws(BytesError) {
         _ = try reader.integer(as: UInt8.self)
         let kept: UInt8 = try reader.integer()
-        guard kept <= 1 else { throw .badTag(offset: 1, tag: UInt64(kept)) }
+        guard kept <= RecordFormat.onlyCounted else { throw .badTag(offset: 1, tag: UInt64(kept)) }
         index = try reader.varint()
         timeMilliseconds = try reader.signedVarint()
         let byteCount = try reader.section().byteCount
         author = (reader.offset - byteCount)..<reader.offset
-        isKept = kept == 1 ? true : try Self.skipGuard(&reader)
+        isKept = kept == 0 ? try Self.skipGuard(&reader) : kept == 1
     }
 
     /// - Returns: whether guarded items follow the prefixes. If not, the reader stays before those.

@@ -17,6 +17,7 @@ public struct RecordWriter {
         var itemsStart: Int
         var changeBytesMax: Int
         var previousBytes = 0
+        var deletedKeyCount: UInt64 = 0
         /// Set once it is too large to be kept.
         var lost: CommonPrefixes?
         /// Whether older versions must not read its items; see `RecordFormat`.
@@ -88,6 +89,10 @@ public struct RecordWriter {
             writer.bytes.removeSubrange(open.itemsStart...)
             writer.bytes[open.start + RecordFormat.keptOffset] = 0
             lost.encode(into: &writer)
+            if open.deletedKeyCount > 0 {
+                writer.bytes[open.start + RecordFormat.keptOffset] = RecordFormat.onlyCounted
+                writer.varint(open.deletedKeyCount)
+            }
         } else if open.isGuarded {
             var prefixes = ByteWriter()
             names(from: open.itemsStart).encode(into: &prefixes)
@@ -134,6 +139,9 @@ public struct RecordWriter {
         writer.varint(previousIndex)
         endItem()
     }
+
+    /// The count remains if the entry is not kept. Versions before level 9 cannot read it.
+    public mutating func countDeletedKey() { entry?.deletedKeyCount += 1 }
 
     /// - Parameter accessList: by `ACLCodec`; empty if it is open.
     public mutating func changeZnode(

@@ -30,6 +30,9 @@
 ///
 /// Level 8: an undo restores the kind, list and counters of a znode that exists, and gives way to
 /// running clients (`ReversalOperation`, `KeyTransactionVerb.setIfMissing`).
+///
+/// Level 9: entries are dated by the wall clock, and lock-delays have a time of their own
+/// (`CommandHeader.steadyMilliseconds`). The record of a very large deletion has its count.
 public struct ClusterLevel: Hashable, Comparable, Sendable, CustomStringConvertible {
     public let number: UInt8
 
@@ -45,9 +48,10 @@ public struct ClusterLevel: Hashable, Comparable, Sendable, CustomStringConverti
     public static let six = ClusterLevel(6)
     public static let seven = ClusterLevel(7)
     public static let eight = ClusterLevel(8)
+    public static let nine = ClusterLevel(9)
 
     public static let oldest = one
-    public static let newest = eight
+    public static let newest = nine
     /// The levels that this version can apply.
     public static let supported = oldest...newest
 

@@ -16,7 +16,8 @@ public import Bytes
 /// ..        in formats 5 and 6: `WritePermit`
 /// ..        body
 /// ```
-/// Integers are big-endian.
+/// Integers are big-endian. From level 9 on, bit 7 of the format says that an Int64 is inserted at
+/// offset 26: `steadyMilliseconds`.
 public struct CommandHeader: Equatable, Sendable {
     private static let plain: UInt8 = 1
     private static let plainWithToken: UInt8 = 2
@@ -27,9 +28,13 @@ public struct CommandHeader: Equatable, Sendable {
     static let formatMax = optionalFieldsWithPermit
     static let timeOffset = 2
     private static let addressOffset = 26
+    private static let steadyBit: UInt8 = 0x80
 
-    /// The leader's clock; 0 until `stamp`.
+    /// The entry's date, by the leader's wall clock; 0 until `stamp`. Below level 9 it is the
+    /// steady time, unless the kind `showsTime`.
     public var timeMilliseconds: Int64
+    /// The time by which lock-delays end, which never goes back; nil: the same as the date.
+    public var steadyMilliseconds: Int64?
     public var session: SessionID
     /// Identifies the client's connection, as in its `CreateSession` or `AttachSession`. If the
     /// session is attached to another connection by now, the command fails with `sessionMoved`.
@@ -72,10 +77,22 @@ public struct CommandHeader: Equatable, Sendable {
         CommandHeader(connection: .max, client: client)
     }
 
-    /// Writes the leader's time into an encoded command.
+    /// Writes the leader's time into an encoded command, in place of any earlier stamp.
     public static func stamp(_ payload: inout [UInt8], timeMilliseconds: Int64) {
         precondition(payload.count >= timeOffset + 8, "payload of \(payload.count) bytes")
         payload.patch(timeMilliseconds, at: timeOffset)
+        guard payload[0] & steadyBit != 0, payload.count >= addressOffset + 8 else { return }
+        payload[0] &= ~steadyBit
+        payload.removeSubrange(addressOffset..<addressOffset + 8)
+    }
+
+    /// Adds `steadyMilliseconds` to an encoded command, after `stamp` and `stampPermit`.
+    public static func addSteadyTime(_ milliseconds: Int64, to payload: inout [UInt8]) {
+        guard payload.count > addressOffset else { return }
+        payload[0] |= steadyBit
+        payload.reserveCapacity(payload.count + 8)
+        payload.insert(contentsOf: repeatElement(0, count: 8), at: addressOffset)
+        payload.patch(milliseconds, at: addressOffset)
     }
 
     /// Writes the leader's wall clock into the permit of an encoded command, if it has one.
@@ -88,21 +105,30 @@ public struct CommandHeader: Equatable, Sendable {
     }
 
     /// The leader's time in an encoded command; nil if the payload is no command.
-    public static func time(of payload: RawSpan) -> Int64? {
-        guard payload.byteCount >= timeOffset + 8, isKnown(payload[byte: 0]) else { return nil }
+    public static func time(of payload: RawSpan) -> Int64? { time(at: timeOffset, of: payload) }
+
+    /// The time by which an encoded command measures lock-delays.
+    public static func steadyTime(of payload: RawSpan) -> Int64? {
+        let isSeparate = payload.byteCount > 0 && payload[byte: 0] & steadyBit != 0
+        return time(at: isSeparate ? addressOffset : timeOffset, of: payload)
+    }
+
+    private static func time(at offset: Int, of payload: RawSpan) -> Int64? {
+        guard payload.byteCount >= offset + 8, isKnown(payload[byte: 0]) else { return nil }
         var bits: UInt64 = 0
-        for place in 0..<8 { bits = bits << 8 | UInt64(payload[byte: timeOffset + place]) }
+        for place in 0..<8 { bits = bits << 8 | UInt64(payload[byte: offset + place]) }
         return Int64(bitPattern: bits)
     }
 
     @usableFromInline
     func encode(_ kind: CommandKind, into writer: inout ByteWriter) {
-        writer.fields(bytesMax: Self.addressOffset + ClientAddress.encodedBytesMax) { output in
-            output.integer(format)
+        writer.fields(bytesMax: Self.addressOffset + 8 + ClientAddress.encodedBytesMax) { output in
+            output.integer(steadyMilliseconds == nil ? format : format | Self.steadyBit)
             output.integer(kind.rawValue)
             output.integer(timeMilliseconds)
             output.integer(session.value)
             output.integer(connection)
+            if let steadyMilliseconds { output.integer(steadyMilliseconds) }
             client.encode(into: &output)
         }
         token?.encode(into: &writer)
@@ -131,20 +157,22 @@ public struct CommandHeader: Equatable, Sendable {
     /// As `decode`, in place.
     @_lifetime(reader: copy reader)
     public mutating func read(from reader: inout SpanReader) throws(CommandError) -> CommandKind {
-        let version: UInt8
+        let format: UInt8
         let number: UInt8
         do throws(BytesError) {
-            version = try reader.integer()
+            format = try reader.integer()
             number = try reader.integer()
         } catch {
             throw .malformed(error)
         }
-        guard Self.isKnown(version) else { throw .unknownFormat(version: version) }
+        guard Self.isKnown(format) else { throw .unknownFormat(version: format) }
+        let version = format & ~Self.steadyBit
         guard let kind = CommandKind(rawValue: number) else { throw .unknownKind(number) }
         do throws(BytesError) {
             timeMilliseconds = try reader.integer()
             session = SessionID(try reader.integer())
             connection = try reader.integer()
+            steadyMilliseconds = format == version ? nil : try reader.integer(as: Int64.self)
             client = try ClientAddress(from: &reader)
             let hasToken = version != Self.plain && version != Self.optionalFields
             token = hasToken ? try UUIDValue(from: &reader) : nil
@@ -157,6 +185,6 @@ public struct CommandHeader: Equatable, Sendable {
     }
 
     private static func isKnown(_ version: UInt8) -> Bool {
-        (plain...formatMax).contains(version)
+        (plain...formatMax).contains(version & ~steadyBit)
     }
 }

@@ -12,7 +12,7 @@ public import Bytes
 /// them decoded; `ZooKeeper/`, `Consul/` and `Cluster/` hold the bodies with their byte diagrams
 /// and with views that decode in place; `Outcomes/` holds outcomes and changes; `CommandSummary` is
 /// the log inspector's readable form. `Objects/` holds stored objects and their commands,
-/// `Legacy/` the commands that only older levels use.
+/// `Legacy/` the commands that only older levels use. `TimeSearch` finds the entry at a time.
 public enum CommandError: Error, Equatable, Sendable {
     /// Cut short, or with a length or tag that no version writes.
     case malformed(BytesError)

@@ -93,7 +93,7 @@ final class TestNode {
     /// Raises the cluster's level, as a leader does when all members can follow.
     func raiseLevel(to target: ClusterLevel = .newest) throws {
         replica.sharedStatus.update { $0.level = target }
-        for level in [ClusterLevel.two, .three, .four, .five, .six, .seven, .eight]
+        for level in [ClusterLevel.two, .three, .four, .five, .six, .seven, .eight, .nine]
         where level <= target {
             try replica.leaderProposes(RaiseLevel(to: level).encode(CommandHeader()))
         }

@@ -35,13 +35,14 @@ import Testing
         try raise(state, to: .six)
         try raise(state, to: .seven)
         try raise(state, to: .eight)
+        try raise(state, to: .nine)
         let before = state.machine.summary
         let next = try #require(ClusterLevel.newest.next)
         #expect(throws: StateError.newerLevel(found: next, newest: .newest)) {
             try raise(state, to: next)
         }
         #expect(state.machine.summary == before)
-        #expect(throws: StateError.newerLevel(found: .eight, newest: .one)) {
+        #expect(throws: StateError.newerLevel(found: .nine, newest: .one)) {
             try Machine(
                 environment: state.environment,
                 tables: state.tables,
@@ -49,7 +50,7 @@ import Testing
             )
         }
         let text = StateError.newerLevel(found: next, newest: .newest).description
-        #expect(text.contains("level 9") && text.contains("up to 8"))
+        #expect(text.contains("level 10") && text.contains("up to 9"))
     }
 
     @Test(arguments: [(ClusterLevel.four, ["a", "b", "c"]), (.five, ["c", "b"])])

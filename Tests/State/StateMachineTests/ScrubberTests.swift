@@ -124,9 +124,9 @@ import Testing
         summary.encode(into: &again)
         #expect(try StateSummary(decoding: again.bytes.rawSpan) == summary)
         writer = ByteWriter()
-        for field in UInt64(1)...20 { writer.integer(field == 1 ? 10 : field) }
+        for field in UInt64(1)...20 { writer.integer(field == 1 ? 11 : field) }
         let newer = writer.bytes
-        #expect(throws: StateError.newerLevel(found: ClusterLevel(9), newest: .eight)) {
+        #expect(throws: StateError.newerLevel(found: ClusterLevel(10), newest: .nine)) {
             try StateSummary(decoding: newer.rawSpan)
         }
     }

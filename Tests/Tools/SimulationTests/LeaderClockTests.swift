@@ -69,7 +69,9 @@ import Watches
             var requests = LoopRequests()
             requests.proposals = [PendingProposal(payload: payload, origin: origin)]
             try take(.requests(requests))
-            return log.contents.entries.last.flatMap { CommandHeader.time(of: $0.payload.rawSpan) }
+            return log.contents.entries.last.flatMap {
+                CommandHeader.steadyTime(of: $0.payload.rawSpan)
+            }
         }
 
         func begin(_ leases: [Lease], milliseconds: Int64) throws {
@@ -117,6 +119,16 @@ import Watches
         #expect(try leader.stamp(of: setData) == leader.wall)
         leader.wall = today
         #expect(try leader.stamp(of: setData) == today)
+    }
+
+    /// Keys kept the date of a clock that had once been ahead, so a restore to a time lacked them.
+    @Test(arguments: [ClusterLevel.eight, .nine])
+    func `from level 9 on entries are dated by the wall clock`(level: ClusterLevel) throws {
+        var payload = destroy
+        StampClock(newest: today + hour).stamp(&payload, now: 0, wall: today, level: level)
+        let date = level == .nine ? today : today + hour
+        #expect(CommandHeader.time(of: payload.rawSpan) == date)
+        #expect(CommandHeader.steadyTime(of: payload.rawSpan) == today + hour)
     }
 
     /// If the log no longer has the newest time stamp, the state's lock-delays give a lower limit.

@@ -253,6 +253,8 @@ struct EntryContext {
     var touchedNodes: Set<ByteString>?
 
     var timeMilliseconds: Int64 { header.timeMilliseconds }
+    /// For durations: a step of the wall clock does not move it.
+    var steadyMilliseconds: Int64 { header.steadyMilliseconds ?? header.timeMilliseconds }
 
     /// Forgets the entry before, except for a header that the command's own is about to replace.
     mutating func begin(_ committed: CommittedEntry, at index: UInt64) {

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import ChangeRecords
+internal import LogCommands
 
 /// Records changes of keys. Called while the old version is still stored.
 extension ApplyTransaction {
@@ -32,6 +33,7 @@ extension ApplyTransaction {
         recorder.open(entry)
         let wasLocked = !old.session.isEmpty
         recorder.writer.deleteKey(key, previousIndex: old.modifyIndex, wasLocked: wasLocked)
+        if summary.level >= .nine { recorder.writer.countDeletedKey() }
         try recordPrevious(old, stored: stored, with: recorder)
     }
 

@@ -58,14 +58,14 @@ extension ApplyTransaction {
     func isDelayed(_ stored: RawSpan) throws(StateError) -> Bool {
         if entry.hasCheckedDelays { return false }
         guard let span = try view.get(stored, in: tables.delays) else { return false }
-        return try LockDelay(decoding: span).untilMilliseconds > entry.timeMilliseconds
+        return try LockDelay(decoding: span).untilMilliseconds > entry.steadyMilliseconds
     }
 
     mutating func delay(_ key: ByteString, nanoseconds: Int64) throws(StateError) {
         let capped = min(nanoseconds, LockDelay.millisecondsMax * 1_000_000)
         guard capped > 0 else { return }
         // Rounded up, so that a delay below a millisecond counts too.
-        let until = entry.timeMilliseconds &+ (capped + 999_999) / 1_000_000
+        let until = entry.steadyMilliseconds &+ (capped + 999_999) / 1_000_000
         var stored = KeyBuffer()
         NameKey.append(key.bytes.rawSpan, to: &stored)
         var writer = takeWriter()
@@ -77,7 +77,7 @@ extension ApplyTransaction {
     private mutating func reapDelays() throws(StateError) {
         var over: [[UInt8]] = []
         try view.scan(RawSpan(), in: tables.delays) { key, value throws(StateError) in
-            if try LockDelay(decoding: value).untilMilliseconds <= entry.timeMilliseconds {
+            if try LockDelay(decoding: value).untilMilliseconds <= entry.steadyMilliseconds {
                 over.append(key.copiedBytes())
             }
             return true

@@ -109,7 +109,7 @@ extension ApplyTransaction {
         guard snapshot.clientIndex <= RestoreLimits.indexMax else {
             return .invalid("the snapshot's index is too high")
         }
-        let now = entry.timeMilliseconds
+        let now = entry.steadyMilliseconds
         if let other = try view.staging {
             if other.id == id { return .staged }
             if now &- other.steppedAtMilliseconds < RestoreLimits.idleMilliseconds { return .busy }
@@ -142,7 +142,7 @@ extension ApplyTransaction {
         var staging = old
         staging.pieceCount += 1
         staging.byteCount += UInt64(piece.count)
-        staging.steppedAtMilliseconds = entry.timeMilliseconds
+        staging.steppedAtMilliseconds = entry.steadyMilliseconds
         staging.position = position
         try store(staging)
         return .staged
