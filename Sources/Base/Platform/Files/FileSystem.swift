@@ -211,10 +211,12 @@ public enum FileSystem {
     public static func space(at path: String) throws(DiskError) -> FileSystemSpace {
         var raw = statvfs()
         _ = try checked(.status, path) { unsafe statvfs(path, &raw) }
-        let unit = Int(raw.f_frsize)
+        // A mounted object store may report more than an Int holds, and callers add to the result.
+        let unit = UInt64(raw.f_frsize)
+        let blocksMax: UInt64 = (1 << 60) / max(unit, 1)
         return FileSystemSpace(
-            totalBytes: Int(raw.f_blocks) * unit,
-            freeBytes: Int(raw.f_bavail) * unit
+            totalBytes: Int(min(UInt64(raw.f_blocks), blocksMax) * unit),
+            freeBytes: Int(min(UInt64(raw.f_bavail), blocksMax) * unit)
         )
     }
 }
