@@ -12,7 +12,7 @@ package import Platform
 /// `SegmentTable` of `Segment`s, files of `HistoryFrame`s, which `SegmentLoader` finds at a start.
 /// `HistoryExchange` answers peers, and fetches from them what `HoleFiller` asks for.
 /// `HistoryNotice` is for the log, `HistoryStatus` for metrics, `HistoryLimits` and
-/// `HistoryRetention` have the limits.
+/// `HistoryRetention` have the limits. `CutMark` remembers that records were dropped early.
 package final class History: Sendable {
     /// Keeps nothing.
     package static let off = History(
@@ -39,6 +39,7 @@ package final class History: Sendable {
         now: Int64,
         wake: @escaping @Sendable () -> Void
     ) {
+        let retention = retention.fitted(toDiskAt: path)
         self.init(SegmentDirectory(path: path, owner: owner, retention: retention, wake: wake))
         do throws(DiskError) {
             guard retention.isOn else {
@@ -50,6 +51,8 @@ package final class History: Sendable {
                 table.clockAtStart.replayThrough = replayThrough
             }
             try SegmentLoader(directory).load(applied: applied)
+            let cutAt = try CutMark.time(in: path)
+            directory.update { ($0.cutAt, $0.markedCutAt) = (cutAt, cutAt) }
         } catch {
             directory.update { table in
                 table.isUnusable = true
@@ -85,6 +88,7 @@ package final class History: Sendable {
             do { try FileSystem.remove(file.path) } catch { failure = error }
         }
         if let failure { throw failure }
+        try CutMark.set(nil, in: path)
     }
 
     package var isOn: Bool { directory.retention.isOn }
@@ -99,7 +103,7 @@ package final class History: Sendable {
         directory.update { $0.trimmed?.through == index ? $0.trimmed?.time : nil }
     }
 
-    package var status: HistoryStatus { directory.update { $0.status } }
+    package var status: HistoryStatus { directory.update { $0.status(directory.retention) } }
 
     /// `.tooOld` or `.fetching`, unless all records after the index are here.
     package func obstacle(after: UInt64) -> HistoryRead? {

@@ -42,6 +42,12 @@ package enum HistoryLimits {
     package static let upkeepMilliseconds: Int64 = 250
     /// History is dropped while less of its disk is free. The log refuses writes much later.
     package static let freeBytesMin = 64 << 20
+    /// Unless a size is set, history takes this share of its disk, within these bounds.
+    static let diskOneIn = 16
+    static let automaticBytesMin = 256 << 20
+    static let automaticBytesMax = 4 << 30
+    /// Above the lower bound, it takes at most this share of what would be free without it.
+    static let roomOneIn = 4
 }
 
 /// How much history is kept; none if either limit is 0.
@@ -49,7 +55,9 @@ package struct HistoryRetention: Hashable, Sendable {
     package static let none = HistoryRetention(seconds: 0, bytes: 0)
 
     package let milliseconds: Int64
-    package let bytes: Int
+    package private(set) var bytes: Int
+    /// Whether the size follows the disk's, rather than a setting.
+    var followsDisk = false
     /// A segment takes no more batches at this size.
     package var segmentBytes: Int
     package let segmentsMax: Int
@@ -63,6 +71,22 @@ package struct HistoryRetention: Hashable, Sendable {
         let limits = HistoryLimits.segmentBytes
         let share = bytes / HistoryLimits.segmentsPerSize
         segmentBytes = min(max(share, limits.lowerBound), limits.upperBound)
+    }
+
+    /// The retention on a disk of this size. Segments stay small, since a start reads one at once.
+    func fitted(toDiskBytes diskBytes: Int) -> HistoryRetention {
+        guard followsDisk else { return self }
+        var fitted = self
+        let share = diskBytes / HistoryLimits.diskOneIn
+        fitted.bytes = max(bytes, min(share, HistoryLimits.automaticBytesMax))
+        return fitted
+    }
+
+    /// The size that history may have while it has `usedBytes`, and the disk `freeBytes`.
+    func bytesMax(usedBytes: Int, freeBytes: Int) -> Int {
+        guard followsDisk else { return bytes }
+        let share = usedBytes / HistoryLimits.roomOneIn + freeBytes / HistoryLimits.roomOneIn
+        return min(bytes, max(share, HistoryLimits.automaticBytesMin))
     }
 
     package var isOn: Bool { milliseconds > 0 && bytes > 0 }

@@ -1,4 +1,4 @@
-/// The state of a node's history, for metrics.
+/// The state of a node's history, for metrics and the overview.
 package struct HistoryStatus: Hashable, Sendable {
     /// Since the start.
     package struct Counts: Hashable, Sendable {
@@ -20,6 +20,12 @@ package struct HistoryStatus: Hashable, Sendable {
     package var isPaused: Bool
     package var isFetching: Bool
     package var counts: Counts
+    /// How long records should be kept; 0 if history is off.
+    package var wantedMilliseconds: Int64
+    /// The size that it may have now.
+    package var bytesMax: Int
+    /// If records are missing that have not expired, the time from which on all are here.
+    package var cutAt: Int64?
 }
 
 /// What an operator should learn of.

@@ -31,9 +31,10 @@ package final class HistoryUpkeep: Sendable {
     package func run(now: Int64, freeBytes: Int) -> Bool {
         guard directory.retention.isOn else { return false }
         return lock.withLock { memory in
-            trim(now: now, &memory)
+            trim(now: now, freeBytes: freeBytes, &memory)
             memory.isShort = keep(freeBytes: freeBytes, wasShort: memory.isShort)
             deleteGarbage()
+            markCut()
             if directory.update({ $0.takesRecords }) { createSpare() }
             if memory.owesSync { syncDirectory(&memory) }
             sealClosed()
@@ -103,21 +104,26 @@ package final class HistoryUpkeep: Sendable {
 
     // MARK: Dropping
 
-    private func trim(now: Int64, _ memory: inout Memory) {
+    private func trim(now: Int64, freeBytes: Int, _ memory: inout Memory) {
         let retention = directory.retention
         directory.update { table in
             table.assertInvariants()
-            table.now = now
+            (table.now, table.freeBytes) = (now, freeBytes)
+            table.cutAt = table.cutAt.flatMap {
+                $0 < now - retention.milliseconds ? nil : min($0, now)
+            }
+            let bytesMax = retention.bytesMax(usedBytes: table.byteCount, freeBytes: freeBytes)
             if !table.isInBatch { table.closeCurrentIfDue(retention) }
             if table.hole == nil || table.hole?.through == table.abandoned { table.filling = nil }
             while let newest = table.timeOfOldest() {
                 let isExpired = newest < now - retention.milliseconds
                 let isExcess =
-                    table.byteCount > retention.bytes
+                    table.byteCount > bytesMax
                     || table.segments.count > retention.segmentsMax
                 guard isExpired || isExcess, let dropped = table.dropOldest() else { break }
                 table.trimmed = (dropped.range.through, newest)
                 if !isExpired {
+                    table.cutAt = newest
                     memory.skipSyncUntil = newest + HistoryLimits.skipSyncMilliseconds
                     if now < memory.skipSyncUntil { memory.hasSkipped = true }
                 }
@@ -134,6 +140,7 @@ package final class HistoryUpkeep: Sendable {
         // A quota may be used up while the disk has space.
         let hasMetFullDisk = directory.update { table in
             if isShort != wasShort { table.note(isShort ? .paused : .resumed) }
+            if wasShort { table.cutAt = table.now }
             let since = table.failedAt.map { table.now - $0 } ?? .max
             table.isPaused = isShort || (0..<HistoryLimits.retryMilliseconds).contains(since)
             defer { table.hasMetFullDisk = false }
@@ -150,6 +157,7 @@ package final class HistoryUpkeep: Sendable {
             var dropped = 0
             while dropped < byteCount, let segment = table.dropOldest() {
                 dropped += segment.fileBytes
+                table.cutAt = min(segment.times.upperBound, table.now)
             }
             if dropped > 0 { table.note(.freedSpace(byteCount: dropped)) }
             return dropped >= byteCount
@@ -166,6 +174,20 @@ package final class HistoryUpkeep: Sendable {
     }
 
     // MARK: Writing
+
+    private func markCut() {
+        let (time, isDue) = directory.update { table in
+            // During a pause the time moves on at every upkeep, and the first mark suffices.
+            let waits = table.isUnusable || table.isPaused && table.markedCutAt != nil
+            let isDue = table.cutAt != table.markedCutAt && !waits
+            if isDue { table.markedCutAt = table.cutAt }
+            return (table.cutAt, isDue)
+        }
+        guard isDue else { return }
+        do { try CutMark.set(time, in: directory.path) } catch {
+            directory.update { $0.report(error) }
+        }
+    }
 
     private func createSpare() {
         guard directory.update({ $0.spare == nil }) else { return }

@@ -39,6 +39,12 @@ struct SegmentTable: Sendable {
     var isDistrusted = false
     /// Where the segment that was last dropped for its age or size ended, and when.
     var trimmed: (through: UInt64, time: Int64)?
+    /// The time of the newest record that was given up for lack of space, until it would have
+    /// expired; and what the `CutMark` says.
+    var cutAt: Int64?
+    var markedCutAt: Int64?
+    /// Of the disk, at the last upkeep.
+    var freeBytes = Int.max
     /// At the last upkeep; milliseconds since 1970.
     var now: Int64 = 0
     /// Of all segments.
@@ -48,15 +54,22 @@ struct SegmentTable: Sendable {
 
     var takesRecords: Bool { !isPaused && !isDistrusted && !isUnusable }
 
-    var status: HistoryStatus {
+    func status(_ retention: HistoryRetention) -> HistoryStatus {
         let oldest = oldest
+        let oldestTime = segments.first { $0.range.after == oldest }?.times.lowerBound
+        let hasLastingHole = !isFetching && segments.first.map { $0.range.after < oldest } == true
+        // Peers may have supplied older records since the cut.
+        let cut = oldest == 0 ? nil : cutAt.map { min($0, oldestTime ?? $0) }
         return HistoryStatus(
             byteCount: byteCount,
             oldest: oldest,
-            oldestTime: segments.first { $0.range.after == oldest }?.times.lowerBound,
+            oldestTime: oldestTime,
             isPaused: isPaused || isUnusable,
             isFetching: isFetching,
-            counts: counts
+            counts: counts,
+            wantedMilliseconds: retention.isOn ? retention.milliseconds : 0,
+            bytesMax: retention.bytesMax(usedBytes: byteCount, freeBytes: freeBytes),
+            cutAt: hasLastingHole ? oldestTime ?? now : cut
         )
     }
 

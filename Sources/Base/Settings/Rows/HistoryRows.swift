@@ -12,8 +12,8 @@ extension Setting {
     package static let historyMegabytes = Setting(
         "historyMegabytes",
         topic: .storage,
-        kind: .number(256, in: 0...16_384),
+        kind: .number(-1, in: -1...16_384),
         for: .servers,
-        help: "Disk space for history and streams in MiB; 0: off."
+        help: "Disk space for history and streams in MiB; -1: by the disk's size; 0: off."
     )
 }
