@@ -115,10 +115,7 @@ package struct ArchiveHead: Equatable, Sendable {
     }
 
     init(decoding text: [UInt8]) throws(BackupError) {
-        let value: JSONValue
-        do throws(DecodeError) {
-            value = try JSONParser.parse(text.rawSpan, depthMax: BackupLimits.jsonDepthMax)
-        } catch { throw .damaged("\(ArchiveLayout.headName) is not valid JSON: \(error.text)") }
+        let value = try JSONValue(head: text)
         guard let own = value.member("Roost") else {
             throw .foreign("it looks like a Consul snapshot")
         }
@@ -148,6 +145,20 @@ package struct ArchiveHead: Equatable, Sendable {
             throw .damaged("\(ArchiveLayout.headName) has no \(name)")
         }
         guard found <= known else { throw .newerFormat(what: what, found: found, known: known) }
+    }
+}
+
+/// The part of a description that every format has, since Consul's tools read it.
+package struct ArchiveLabel: Equatable, Sendable {
+    package let id: String
+    package let index: UInt64
+    package let term: UInt64
+
+    init(decoding text: [UInt8]) throws(BackupError) {
+        let value = try JSONValue(head: text)
+        (id, index, term) = (
+            value.text("ID"), value.number("Index") ?? 0, value.number("Term") ?? 0
+        )
     }
 }
 
@@ -197,6 +208,12 @@ package struct StateCounts: Equatable, Sendable {
 }
 
 extension JSONValue {
+    fileprivate init(head text: [UInt8]) throws(BackupError) {
+        do throws(DecodeError) {
+            self = try JSONParser.parse(text.rawSpan, depthMax: BackupLimits.jsonDepthMax)
+        } catch { throw .damaged("\(ArchiveLayout.headName) is not valid JSON: \(error.text)") }
+    }
+
     fileprivate func member(_ name: String) -> JSONValue? {
         guard case .object(let members) = self else { return nil }
         return members.last { $0.name == name }?.value

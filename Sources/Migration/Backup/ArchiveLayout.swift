@@ -9,6 +9,9 @@ import Bytes
 ///
 /// `meta.json` is `ArchiveHead`, `state.bin` the copy of the state (an LMDB file), and
 /// `SHA256SUMS` a line for each of both: 64 digits, two spaces, the name.
+///
+/// Later formats may change what the first two hold, but must keep this layout: by it, older
+/// commands check the snapshots that they save from newer servers.
 package enum ArchiveLayout {
     package static let headName = "meta.json"
     package static let stateName = "state.bin"

@@ -32,6 +32,9 @@ package struct ArchiveReader {
     package private(set) var byteCount = 0
     package private(set) var isWhole = false
 
+    private let acceptsNewerFormats: Bool
+    private var label: ArchiveLabel?
+    private var stateBytes = 0
     private var place = Place.gzipHeader
     private var member = Member.head
     /// The buffered part of a field that a piece may have split.
@@ -44,7 +47,11 @@ package struct ArchiveReader {
     private var stateDigest: [UInt8]?
     private var sums: [UInt8]?
 
-    package init() {}
+    /// - Parameter acceptsNewerFormats: for a command that only stores the archive. One of a newer
+    ///   format then has no `head`, and only its checksums are compared.
+    package init(acceptsNewerFormats: Bool = false) {
+        self.acceptsNewerFormats = acceptsNewerFormats
+    }
 
     /// - Parameter sink: receives the state's bytes, in order.
     package mutating func read(
@@ -93,6 +100,12 @@ package struct ArchiveReader {
         return head
     }
 
+    /// As `finish`, for a reader that accepts newer formats.
+    package func finishAnyFormat() throws(BackupError) -> ArchiveLabel {
+        guard isWhole, let label else { throw .truncated(at: byteCount) }
+        return label
+    }
+
     /// Buffers up to `count` bytes, and passes them on when complete.
     private mutating func gather(
         _ rest: RawSpan,
@@ -128,7 +141,7 @@ package struct ArchiveReader {
     private func checkBlockKind(_ rest: RawSpan) throws(BackupError) {
         guard gathered.isEmpty else { return }
         let first = rest.extracting(first: 1).copiedBytes()
-        guard first[0] & 6 == 0 || head != nil else { throw Self.compressed }
+        guard first[0] & 6 == 0 || label != nil else { throw Self.compressed }
         guard first[0] & ~1 == 0 else { throw .damaged("invalid block type at \(byteCount)") }
     }
 
@@ -148,13 +161,13 @@ package struct ArchiveReader {
             ArchiveLayout.littleEndian(crc.value)
             + ArchiveLayout.littleEndian(UInt32(truncatingIfNeeded: tarBytes))
         guard bytes == wanted else { throw .damaged("wrong gzip checksum") }
-        guard case .zeros = member, let head, let sums, let stateDigest else {
+        guard case .zeros = member, let sums, let stateDigest else {
             throw .damaged("tar member is missing")
         }
         guard sums == ArchiveLayout.sums(head: headHash, state: stateDigest) else {
             throw .damaged("SHA-256 does not match \(ArchiveLayout.sumsName)")
         }
-        guard stateDigest == head.manifest.sha256 else {
+        if let head, stateDigest != head.manifest.sha256 {
             throw .damaged("SHA-256 of the state does not match its manifest")
         }
         place = .end
@@ -201,16 +214,17 @@ package struct ArchiveReader {
             member = .zeros
             return taken
         }
-        switch (found.name, head) {
+        switch (found.name, label) {
         case (ArchiveLayout.headName, nil):
             guard found.size <= BackupLimits.memberBytesMax else {
                 throw .foreign("\(found.name) has \(found.size) bytes")
             }
             member = .kept(found)
-        case (ArchiveLayout.stateName, let head?) where stateDigest == nil:
-            guard found.size == head.manifest.byteCount else {
+        case (ArchiveLayout.stateName, .some) where stateDigest == nil:
+            if let head, found.size != head.manifest.byteCount {
                 throw .damaged("size of the state does not match its manifest")
             }
+            stateBytes = found.size
             member = .state(left: found.size)
         case (ArchiveLayout.sumsName, .some) where stateDigest != nil:
             guard found.size <= BackupLimits.memberBytesMax else {
@@ -228,7 +242,10 @@ package struct ArchiveReader {
         guard keptBytes.count == found.size else { return taken }
         if found.name == ArchiveLayout.headName {
             headHash = Array(SHA256.hash(data: keptBytes))
-            head = try ArchiveHead(decoding: keptBytes)
+            label = try ArchiveLabel(decoding: keptBytes)
+            do throws(BackupError) { head = try ArchiveHead(decoding: keptBytes) } catch {
+                guard acceptsNewerFormats, error.isOfNewerVersion else { throw error }
+            }
         } else {
             sums = keptBytes
         }
@@ -239,7 +256,7 @@ package struct ArchiveReader {
 
     private mutating func endState() {
         stateDigest = Array(stateHash.finalize())
-        pad(after: head?.manifest.byteCount ?? 0)
+        pad(after: stateBytes)
     }
 
     private mutating func pad(after bytes: Int) {

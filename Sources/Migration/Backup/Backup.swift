@@ -47,6 +47,14 @@ extension BackupError: CustomStringConvertible {
         }
     }
 
+    /// Whether the file may be intact, and only needs a newer version to be read.
+    package var isOfNewerVersion: Bool {
+        switch self {
+        case .newerFormat, .state(.newerLevel): true
+        default: false
+        }
+    }
+
     init(_ error: SnapshotError) {
         if case .disk(let cause) = error {
             self = .disk(cause)

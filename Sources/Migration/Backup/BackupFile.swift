@@ -44,16 +44,24 @@ package struct BackupFile: Sendable {
     ) throws(BackupError) -> ArchiveHead {
         let file = try Self.open(path, .readOnly)
         guard let target else {
-            return try Self.read(file, progress) { _ throws(BackupError) in }
+            return try Self.read(file, progress) { _ throws(BackupError) in }.finish()
         }
         let state = try Self.open(target, .replace)
         var offset = 0
         let head = try Self.read(file, progress) { bytes throws(BackupError) in
             do throws(DiskError) { try state.write(bytes, at: offset) } catch { throw .disk(error) }
             offset += bytes.byteCount
-        }
+        }.finish()
         do throws(DiskError) { try state.sync() } catch { throw .disk(error) }
         return head
+    }
+
+    /// Reads the whole file, which may be of a newer format, and verifies all checksums.
+    package func verifyChecksums() throws(BackupError) -> ArchiveLabel {
+        let file = try Self.open(path, .readOnly)
+        let reader = ArchiveReader(acceptsNewerFormats: true)
+        return try Self.read(file, by: reader, { _ in }, { _ throws(BackupError) in })
+            .finishAnyFormat()
     }
 
     private static func open(_ path: String, _ access: File.Access) throws(BackupError) -> File {
@@ -62,16 +70,17 @@ package struct BackupFile: Sendable {
 
     private static func read(
         _ file: borrowing File,
+        by reader: ArchiveReader = ArchiveReader(),
         _ progress: (Int) -> Void,
         _ sink: (RawSpan) throws(BackupError) -> Void
-    ) throws(BackupError) -> ArchiveHead {
-        var reader = ArchiveReader()
+    ) throws(BackupError) -> ArchiveReader {
+        var reader = reader
         var piece = [UInt8](repeating: 0, count: BackupLimits.pieceBytes)
         while true {
             let count: Int
             do throws(DiskError) { count = try file.read(into: &piece, at: reader.byteCount) } catch
             { throw .disk(error) }
-            if count == 0 { return try reader.finish() }
+            if count == 0 { return reader }
             try reader.read(piece.rawSpan.extracting(first: count), sink)
             progress(reader.byteCount)
         }

@@ -10,7 +10,7 @@ import Testing
 
 /// The file format without a server. The live tests check it with standard tools.
 @Suite struct ArchiveTests {
-    private static func head(of state: [UInt8]) -> ArchiveHead {
+    private static func head(of state: [UInt8], format: Int = 2) -> ArchiveHead {
         let voters = Membership(voters: [NodeID(1), NodeID(2), NodeID(3)])
         return ArchiveHead(
             manifest: SnapshotManifest(
@@ -19,7 +19,7 @@ import Testing
                 membership: MembershipRecord(index: LogIndex(4), membership: voters),
                 byteCount: state.count,
                 sha256: Array(SHA256.hash(data: state)),
-                formatVersion: 2
+                formatVersion: format
             ),
             clusterID: [UInt8](repeating: 9, count: 16),
             node: "n\"1",
@@ -33,12 +33,14 @@ import Testing
     }
 
     /// The whole file, and the length announced for it.
-    private static func archive(_ state: [UInt8]) throws -> (bytes: [UInt8], said: Int) {
+    private static func archive(_ state: [UInt8], format: Int = 2) throws -> (
+        bytes: [UInt8], said: Int
+    ) {
         let path = "/tmp/roost-archive-\(Hexadecimal.text(UInt64.random(in: .min ... .max)))"
         let file = try File(path, .replace)
         try FileSystem.remove(path)
         try file.write(state.rawSpan, at: 0)
-        var writer = try ArchiveWriter(head(of: state), state: file)
+        var writer = try ArchiveWriter(head(of: state, format: format), state: file)
         let said = writer.byteCount
         var bytes: [UInt8] = []
         while let piece = try writer.next() { bytes += piece }
@@ -145,6 +147,25 @@ import Testing
                 }
                 #expect(found > 9)
             }
+        }
+    }
+
+    /// `snapshot save` of 0.12.0 discarded what a server of 0.17.1 sent.
+    @Test func `a later format can be stored if its checksums hold`() throws {
+        func label(of bytes: [UInt8]) throws -> ArchiveLabel {
+            var reader = ArchiveReader(acceptsNewerFormats: true)
+            try reader.read(bytes.rawSpan) { _ throws(BackupError) in }
+            return try reader.finishAnyFormat()
+        }
+        let (bytes, _) = try Self.archive(Self.state(600), format: 99)
+        #expect(try label(of: bytes).index == 17)
+        let refusal = #expect(throws: BackupError.self) { try Self.read(bytes, pieceBytes: 512) }
+        #expect(refusal?.isOfNewerVersion == true)
+        for place in stride(from: 0, to: bytes.count, by: 97) {
+            var changed = bytes
+            changed[place] ^= 1
+            #expect(throws: BackupError.self) { try label(of: changed) }
+            #expect(throws: BackupError.self) { try label(of: Array(bytes[..<place])) }
         }
     }
 }

@@ -65,7 +65,8 @@ enum ConsulSnapshots {
     }
 
     /// Reads the whole file, and compares its checksums.
-    /// - Parameter countsRecords: whether the state in it is read too.
+    /// - Parameter countsRecords: whether the state in it is read too. If not, the file may be of a
+    ///   newer format, and only the index is sure to be set.
     private static func read(
         _ path: String,
         into summary: inout SnapshotSummary,
@@ -75,13 +76,15 @@ enum ConsulSnapshots {
     {
         do throws(BackupError) {
             let file = try BackupFile(path)
+            guard countsRecords else {
+                summary.index = try file.verifyChecksums().index
+                return
+            }
             var own = summary
-            let head =
-                countsRecords
-                ? try file.verify(
-                    scratch: FileManager.default.temporaryDirectory.path,
-                    eachKey: { own.add("KVS", byteCount: $0.count + $1, key: $0) }
-                ) : try file.read(stateTo: nil)
+            let head = try file.verify(
+                scratch: FileManager.default.temporaryDirectory.path,
+                eachKey: { own.add("KVS", byteCount: $0.count + $1, key: $0) }
+            )
             let (count, byteCount) = (Int(clamping: head.counts.znodes), head.counts.znodeBytes)
             if count > 0 { own.add("Znode", count: count, byteCount: Int(clamping: byteCount)) }
             (own.id, own.stateBytes) = (head.id, head.manifest.byteCount)

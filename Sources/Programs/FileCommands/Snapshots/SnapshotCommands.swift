@@ -44,7 +44,8 @@ package struct SnapshotCommands: AsyncParsableCommand {
                 Ask any node; writes continue meanwhile. The snapshot has every write acknowledged \
                 before it. FILE appears when it is complete and verified; until then it is \
                 FILE.unfinished. With - the snapshot is written as it arrives, and is whole only \
-                if the exit code is 0.
+                if the exit code is 0. Of a newer server's snapshot, only the checksums may be \
+                verified.
 
                 With --stale the node sends its own state without a leader, for a cluster that has \
                 lost its quorum.
@@ -76,16 +77,16 @@ package struct SnapshotCommands: AsyncParsableCommand {
                 if isToOutput { return try await Self.pass(from: client) }
                 let output = OutputFile(file)
                 let unfinished = output.draft(ending: ".unfinished")
-                let head: ArchiveHead
+                let saved: SavedSnapshot
                 do {
                     try await Self.download(client, to: unfinished, reported: file)
-                    head = try SnapshotFile.verified(unfinished, reported: file)
+                    saved = try SavedSnapshot(verifying: unfinished, reported: file)
                 } catch {
                     discard(unfinished)
                     throw error
                 }
                 try SnapshotFile.naming(file) { try output.finish(from: unfinished) }
-                try SnapshotFile.show(head, of: file, options.json, "saved")
+                try saved.show(as: file, asJSON: options.json)
             }
         }
 
@@ -121,14 +122,14 @@ package struct SnapshotCommands: AsyncParsableCommand {
         /// Writes the snapshot to standard output, and checks its checksums on the way.
         private static func pass(from client: ConsulClient) async throws {
             let response = try await client.stream("/v1/snapshot", [], what: "saving a snapshot")
-            var reader = ArchiveReader()
+            var reader = ArchiveReader(acceptsNewerFormats: true)
             do {
                 try await client.read(response) { piece in
                     try reader.read(piece.rawSpan) { _ throws(BackupError) in }
                     Terminal.write(Data(piece))
                     return true
                 }
-                _ = try reader.finish()
+                _ = try reader.finishAnyFormat()
             } catch let error as BackupError {
                 let reason = "invalid data from the server: \(error)"
                 throw SnapshotFile.failure(error, on: "stdout", reason)

@@ -45,13 +45,16 @@ package enum SnapshotFile {
         reported: String,
         scratch: String? = nil
     ) throws(CommandFailure) -> ArchiveHead {
-        try naming(reported) {
-            let file = try BackupFile(path)
-            let progress = TransferProgress("verified", of: file.byteCount)
-            defer { progress.end() }
-            return try file.verify(scratch: scratch ?? OutputFile.directory(of: path)) {
-                progress.update($0)
-            }
+        try naming(reported) { try verifyShowingProgress(path, scratch: scratch) }
+    }
+
+    static func verifyShowingProgress(_ path: String, scratch: String? = nil) throws -> ArchiveHead
+    {
+        let file = try BackupFile(path)
+        let progress = TransferProgress("verified", of: file.byteCount)
+        defer { progress.end() }
+        return try file.verify(scratch: scratch ?? OutputFile.directory(of: path)) {
+            progress.update($0)
         }
     }
 
@@ -128,7 +131,7 @@ struct SnapshotWriting: ~Copyable {
 
     init(_ path: String, reported: String, checks: Bool = true) throws(CommandFailure) {
         self.reported = reported
-        reader = checks ? ArchiveReader() : nil
+        reader = checks ? ArchiveReader(acceptsNewerFormats: true) : nil
         file = try Self.opened(path, reported)
     }
 
@@ -158,7 +161,7 @@ struct SnapshotWriting: ~Copyable {
     }
 
     func finish() throws(CommandFailure) {
-        do throws(BackupError) { _ = try reader?.finish() } catch {
+        do throws(BackupError) { _ = try reader?.finishAnyFormat() } catch {
             throw failure(error)
         }
         do throws(DiskError) { try file.sync() } catch {
