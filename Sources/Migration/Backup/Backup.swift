@@ -17,6 +17,7 @@ package import StateMachine
 /// it. `SnapshotRestore` creates a data directory from a state. `BackupDirectory` names a server's
 /// backups; `SnapshotTiming` and `Retention` decide which come and go. `Log/` writes the log's
 /// files, `Chain/` reads a directory of several servers' files, and `Replay/` applies entries.
+/// `BackupSurvey` tells a server what its files restore. `BackupVolume` allows for network shares.
 package enum BackupError: Error, Sendable {
     case disk(DiskError)
     case store(StoreError)
@@ -97,6 +98,11 @@ enum BackupLimits {
     static let retryMilliseconds: ClosedRange<Int64> = 2_000...60_000
     /// What backups leave free of the data's own disk, beside room for copies of the state.
     static let sharedMarginBytes = 1 << 30
+    /// Files of the log that one survey reads, and with how many others it compares each.
+    static let surveyFilesMax = 256
+    static let comparedFilesMax = 3
+    /// How often a command begins to read a directory whose files are deleted meanwhile.
+    static let readAttemptsMax = 5
     /// Levels of folders in which backups are looked for.
     static let folderDepthMax = 4
     /// By how much the end of a backup's log may precede a time that it should reach.

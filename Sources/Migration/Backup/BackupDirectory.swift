@@ -12,8 +12,8 @@ package struct BackupDirectory: Sendable {
     package let directory: String
     package var series: BackupSeries
     private let prefix: String
-    /// Of the snapshots that were read; a file never changes.
-    private var heads: [String: ArchiveHead] = [:]
+    /// Of the snapshots that were read; one is read again if its size changes.
+    private var heads: [String: (head: ArchiveHead, byteCount: Int)] = [:]
 
     static let ending = ".snap"
     static let folderEnding = ".log"
@@ -39,6 +39,18 @@ package struct BackupDirectory: Sendable {
         return LogFolder(path: path, prefix: prefix, series: series)
     }
 
+    /// The logs that other servers of the cluster, or this one under a former name, have here.
+    func otherLogs() throws -> [LogFolder] {
+        let ending = series.text + Self.folderEnding
+        return try FileSystem.list(directory).filter {
+            $0.hasSuffix(ending) && $0 != prefix + ending
+        }
+        .map { name in
+            let prefix = String(name.dropLast(ending.count))
+            return LogFolder(path: "\(directory)/\(name)", prefix: prefix, series: series)
+        }
+    }
+
     /// Goes on with the newest branch of this cluster that any server has begun here.
     package mutating func adoptNewestBranch() throws {
         for name in try FileSystem.list(directory) where name.hasSuffix(Self.folderEnding) {
@@ -62,18 +74,27 @@ package struct BackupDirectory: Sendable {
     package mutating func snapshots() throws -> (own: [KeptSnapshot], foreignCount: Int) {
         let paths = try FileSystem.list(directory).filter(isOwn).map { "\(directory)/\($0)" }
         var own: [KeptSnapshot] = []
-        var (read, foreignCount) = ([String: ArchiveHead](), 0)
+        var (read, foreignCount) = ([String: (head: ArchiveHead, byteCount: Int)](), 0)
         for path in paths {
             do {
-                let head = try heads[path] ?? BackupFile(path).describe()
-                read[path] = head
+                let file = try BackupFile(path)
+                let known = heads[path].flatMap { $0.byteCount == file.byteCount ? $0.head : nil }
+                let head = try known ?? file.describe()
+                if known == nil, head.series == series { try file.checkEnd(of: head) }
+                read[path] = (head, file.byteCount)
                 guard head.series == series else {
                     foreignCount += 1
                     continue
                 }
                 let index = min(head.manifest.index, LogIndex(BackupLimits.indexMax))
                 own.append(
-                    KeptSnapshot(path: path, index: index, time: head.time, isExtra: head.isExtra)
+                    KeptSnapshot(
+                        path: path,
+                        index: index,
+                        time: head.time,
+                        isExtra: head.isExtra,
+                        hasLog: head.hasLog
+                    )
                 )
             } catch BackupError.newerFormat, BackupError.disk {
                 foreignCount += 1

@@ -1,5 +1,6 @@
 import Bytes
 import Platform
+import RaftStore
 
 /// A backup on disk.
 package struct BackupFile: Sendable {
@@ -32,6 +33,19 @@ package struct BackupFile: Sendable {
         }
         guard let head = reader.head else { throw .truncated(at: bytes.count) }
         return head
+    }
+
+    /// Refuses a file that was cut off, without reading all of it.
+    func checkEnd(of head: ArchiveHead) throws(BackupError) {
+        let wanted = ArchiveLayout.blockHead(bytes: 0, isLast: true)
+        let place = max(0, byteCount - ArchiveLayout.trailerBytes - wanted.count)
+        let found: [UInt8]
+        do throws(DiskError) {
+            found = try File(path, .readOnly).read(at: place, count: wanted.count)
+        } catch { throw .disk(error) }
+        guard found == wanted, place > head.manifest.byteCount else {
+            throw .truncated(at: byteCount)
+        }
     }
 
     /// Reads the whole file and verifies all checksums.

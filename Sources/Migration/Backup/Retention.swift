@@ -9,6 +9,8 @@ package struct KeptSnapshot: Hashable, Sendable {
     package var time: Int64 = 0
     /// See `ArchiveHead.isExtra`.
     package var isExtra = false
+    /// Whether its server also backed up its log.
+    var hasLog = false
 
     package var isScheduled: Bool { index != nil && !isExtra }
 }

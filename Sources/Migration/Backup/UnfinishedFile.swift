@@ -19,21 +19,29 @@ package final class UnfinishedFile {
     ) throws -> String {
         // After a crash it may be a second name of a finished file, so it is not truncated.
         try FileSystem.remove(temporary)
+        var current = temporary
         do {
-            let path = try UnfinishedFile(temporary).completed(by: fill)
+            let (path, byteCount) = try UnfinishedFile(temporary).completed(by: fill)
             try FileSystem.renameWithoutReplacing(temporary, to: path)
-            try FileSystem.syncDirectory(directory)
+            current = path
+            try BackupVolume.syncDirectory(directory)
+            // A share may lose data when the file is closed, or let nobody read it.
+            let stored = try File(path, .readOnly).size()
+            guard stored == byteCount else {
+                throw FileFlaw(path: path, error: BackupError.truncated(at: stored))
+            }
             return path
         } catch {
-            try FileSystem.remove(temporary)
+            // Otherwise each attempt would add a file, and no retention follows a failure.
+            try FileSystem.remove(current)
             throw error
         }
     }
 
-    private func completed(by fill: (UnfinishedFile) throws -> String) throws -> String {
+    private func completed(by fill: (UnfinishedFile) throws -> String) throws -> (String, Int) {
         let path = try fill(self)
         try flush()
-        return path
+        return (path, byteCount)
     }
 
     package func append(_ bytes: RawSpan) throws {
@@ -43,9 +51,9 @@ package final class UnfinishedFile {
     }
 
     /// Nobody reads the file soon, so its pages must not displace the state's.
-    private func flush() throws(DiskError) {
-        try file.sync()
-        try file.dropCachedPages()
+    private func flush() throws {
+        try BackupVolume.ifSupported { try file.sync() }
+        try BackupVolume.ifSupported { try file.dropCachedPages() }
         syncedBytes = byteCount
     }
 }

@@ -41,7 +41,11 @@ package struct OutputFile {
     package func finish(from draft: String) throws {
         guard isStream else {
             try FileSystem.rename(draft, to: path)
-            return try FileSystem.syncDirectory(OutputFile.directory(of: path))
+            do throws(DiskError) { try FileSystem.syncDirectory(Self.directory(of: path)) } catch {
+                // Many network shares cannot sync a directory.
+                guard error.isUnsupported else { throw error }
+            }
+            return
         }
         let source = try FileHandle(forReadingFrom: URL(filePath: draft))
         try FileSystem.remove(draft)

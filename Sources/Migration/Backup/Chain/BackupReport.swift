@@ -41,7 +41,7 @@ package struct BackupReport: Encodable {
                 lastTime: time(at: span.upperBound)
             )
         }
-        gaps = backups.chain.gaps.map(\.text) + (backups.missingLog.map { [$0] } ?? [])
+        gaps = backups.gaps.map(\.text) + (backups.missingLog.map { [$0] } ?? [])
     }
 
     /// For a table of names and values.

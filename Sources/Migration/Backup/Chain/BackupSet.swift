@@ -31,6 +31,8 @@ package final class BackupSet {
     private(set) var toleratesUnreadSnapshots = false
     /// Whether an entry was met that files promise by their names, but do not yield.
     var hasMetDamage = false
+    /// The listed files that were deleted before they were read, as retention does.
+    private(set) var deletedPaths: Set<String> = []
     /// What the user is told anyway; see `reportingFlaws`.
     package var reported: [String] = []
 
@@ -50,7 +52,10 @@ package final class BackupSet {
                 } else {
                     throw .damaged("its name is not NODE-CLUSTER-FIRST-LAST\(LogFileName.ending)")
                 }
-            } catch { flawsByPath[found] = FileFlaw(path: found, error: error) }
+            } catch {
+                if BackupVolume.isDeleted(found) { throw DirectoryChanged() }
+                flawsByPath[found] = FileFlaw(path: found, error: error)
+            }
         }
         snapshots.sort { ($0.index, $0.head.time) < ($1.index, $1.head.time) }
         files.sort(by: LogFileName.isInOrder)
@@ -88,6 +93,25 @@ package final class BackupSet {
             files: self.files.map(\.range),
             due: Self.entryDue(by: self.snapshots)
         )
+    }
+
+    /// Opens a directory for `body`, and again if that fails because a server has deleted files.
+    /// - Parameter report: see `reportingFlaws`.
+    package static func reading<Result>(
+        _ path: String,
+        cluster: String?,
+        report: (String) -> Void,
+        _ body: (BackupSet) throws -> Result
+    ) throws -> Result {
+        for _ in 0..<BackupLimits.readAttemptsMax {
+            do {
+                let backups = try BackupSet(path, cluster: cluster)
+                do {
+                    return try backups.reportingFlaws(to: report, after: { try body(backups) })
+                } catch is ChainError where !backups.deletedPaths.isEmpty { continue }
+            } catch is DirectoryChanged { continue }
+        }
+        throw DirectoryChanged()
     }
 
     /// Only a server's latest snapshots may be ahead of its log, or of the log's copy.
@@ -157,7 +181,43 @@ package final class BackupSet {
     }
 
     func record(_ flaw: FileFlaw) {
-        if flawsByPath[flaw.path] == nil { flawsByPath[flaw.path] = flaw }
+        guard flawsByPath[flaw.path] == nil else { return }
+        if BackupVolume.isDeleted(flaw.path) {
+            deletedPaths.insert(flaw.path)
+        } else {
+            flawsByPath[flaw.path] = flaw
+        }
+    }
+
+    /// Whether all files that had this entry were deleted since the listing.
+    func wasDeleted(_ index: LogIndex) -> Bool {
+        let holders = files.filter { $0.range.contains(index) }
+        return !holders.isEmpty && holders.allSatisfy { deletedPaths.contains($0.path) }
+    }
+
+    /// The entries that are missing although a server should have kept them.
+    package var gaps: [ClosedRange<LogIndex>] { chain.gaps.filter { !followsFormerServer($0) } }
+
+    /// Whether a gap only separates the files that a renamed or removed server has left from the
+    /// oldest that the others keep.
+    func followsFormerServer(_ gap: ClosedRange<LogIndex>) -> Bool {
+        let end = gap.upperBound
+        guard let run = chain.runs.first(where: { $0.lowerBound == end.next }),
+            snapshots.contains(where: { (end...run.upperBound).contains($0.index) })
+        else { return false }
+        let held =
+            files.map { (server: Self.server(of: $0.path, fields: 3), index: $0.last) }
+            + snapshots.filter(\.head.hasLog).map {
+                (server: Self.server(of: $0.file.path, fields: 2), index: $0.index)
+            }
+        let earlier = Set(held.filter { $0.index < end }.map(\.server))
+        return !earlier.isEmpty && !held.contains { $0.index >= end && earlier.contains($0.server) }
+    }
+
+    /// The name with which a file's name begins, before so many other fields.
+    private static func server(of path: String, fields: Int) -> String {
+        let name = path.split(separator: "/").last ?? ""
+        return name.split(separator: "-").dropLast(fields).joined(separator: "-")
     }
 
     /// Says between which files entries are missing.

@@ -18,7 +18,11 @@ package struct ChainCheck {
     /// Unusable files are in `backups.flaws` afterwards.
     /// - Parameter replays: false: only the files are checked.
     package init(_ backups: BackupSet, scratch: String, replays: Bool = true) throws {
-        logFindings = backups.chain.gaps.map(backups.text)
+        logFindings = backups.gaps.map(backups.text)
+        notes = backups.chain.gaps.filter(backups.followsFormerServer).map {
+            "the files before entry \($0.upperBound.next.rawValue) are of servers that write here "
+                + "no more; delete them when you no longer need their states"
+        }
         if let missing = backups.missingLog { logFindings.append(missing) }
         if let end = backups.missingEnd {
             if end.isOverdue { logFindings.append(end.text) } else { notes.append(end.text) }
@@ -35,6 +39,10 @@ package struct ChainCheck {
             newest = next
         }
         newest = try advanced(to: .newest)
+        if !backups.deletedPaths.isEmpty {
+            guard replays ? newest != nil : hasSnapshot else { throw DirectoryChanged() }
+            notes.append("old files were deleted meanwhile, and were not checked")
+        }
         if !hasSnapshot { logFindings.append("\(ChainError.noSnapshot)") }
     }
 
@@ -48,6 +56,7 @@ package struct ChainCheck {
                 done += 1
                 progress.update(done, of: UInt64(count))
                 guard case .damage(let damage, let through) = item else { return true }
+                if backups.wasDeleted(through) { return true }
                 logFindings.append("\(((damage.index ?? through)...through).text): \(damage.text)")
                 return logFindings.count < BackupLimits.flawsMax
             }

@@ -24,6 +24,13 @@ package enum ChainError: Error, CustomStringConvertible {
     }
 }
 
+/// A server has deleted files that a command had listed and needed.
+struct DirectoryChanged: Error, CustomStringConvertible {
+    var description: String {
+        "its files were deleted while they were read; try again, or use a copy"
+    }
+}
+
 /// A file of a backup that cannot be used, wholly or in part.
 package struct FileFlaw: Error, CustomStringConvertible {
     package let path: String

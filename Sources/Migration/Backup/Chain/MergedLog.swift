@@ -62,19 +62,30 @@ private struct MergedLog {
         if let failure = open[place].failure, failure.resumption > index { return [] }
         let name = open[place].name
         do {
-            let cursor = try open[place].cursor ?? LogFileCursor(name)
+            let cursor = try open[place].cursor ?? Self.cursor(for: name)
             open[place].cursor = cursor
             return try cursor.entries(from: index)
         } catch {
-            let isGone = (error as? DiskError)?.isMissing == true
-            let flaw =
-                isGone
-                ? FileFlaw(path: name.path, reason: "merged or deleted meanwhile; try again")
-                : FileFlaw(path: name.path, error: error)
+            let flaw = FileFlaw(path: name.path, error: error)
             let resumption = open[place].cursor?.resumption(after: index) ?? name.last.next
             open[place].failure = (flaw, resumption)
-            if !isGone { backups.record(flaw) }
+            backups.record(flaw)
             return []
+        }
+    }
+
+    /// Opens a file, or the one into which it was merged since the listing.
+    private static func cursor(for name: LogFileName) throws -> LogFileCursor {
+        do throws(DiskError) { return try LogFileCursor(name) } catch {
+            guard error.isMissing, let slash = name.path.lastIndex(of: "/") else { throw error }
+            let folder = LogFolder(
+                path: String(name.path[..<slash]),
+                prefix: "",
+                series: name.series
+            )
+            let merged = try folder.files().first { $0.first <= name.first && $0.last >= name.last }
+            guard let merged else { throw error }
+            return try LogFileCursor(merged)
         }
     }
 }

@@ -12,7 +12,8 @@ package struct LogAppender: Sendable {
     /// The newest entries can be restored only from a snapshot at or after this index.
     package private(set) var snapshotIndexMin: LogIndex
     private let folder: FileStatus
-    private var hasWritten: Bool
+    /// The last file that was found or written.
+    private var newestPath: String?
 
     /// Finds where the backup ends, and compares that entry with the log's. If they differ, the
     /// cluster runs on an older copy of its data, and a new branch begins.
@@ -31,8 +32,8 @@ package struct LogAppender: Sendable {
         try backups.adoptNewestBranch()
         let files = try backups.log.files()
         let snapshot = try backups.snapshots().own.compactMap(\.index).max()
-        hasWritten = !files.isEmpty
         let newest = files.max { $0.last < $1.last }
+        newestPath = newest?.path
         let end = max(newest?.last ?? .zero, snapshot ?? .zero)
         let isAhead = end > log.range.last
         // A snapshot may have been written since `log` was taken.
@@ -53,7 +54,7 @@ package struct LogAppender: Sendable {
             snapshotIndexMin = max(next.previous, applied)
         }
         try FileSystem.makeDirectory(backups.log.path)
-        try FileSystem.syncDirectory(backups.directory)
+        try BackupVolume.syncDirectory(backups.directory)
         folder = try FileSystem.status(backups.log.path)
     }
 
@@ -83,14 +84,16 @@ package struct LogAppender: Sendable {
     /// False if the folder was deleted, or a volume was mounted or unmounted there.
     package var hasItsFolder: Bool {
         guard let now = try? FileSystem.status(backups.log.path) else { return false }
-        return (now.device, now.inode) == (folder.device, folder.inode)
+        // Some shares give a folder another number whenever it has left their cache.
+        return now.device == folder.device
+            && (now.inode == folder.inode || newestPath.map(FileSystem.exists) == true)
     }
 
     /// Whether the directory has a snapshot, and files that lead from it to the last written entry.
     package mutating func findsItsFiles() throws -> Bool {
         // The log is listed first, since it is pruned only behind a snapshot that exists by then.
         let runs = BackupChain.runs(of: try backups.log.files().map(\.range))
-        if hasWritten, runs.isEmpty { return false }
+        if newestPath != nil, runs.isEmpty { return false }
         guard let snapshot = try backups.snapshots().own.compactMap(\.index).max() else {
             return false
         }
@@ -120,10 +123,10 @@ package struct LogAppender: Sendable {
         while next <= log.range.last {
             try checkRoom()
             // Also on a small volume, a file must fit the room that `Retention` asks for.
-            let share = try FileSystem.space(at: backups.directory).totalBytes / 16
-            let bytesMax = min(share > 0 ? share : .max, BackupLimits.logFileBytes)
-            next = try backups.log.append(from: next, of: log, bytesMax: bytesMax)
-            hasWritten = true
+            let share = try (BackupVolume.space(at: backups.directory)?.totalBytes ?? .max) / 16
+            let (first, bytesMax) = (next, min(share, BackupLimits.logFileBytes))
+            next = try backups.log.append(from: first, of: log, bytesMax: bytesMax)
+            newestPath = backups.log.filePath(of: first...next.previous)
         }
         return gap
     }

@@ -21,7 +21,7 @@ package struct LogFolder: Sendable {
             .sorted(by: LogFileName.isInOrder)
     }
 
-    private func sizedFiles() throws -> [SizedFile] {
+    func sizedFiles() throws -> [SizedFile] {
         try files().compactMap { name in
             do throws(DiskError) { return (name, try FileSystem.status(name.path).size) } catch {
                 guard error.isMissing else { throw error }
@@ -48,7 +48,7 @@ package struct LogFolder: Sendable {
         return (now.map(\.last).max(), now.isEmpty && !later.isEmpty)
     }
 
-    private func filePath(of range: ClosedRange<LogIndex>) -> String {
+    func filePath(of range: ClosedRange<LogIndex>) -> String {
         LogFileName(stem: "\(path)/\(prefix)", series: series, range: range).path
     }
 
@@ -73,9 +73,10 @@ package struct LogFolder: Sendable {
 
     /// Deletes what precedes the oldest snapshot.
     package func prune(oldestSnapshot: LogIndex) throws {
-        for file in Retention.expired(of: try files(), oldestSnapshot: oldestSnapshot) {
-            try FileSystem.remove(file.path)
-        }
+        let expired = Retention.expired(of: try files(), oldestSnapshot: oldestSnapshot)
+        // One file that cannot be deleted must not keep all others.
+        let deletions = expired.map { file in Result { try FileSystem.remove(file.path) } }
+        for deletion in deletions { _ = try deletion.get() }
     }
 
     /// Merges small files, and deletes those that the last call has merged.
@@ -86,7 +87,7 @@ package struct LogFolder: Sendable {
         flaw: FileFlaw, through: LogIndex
     )? {
         let (replaced, rows) = Retention.merges(of: try sizedFiles(), snapshots: snapshots)
-        if !replaced.isEmpty { try FileSystem.syncDirectory(path) }
+        if !replaced.isEmpty { try BackupVolume.syncDirectory(path) }
         var damage: [(flaw: FileFlaw, through: LogIndex)] = []
         func isDamaged(_ file: LogFileName) -> Bool {
             do { try LogFileCursor(file).forEachBlock { _ in } } catch {

@@ -28,10 +28,11 @@ struct BackupOptions: ParsableArguments {
     /// Opens a directory, and afterwards names each file that was found unusable.
     func reading<Result>(_ path: String, _ body: (BackupSet) throws -> Result) throws -> Result {
         do {
-            let backups = try BackupSet(path, cluster: cluster)
-            return try backups.reportingFlaws(
-                to: { Terminal.printError($0) },
-                after: { try body(backups) }
+            return try BackupSet.reading(
+                path,
+                cluster: cluster,
+                report: { Terminal.printError($0) },
+                body
             )
         } catch let error as ChainError {
             throw Self.failure(error, on: path)

@@ -74,7 +74,7 @@ struct DirectoryRestore {
 
     private func replay(_ backups: BackupSet, scratch: String) throws -> ChainReplay {
         let replay = try ChainReplay(to: point, of: backups, scratch: scratch)
-        for gap in backups.chain.gaps {
+        for gap in backups.gaps {
             Terminal.printError("\(backups.text(ofGap: gap)); this restore does not need them")
         }
         if let end = backups.missingEnd { Terminal.printError(end.text) }

@@ -1,4 +1,5 @@
 import ArgumentParser
+import Backup
 import Bytes
 import ClientCommands
 import ConsulConfiguration
@@ -34,7 +35,8 @@ struct ConfigCheck: AsyncParsableCommand {
             Takes the flags of a start and reads the same file, environment and certificates, but \
             starts nothing. Brackets show the effective value. Secrets are hidden. Suspicious \
             settings are warnings on standard error. As in Consul, files without server = true are \
-            a client agent's.
+            a client agent's. A file is written to the directory of backups and deleted, so run \
+            this as the server's user.
 
             Exit code 4: invalid configuration, or a service or check that would not work.
 
@@ -66,6 +68,7 @@ struct ConfigCheck: AsyncParsableCommand {
     func run() async throws {
         let settings = try options.sources(role: role?.role).loadOrExit()
         try await Self.judge(settings).forEach { Terminal.printError("warning: \($0)") }
+        Self.tryBackups(in: settings.settings.text(.backupDirectory))
         let report = AccessReport(settings, cluster: AccessTable.storedProtection(of: settings))
         if access, json { return try AccessTable.printJSON(report) }
         if access { return AccessTable.print(report, of: settings) }
@@ -93,6 +96,17 @@ struct ConfigCheck: AsyncParsableCommand {
         if changed { return }
         Terminal.line("")
         AccessTable.print(report, of: settings)
+    }
+
+    /// Only warns, since files are often checked on another machine, and a server starts anyway.
+    private static func tryBackups(in directory: String) {
+        guard !directory.isEmpty else { return }
+        do { try BackupVolume.tryWriting(in: directory) } catch {
+            Terminal.printError(
+                "warning: backupDirectory: backups would fail here: \(error); mount the volume, "
+                    + "create the directory's parent, and let the server's user write there"
+            )
+        }
     }
 
     /// The warnings of a start. What would fail or be left out is printed, with exit code 4.

@@ -1,0 +1,48 @@
+import Bytes
+package import Platform
+
+/// The calls that network shares and mounted object stores may lack, and that backups can do
+/// without. Only the answer that a call is not supported is passed over, never its failure.
+package enum BackupVolume {
+    package static func syncDirectory(_ path: String) throws {
+        try ifSupported { try FileSystem.syncDirectory(path) }
+    }
+
+    /// Nil if the volume tells no size.
+    package static func space(at path: String) throws -> FileSystemSpace? {
+        try ifSupported { try FileSystem.space(at: path) }.flatMap { $0.totalBytes > 0 ? $0 : nil }
+    }
+
+    @discardableResult
+    static func ifSupported<Result>(_ call: () throws -> Result) throws -> Result? {
+        do { return try call() } catch let error as DiskError where error.isUnsupported {
+            return nil
+        }
+    }
+
+    /// Whether a file was deleted from a folder that is still there. A broken link was not.
+    static func isDeleted(_ path: String) -> Bool {
+        guard !FileSystem.exists(path), let slash = path.lastIndex(of: "/"),
+            let names = try? FileSystem.list(String(path[...slash]))
+        else { return false }
+        return !names.contains(String(path[slash...].dropFirst()))
+    }
+
+    /// Writes and deletes a file as a server does. A directory that was missing is removed again,
+    /// since the server may run as another user.
+    package static func tryWriting(in directory: String) throws {
+        let isNew = try FileSystem.makeDirectory(directory)
+        let path = "\(directory)/.check-\(Hexadecimal.text(UInt64.random(in: .min ... .max)))"
+        let content = Array("roost".utf8)
+        let outcome = Result {
+            _ = try (FileSystem.list(directory), space(at: directory))
+            try UnfinishedFile.write(at: "\(path)-unfinished", in: directory) { file in
+                try file.append(content.rawSpan)
+                return path
+            }
+            try FileSystem.remove(path)
+        }
+        if isNew { try FileSystem.removeIfEmpty(directory) }
+        try outcome.get()
+    }
+}
