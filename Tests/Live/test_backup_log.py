@@ -199,3 +199,20 @@ def test_backups_leave_room_on_the_disk_of_the_data(launch, memory_disk):
     roost(server, "snapshot", "verify", disk / "shelf")
     written = time.monotonic()
     eventually(lambda: age(server) < time.monotonic() - written - 2, 30, "an idle server's backup does not age")
+
+
+def test_failing_backups_are_named_by_the_status_also_after_a_restart(launch, tmp_path):
+    shelf = tmp_path / "volume" / "shelf"
+    flag = f"--backup-directory={shelf}"
+    server = launch(arguments=[flag])
+
+    def status():
+        return roost(server, "status", "--no-rates", "--address", server.http).stdout
+    assert "backups would fail" in roost(server, "config", "check", flag).stderr
+    eventually(lambda: "failing; none found" in status(), 30, "the failure is named")
+    assert server.stop() == 0
+    server.start()
+    eventually(lambda: "failing; none found" in status(), 30, "it is named again")
+    shelf.parent.mkdir()
+    eventually(lambda: re.search(r"backups +any moment from", status()), 60, "the backups work")
+    assert re.search(r"history +reaches back", status())

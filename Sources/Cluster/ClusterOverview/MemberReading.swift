@@ -61,6 +61,13 @@ package struct MemberReading: Sendable {
                 ? OverviewLimits.silenceMilliseconds : OverviewLimits.confirmedSilenceMilliseconds)
     }
 
+    /// What is wrong with its backups and its history. It serves as well as ever with those.
+    var reachFindings: [Finding] {
+        guard let report else { return [] }
+        let backups = report.backups?.finding(of: name, upSeconds: report.upMilliseconds / 1_000)
+        return [backups, report.history?.finding(of: name)].compactMap { $0 }
+    }
+
     var isCorrupt: Bool { data == "wrong" || report?.failure(of: "state") != nil }
     var isServing: Bool { isReachable && !isCorrupt && condition ?? "healthy" == "healthy" }
 
@@ -104,6 +111,9 @@ package struct OwnReport: Equatable, Sendable {
     package var reads = Requests()
     package var writes = Requests()
     package var errors: UInt64 = 0
+    /// Both are nil before 0.18.0.
+    package var history: HistoryReach?
+    package var backups: BackupReach?
     /// Reasons by the names of checks.
     package var failures: [String: String] = [:]
     /// By its settings.
@@ -140,6 +150,8 @@ package struct OwnReport: Equatable, Sendable {
         connections = figures.number("Connections") ?? 0
         (reads, writes) = (requests("Reads"), requests("Writes"))
         errors = figures.number("Errors") ?? 0
+        history = HistoryReach(figures.value(of: "History"))
+        backups = BackupReach(figures.value(of: "Backups"))
         aclMode = ACLMode(rawValue: whole.text("ACLs"))
         enforced =
             whole.number("Enforced").flatMap(UInt8.init(exactly:)).flatMap(Protection.init(byte:))
@@ -203,6 +215,14 @@ package struct OwnReport: Equatable, Sendable {
             json.endObject()
         }
         json.member("Errors", errors)
+        if let history {
+            json.name("History")
+            history.write(to: &json)
+        }
+        if let backups {
+            json.name("Backups")
+            backups.write(to: &json)
+        }
         json.endObject()
     }
 }

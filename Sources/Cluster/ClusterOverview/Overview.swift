@@ -9,6 +9,7 @@ import JSON
 ///
 /// Map: `MemberReading` (what is known of a member), `OwnReport` (what it says of itself),
 /// `Diagnosis` (the findings), `ACLAgreement` (whether members differ in ACLs), `OverviewLimits`.
+/// `HistoryReach` and `BackupReach` say how far back a member can go.
 package struct Overview: Sendable {
     package var viewer: String
     /// The leader that the viewer knows; "": none.
@@ -78,7 +79,7 @@ package struct Overview: Sendable {
     /// Worst first.
     var findings: [Finding] {
         if let obstacle { return [obstacle] }
-        let all = Diagnosis(self).findings
+        let all = Diagnosis(self).findings + members.flatMap(\.reachFindings)
         return all.filter { $0.severity == .critical } + all.filter { $0.severity == .warning }
     }
 
@@ -117,6 +118,9 @@ package struct Overview: Sendable {
 
     private func summary(_ findings: [Finding]) -> String {
         if let first = findings.first, first.member.isEmpty || members.isEmpty { return first.text }
+        if let first = findings.first, findings == members.flatMap(\.reachFindings) {
+            return first.text
+        }
         let count = members.count { member in !findings.contains { $0.member == member.name } }
         if members.count == 1, count == 1 { return "\(leader) is healthy, and is the only server." }
         return "\(count) of \(members.count) servers \(count == 1 ? "is" : "are") healthy; "
@@ -156,6 +160,11 @@ package enum OverviewLimits {
     /// time if it has not responded to the request for its report either.
     static let silenceMilliseconds: UInt64 = 5_000
     static let confirmedSilenceMilliseconds: UInt64 = 1_000
+    /// A history is short if it lacks more than this share of its time.
+    static let historyShortfallOneIn: UInt64 = 10
+    /// A backup is old if its log is so far behind, or its snapshot so long overdue.
+    static let backupLagSeconds: UInt64 = 60
+    static let snapshotDelaySeconds: UInt64 = 600
     static let lagEntriesMax: UInt64 = 10_000
     /// A disk is short if less than both are free.
     static let freeDiskPercentMin: UInt64 = 10

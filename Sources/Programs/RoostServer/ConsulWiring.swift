@@ -35,6 +35,7 @@ extension ServerServices {
             collector,
             shared.nodeStatus,
             shared.load,
+            shared.backups,
             configuration
         )
         engine.admin.serveOwnReport { [weak overview] in await overview?.ownReport() }

@@ -44,6 +44,8 @@ struct FrontEnds {
         let aclModes: ACLModeWatch
         let keyring: KeyringService
         let exporter: Exporter
+        /// Nil without a directory for backups.
+        let backups: BackupService?
         let restorer: Restorer
         let checks: ServerChecks
         let adminPorts: AdminPorts?

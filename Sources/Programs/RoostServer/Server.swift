@@ -96,6 +96,7 @@ package struct Server: Sendable {
         try await engine.start()
         let nodeStatus = NodeStatusService(engine, logLevel, logger)
         let requests = engine.requestReports(settings, tracer: tracer)
+        let exporter = Exporter(engine, logger: logger)
         let shared = FrontEnds.Services(
             nodeStatus: nodeStatus,
             requests: requests.watch,
@@ -105,7 +106,13 @@ package struct Server: Sendable {
             tokens: tokens,
             aclModes: ACLModeWatch(configuration.protection, engine, logger: logger),
             keyring: KeyringService(engine, configuration, security.peerKeys.local, logger: logger),
-            exporter: Exporter(engine, logger: logger),
+            exporter: exporter,
+            backups: BackupService(
+                configuration.settings,
+                engine,
+                exporter: exporter,
+                logger: logger
+            ),
             restorer: Restorer(engine, logger: logger),
             checks: ServerChecks(engine, configuration: configuration, logger: logger),
             adminPorts: adminPorts
@@ -190,11 +197,7 @@ package struct Server: Sendable {
         if let dns = frontEnds.dns { services.append(dns) }
         if let adminPorts = shared.adminPorts { services.append(adminPorts) }
         services.append(TransferOnShutdown(admin: engine.admin))
-        let settings = configuration.settings
-        if let backups = BackupService(settings, engine, exporter: shared.exporter, logger: logger)
-        {
-            services.insert(backups, at: 0)
-        }
+        if let backups = shared.backups { services.insert(backups, at: 0) }
         return services
     }
 

@@ -13,7 +13,7 @@ import Synchronization
 /// the log there has a gap. Also deletes old files and merges small ones. The newest scheduled
 /// snapshot says when the next one is due, also after a restart.
 ///
-/// Errors are counted, logged once, and retried.
+/// Errors are counted, logged once, shown in the overview, and retried.
 struct BackupSchedule {
     private let shared: SharedBackup
     private let exporter: Exporter
@@ -22,7 +22,13 @@ struct BackupSchedule {
     /// The `Progress.opening` at which the directory was read.
     private var opening: Int?
     private var hasCaughtUp = false
-    private var isFailing = false
+    /// The last snapshot that this process has written.
+    private var writtenPath: String?
+    private var survey = BackupSurvey()
+    /// Monotonic milliseconds.
+    private var surveyAt: Int64 = 0
+    /// The newest snapshot was deleted or cut off.
+    private var hasLostSnapshot = false
 
     init(_ shared: SharedBackup, exporter: Exporter) {
         (self.shared, self.exporter, backups) = (shared, exporter, shared.backups)
@@ -33,7 +39,10 @@ struct BackupSchedule {
 
     mutating func run() {
         while !isStopping {
-            do { try step(at: HostClock.monotonic()) } catch { fail(error) }
+            do { try step(at: HostClock.monotonic()) } catch {
+                timing.fail(at: HostClock.monotonic())
+                fail(.snapshot, error)
+            }
             let pause = UInt64(SnapshotTransferLimits.backupPollMilliseconds)
             sleepThread(nanoseconds: pause * 1_000_000)
         }
@@ -44,23 +53,62 @@ struct BackupSchedule {
         hasCaughtUp = hasCaughtUp || shared.status.isReady
         let progress = shared.progress.withLock { $0 }
         guard hasCaughtUp, let series = progress.series, !timing.isPaused(at: now) else { return }
+        // Also if nothing can be written, the overview must tell how old the backups are.
+        defer { if now >= surveyAt { attempt(.survey) { try $0.surveyFiles() } } }
         guard opening == progress.opening else {
+            if backups.series != series { shared.progress.withLock { $0.damagedThrough = .zero } }
             backups.series = series
             return try open(progress.opening, at: now)
         }
         let applied = LogIndex(shared.status.applied)
         let hasGap = !progress.isWhole && progress.snapshotIndexMin.map { $0 <= applied } == true
-        switch timing.due(at: now, hasGap: hasGap || progress.needsRoom) {
-        case nil: return
+        switch timing.due(at: now, hasGap: hasGap || progress.needsRoom || hasLostSnapshot) {
+        case nil: shared.succeed(.snapshot)
         case .merge:
             timing.complete(.merge, at: now)
-            try merge()
+            attempt(.merge) { try $0.merge() }
+            if shared.isFailing(.pruning) { attempt(.pruning) { try $0.prune() } }
         case let work?:
-            let path = try writeSnapshot(isExtra: work == .extra)
+            writtenPath = try writeSnapshot(isExtra: work == .extra)
             timing.complete(work, at: HostClock.monotonic())
-            try prune(after: path)
+            shared.succeed(.snapshot)
+            attempt(.pruning) { try $0.prune() }
+            (surveyAt, hasLostSnapshot) = (now, false)
         }
-        isFailing = false
+    }
+
+    /// For the work whose failure must not hold up the next snapshot.
+    private mutating func attempt(_ duty: SharedBackup.Duty, _ work: (inout Self) throws -> Void) {
+        do {
+            try work(&self)
+            shared.succeed(duty)
+        } catch { fail(duty, error) }
+    }
+
+    private mutating func surveyFiles() throws {
+        surveyAt = HostClock.monotonic() + SnapshotTransferLimits.surveyMilliseconds
+        // As after a start, a directory that is gone is created and filled again.
+        try FileSystem.makeDirectory(backups.directory)
+        let coverage = try survey.run(&backups)
+        let expected = shared.progress.withLock {
+            $0.coverage = coverage
+            return $0.snapshot?.index
+        }
+        // A listing may lag behind, so the pauses between extra snapshots also apply to this.
+        if let expected { hasLostSnapshot = coverage.newestSnapshot?.index ?? .zero < expected }
+        if let damage = coverage.damage { note(damage.flaw, through: damage.through) }
+        if let conflict = coverage.conflict { throw conflict }
+    }
+
+    /// A snapshot follows if the newest state depends on the damaged file.
+    private func note(_ flaw: FileFlaw, through: LogIndex) {
+        guard shared.progress.withLock({ $0.damagedThrough }) < through else { return }
+        shared.progress.withLock { $0.damagedThrough = through }
+        shared.metrics.backupFailed()
+        shared.logger.error(
+            "a file of the backup's log is damaged; the backup goes on from a snapshot",
+            metadata: ["file": "\(flaw.path)", "reason": "\(flaw.reason)"]
+        )
     }
 
     private mutating func open(_ number: Int, at now: Int64) throws {
@@ -80,7 +128,7 @@ struct BackupSchedule {
             shared.metrics.backupFound(at: Double(time / 1_000))
             timing.complete(.scheduled, at: now - (wall - time))
         }
-        opening = number
+        (opening, surveyAt) = (number, now)
         publish(snapshotAt: own.compactMap(\.index).max())
     }
 
@@ -90,13 +138,13 @@ struct BackupSchedule {
         let damage = try log.merge(snapshots: snapshots) {
             try shared.makeRoom(in: log, forLog: true)
         }
-        guard let damage else { return }
-        shared.progress.withLock { $0.damagedThrough = damage.through }
-        throw damage.flaw
+        if let damage { note(damage.flaw, through: damage.through) }
     }
 
     /// Extra snapshots must not keep scheduled ones from a volume that was sized for those.
     private mutating func makeRoom() throws {
+        // While old files cannot be deleted, new ones must not take the last room.
+        if shared.isFailing(.pruning), try shared.shortage(forLog: true) != nil { try prune() }
         let all = try backups.snapshots().own
         for extra in all.dropLast() where try extra.isExtra && shared.shortage(forLog: false) != nil
         {
@@ -114,6 +162,7 @@ struct BackupSchedule {
         shared.progress.withLock {
             $0.snapshot = index.map { ($0, opening ?? 0) }
             $0.needsRoom = false
+            if $0.isWhole { $0.wholeAt = $0.writtenAt ?? $0.wholeAt }
         }
     }
 
@@ -147,29 +196,29 @@ struct BackupSchedule {
         return path
     }
 
-    private mutating func prune(after path: String) throws {
+    private mutating func prune() throws {
+        guard let path = writtenPath, FileSystem.exists(path) else { return }
         let all = try backups.snapshots().own
         let expired = Retention.expired(of: all, keeping: shared.keptMax, newest: path)
-        for old in expired { try delete(old) }
-        if !expired.isEmpty { try FileSystem.syncDirectory(backups.directory) }
+        // One file that cannot be deleted must not keep all others.
+        let deletions = expired.map { old in Result { try delete(old) } }
+        if !expired.isEmpty { try BackupVolume.syncDirectory(backups.directory) }
         // A snapshot that is unreadable now may still need its log.
         if let oldest = Set(all).subtracting(expired).map({ $0.index ?? .zero }).min() {
             try backups.log.prune(oldestSnapshot: oldest)
             try shared.count(backups.log)
         }
+        for deletion in deletions { try deletion.get() }
     }
 
-    private mutating func fail(_ error: any Error) {
-        guard !isStopping else { return }
-        timing.fail(at: HostClock.monotonic())
-        shared.metrics.backupFailed()
-        if !isFailing {
-            shared.logger.error(
-                "backup failed, or an old one could not be deleted",
-                metadata: ["directory": "\(backups.directory)", "reason": "\(error)"]
-            )
-        }
-        isFailing = true
+    private func fail(_ duty: SharedBackup.Duty, _ error: any Error) {
+        guard !isStopping, shared.fail(duty, reason: "\(error)") else { return }
+        shared.logger.error(
+            duty == .survey
+                ? "failed to check the backups"
+                : "backup failed, or an old one could not be deleted",
+            metadata: ["directory": "\(backups.directory)", "reason": "\(error)"]
+        )
     }
 
     /// YYYYMMDDTHHMMSSZ.

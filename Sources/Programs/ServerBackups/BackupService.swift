@@ -1,4 +1,5 @@
 import Backup
+package import ClusterOverview
 package import Daemon
 package import Logging
 package import NodeRuntime
@@ -27,6 +28,8 @@ package struct BackupService: Service {
         self.exporter = exporter
     }
 
+    package var reach: BackupReach { shared.reach }
+
     package func run(until shutdown: Shutdown) async throws {
         defer { shared.stop() }
         // So that an alert also sees a server whose first backup never succeeds.
@@ -50,14 +53,15 @@ package struct BackupService: Service {
 
     /// Does what the threads cannot do while the volume hangs. Runs until cancelled.
     private func watch() async {
+        let began = HostClock.monotonic()
         repeat {
             let (progress, now) = (shared.progress.withLock { $0 }, HostClock.monotonic())
             if shared.writesLog {
-                shared.metrics.backupLogAged(milliseconds: now - progress.wholeAt)
+                shared.metrics.backupLogAged(milliseconds: shared.lagMilliseconds ?? now - began)
             }
             let stalled = now - SnapshotTransferLimits.backupStallMilliseconds
             guard progress.copy?.discard(ifUnreadSince: stalled) == true else { continue }
-            shared.metrics.backupFailed()
+            shared.fail(.snapshot, reason: "\(shared.backups.directory) does not respond")
             shared.logger.error(
                 "the backup's volume does not respond; the snapshot is given up",
                 metadata: ["directory": "\(shared.backups.directory)"]

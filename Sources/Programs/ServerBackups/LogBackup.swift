@@ -22,9 +22,10 @@ struct LogBackup {
     private var dueAt: Int64 = 0
     private var checkAt: Int64 = 0
     private var readySince: Int64?
-    private var isFailing = false
 
     init(_ shared: SharedBackup) { (self.shared, backups) = (shared, shared.backups) }
+
+    private var isFailing: Bool { shared.isFailing(.log) }
 
     mutating func run() {
         while !shared.isStopped {
@@ -130,22 +131,21 @@ struct LogBackup {
         shared.progress.withLock {
             ($0.snapshotIndexMin, $0.needsRoom) = (appender?.snapshotIndexMin, false)
             if $0.isWhole, isCurrent { $0.wholeAt = time }
+            $0.writtenAt = isCurrent ? time : nil
         }
         if isFailing { shared.logger.notice("backing up the log again") }
-        isFailing = false
+        shared.succeed(.log)
     }
 
     private mutating func fail(_ error: any Error) {
         // Without room nothing was begun.
         if !(error is ExportError) { appender = nil }
         shared.progress.withLock { ($0.series, $0.snapshotIndexMin) = (backups.series, nil) }
-        shared.metrics.backupFailed()
-        if !isFailing {
+        if shared.fail(.log, reason: "\(error)") {
             shared.logger.error(
                 "failed to back up the log, will retry",
                 metadata: ["directory": "\(backups.directory)", "reason": "\(error)"]
             )
         }
-        isFailing = true
     }
 }

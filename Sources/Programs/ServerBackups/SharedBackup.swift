@@ -1,4 +1,5 @@
 import Backup
+import ClusterOverview
 import Daemon
 import LMDB
 import Logging
@@ -14,6 +15,11 @@ import Synchronization
 
 /// The settings of a server's backups, and what their threads know of each other.
 final class SharedBackup: Sendable {
+    /// The parts of the work, the most important first. Each fails until it succeeds again.
+    enum Duty: CaseIterable {
+        case log, snapshot, survey, pruning, merge
+    }
+
     struct Progress {
         /// Nil until the log's thread has tried to continue the directory.
         var series: BackupSeries?
@@ -24,7 +30,12 @@ final class SharedBackup: Sendable {
         /// The newest snapshot in the directory, as of an `opening`.
         var snapshot: (index: LogIndex, opening: Int)?
         /// When the cluster had no entry that the backup does not restore; monotonic milliseconds.
-        var wholeAt: Int64
+        /// Nil if that has not been so since the start.
+        var wholeAt: Int64?
+        /// When the log's files last had all entries, with or without a snapshot before them.
+        var writtenAt: Int64?
+        var coverage = BackupCoverage()
+        var failures: [Duty: String] = [:]
         /// The state's copy that is being written.
         var copy: Archive?
         /// The last entry of a file that was found damaged.
@@ -60,12 +71,50 @@ final class SharedBackup: Sendable {
         intervalMilliseconds = Int64(settings.number(.backupIntervalSeconds)) * 1_000
         (keptMax, writesLog) = (settings.number(.backupKeep), settings.bool(.backupLog))
         (self.engine, self.logger) = (engine, logger)
-        progress = Mutex(Progress(series: writesLog ? nil : series, wholeAt: HostClock.monotonic()))
+        progress = Mutex(Progress(series: writesLog ? nil : series))
     }
 
     var metrics: EventMetrics { engine.counters.rare }
     var status: ReplicaStatus { engine.sharedStatus.current }
     var isStopped: Bool { hasStopped.load(ordering: .acquiring) }
+
+    /// Touches no file, so it also answers while the volume hangs.
+    var reach: BackupReach {
+        let (progress, wall) = (progress.withLock { $0 }, HostClock.wall())
+        func age(_ time: Int64?) -> UInt64? {
+            time.map { UInt64(clamping: wall - max($0, 0)) / 1_000 }
+        }
+        let coverage = progress.coverage
+        var reach = BackupReach()
+        (reach.intervalSeconds, reach.hasLog) = (UInt64(intervalMilliseconds / 1_000), writesLog)
+        reach.oldestSeconds = age(coverage.oldestTime)
+        reach.snapshotSeconds = age(coverage.newestSnapshot?.time)
+        reach.unbrokenSeconds = age(coverage.unbrokenSince)
+        if coverage.newestSnapshot != nil {
+            reach.newestSeconds = lagMilliseconds.map { UInt64(clamping: $0) / 1_000 }
+        }
+        reach.failure = Duty.allCases.compactMap { progress.failures[$0] }.first ?? ""
+        return reach
+    }
+
+    /// The age of the newest state that the backup restores. After a start the files tell it.
+    var lagMilliseconds: Int64? {
+        let (wholeAt, time) = progress.withLock { ($0.wholeAt, $0.coverage.newestTime) }
+        if let wholeAt { return HostClock.monotonic() - wholeAt }
+        return time.map { max(0, HostClock.wall() - max($0, 0)) }
+    }
+
+    /// Counts a failure, and shows it in the overview until `succeed`.
+    /// - Returns: whether the duty has worked until now.
+    @discardableResult
+    func fail(_ duty: Duty, reason: String) -> Bool {
+        metrics.backupFailed()
+        return progress.withLock { $0.failures.updateValue(reason, forKey: duty) == nil }
+    }
+
+    func succeed(_ duty: Duty) { progress.withLock { $0.failures[duty] = nil } }
+
+    func isFailing(_ duty: Duty) -> Bool { progress.withLock { $0.failures[duty] != nil } }
 
     func stop() {
         hasStopped.store(true, ordering: .releasing)
@@ -101,9 +150,7 @@ final class SharedBackup: Sendable {
 
     /// Nil if the volume has room for a further file.
     func shortage(forLog isLog: Bool) throws -> (needed: Int, free: Int, isShared: Bool)? {
-        let space = try FileSystem.space(at: backups.directory)
-        // Some file systems of object stores tell no size.
-        guard space.totalBytes > 0 else { return nil }
+        guard let space = try BackupVolume.space(at: backups.directory) else { return nil }
         let device = try FileSystem.status(backups.directory).device
         let isShared = try [engine.directory.path, engine.directory.logPath].contains { path in
             // Subvolumes of btrfs have devices of their own.

@@ -13,6 +13,8 @@ enum SnapshotTransferLimits {
     static let logFileMilliseconds: Int64 = 2_000
     /// Between two checks that the newest backup's files still exist.
     static let fileCheckMilliseconds: Int64 = 60_000
+    /// Between two surveys of what the backup's files restore.
+    static let surveyMilliseconds: Int64 = 30_000
     /// A server that has been ready for so long knows all that was committed before its start.
     static let catchUpMilliseconds: Int64 = 3_000
     /// A snapshot is given up if the backups' volume takes nothing of it for so long.

@@ -1,5 +1,6 @@
 package import ClusterOverview
 import ConsulServer
+import HistoryStore
 import MetricTypes
 import Platform
 import ReplicaMetrics
@@ -21,7 +22,20 @@ extension CollectedMetrics {
         (report.reads.count, report.reads.microseconds) = (times.reads.count, times.reads.sum)
         (report.writes.count, report.writes.microseconds) = (times.writes.count, times.writes.sum)
         report.errors = loops.consul.errors
+        report.history = historyReach
         return report
+    }
+
+    private var historyReach: HistoryReach {
+        let (status, wall) = (storage.history, wallMilliseconds())
+        let since = status.cutAt ?? status.oldestTime ?? wall
+        var reach = HistoryReach()
+        reach.seconds = UInt64(clamping: wall - max(since, 0)) / 1_000
+        reach.wantedSeconds = UInt64(clamping: status.wantedMilliseconds / 1_000)
+        reach.bytes = UInt64(clamping: status.byteCount)
+        reach.bytesMax = UInt64(clamping: status.bytesMax)
+        (reach.isCut, reach.isPaused) = (status.cutAt != nil, status.isPaused)
+        return reach
     }
 
     /// For `Overview.counts`.

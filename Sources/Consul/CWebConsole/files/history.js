@@ -6,7 +6,7 @@ import { readChanges } from './bursts.js';
 import { diffView } from './diff.js';
 import { h } from './dom.js';
 import { name, number, time } from './format.js';
-import { use } from './live.js';
+import { use, useJSON } from './live.js';
 import { accessDifference } from './preview.js';
 import { currentRoute, link, linkWith } from './route.js';
 import { workButton } from './tree.js';
@@ -36,7 +36,11 @@ function useChanges(selector) {
 /** @param {string | null} next */
 export function noChanges(next) {
   if (next) return empty('No changes in this stretch of the history', 'The next page looks further back.');
-  return emptyList('No recent changes', 'Changes are kept for a day, unless --history-seconds says otherwise.');
+  const cluster = may('operator', 'read') ? useJSON('roost/overview').value : null;
+  const own = cluster && cluster.Members.find((/** @type {any} */ one) => one.Name === cluster.AsSeenBy);
+  const reach = own && own.Figures && own.Figures.History;
+  const advice = reach ? `This server’s history: ${reach.Text}.` : 'Older changes are dropped by their age and size.';
+  return emptyList('No changes in the history that is kept', advice);
 }
 
 /** @param {number[]} indexes */

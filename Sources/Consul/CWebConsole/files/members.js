@@ -11,7 +11,7 @@ import { button, notice, panel, status, table } from './widgets.js';
 /**
  * @typedef {{Count: number, Microseconds: number}} Requests
  * @typedef {{UpMilliseconds: number, DiskFreeBytes: number, DiskBytes: number} &
- *   Record<'Reads' | 'Writes', Requests>} Figures
+ *   Record<'Reads' | 'Writes', Requests> & Partial<Record<'History' | 'Backups', {Text: string}>>} Figures
  * @typedef {object} Member
  * @property {number} ID
  * @property {string} Name

@@ -4,7 +4,7 @@ import { get, hasStatus } from './api.js';
 import { healthBar, total } from './catalog.js';
 import { chart } from './chart.js';
 import { h } from './dom.js';
-import { count, duration, number, visible } from './format.js';
+import { count, duration, name, number, visible } from './format.js';
 import { causeList } from './health.js';
 import { icon } from './icons.js';
 import { use, useJSON } from './live.js';
@@ -190,6 +190,16 @@ function failures() {
   );
 }
 
+/** @param {{Members: Member[]}} cluster Servers before 0.18.0 do not tell. */
+function reach({ Members }) {
+  const lines = Members.flatMap(({ Name, Figures }) => {
+    if (!Figures || !Figures.History || !Figures.Backups) return [];
+    const text = `History: ${Figures.History.Text}. Backups: ${Figures.Backups.Text}.`;
+    return [h('p.bar', h('b', name(Name)), ' ', h('span', visible(text)))];
+  });
+  return lines.length > 0 && panel('How far you can go back', null, lines);
+}
+
 export function overviewView() {
   const cluster = use('cluster overview', readCluster);
   const { value } = cluster;
@@ -201,6 +211,6 @@ export function overviewView() {
     value && [notices(value), openPorts(value)],
     tiles(value && value.Counts),
     failures(),
-    value && value.Members.length > 0 && [charts(), membersPanel(value)],
+    value && value.Members.length > 0 && [charts(), membersPanel(value), reach(value)],
   ];
 }

@@ -1,13 +1,13 @@
 // The history of a service: when each instance came, failed, recovered and went.
 
-import { emptyList } from './account.js';
 import { getPage } from './api.js';
 import { checkHealth, endpoint } from './catalog.js';
 import { h } from './dom.js';
 import { count, name, number, time } from './format.js';
 import { excerpt, linkTo } from './health.js';
+import { noChanges } from './history.js';
 import { use } from './live.js';
-import { empty, loaded, notice, pager, status, table } from './widgets.js';
+import { loaded, notice, pager, status, table } from './widgets.js';
 
 /** @typedef {{Index: number, Ordinal: number, Time: string, Node: string, ServiceID: string, Instance?: any}} Change */
 /** @typedef {import('./dom.js').Child} Child */
@@ -80,12 +80,9 @@ function content({ Items, Next, NotKept }) {
   const shown = rows(Items);
   const gaps = NotKept.map(number).join(' and ');
   const quiet = Items.length - shown.length;
-  const none = Next
-    ? empty('No changes in this stretch of the history', 'The next page looks further back.')
-    : emptyList('No recent changes', 'Changes are kept for a day, unless --history-seconds says otherwise.');
   return [
     gaps && notice('warning', `Not listed: the restore or very large change at index ${gaps}.`),
-    shown.length ? table(['When', 'Instance', 'Node', 'What', 'Health', 'Details'], shown) : none,
+    shown.length ? table(['When', 'Instance', 'Node', 'What', 'Health', 'Details'], shown) : noChanges(Next),
     quiet > 0 && h('p.bar.muted', `Left out: ${count(quiet, 'update')} with no effect on health.`),
     pager(Next, 'before'),
   ];

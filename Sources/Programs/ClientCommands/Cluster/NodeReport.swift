@@ -19,6 +19,8 @@ struct NodeReport: Encodable {
     var findings: [Finding]?
     /// What is worth knowing, but not wrong.
     var notices: [Finding]?
+    /// How far back each member can go; nil if the server does not tell.
+    var reach: [MemberReach]?
 
     /// One of the problems or notices of /v1/roost/overview.
     struct Finding: Codable {
@@ -113,7 +115,8 @@ struct NodeReport: Encodable {
             // Consul's metrics have other names.
             figures: scrape.flatMap { $0["roost_raft_term"] == nil ? nil : Figures($0) },
             findings: overview?.findings,
-            notices: overview?.notices
+            notices: overview?.notices,
+            reach: overview?.members
         )
         return (report, scrape)
     }
@@ -121,10 +124,12 @@ struct NodeReport: Encodable {
     private struct Overview: Decodable {
         var findings: [Finding]
         var notices: [Finding]?
+        var members: [MemberReach]?
 
         enum CodingKeys: String, CodingKey {
             case findings = "Problems"
             case notices = "Notices"
+            case members = "Members"
         }
     }
 

@@ -26,6 +26,7 @@ struct NodeScreen {
             lines.append(row("peers", plain: report.peers.joined(separator: ", ")))
         }
         if let figures = report.figures { lines += rows(figures) }
+        lines += reachRows("history") { $0.history } + reachRows("backups") { $0.backups }
         if let rates = report.rates { lines.append(row("rates", text(rates))) }
         if let members = report.members { lines += [""] + rows(members) }
         return lines
@@ -60,6 +61,17 @@ struct NodeScreen {
     private func ready(_ problems: [String]) -> String {
         problems.isEmpty
             ? paint(.green, "yes") : paint(.red, "no: " + problems.joined(separator: "; "))
+    }
+
+    /// A line for each member, or a single one if all say the same.
+    private func reachRows(_ label: String, _ part: (MemberReach.Figures) -> MemberReach.Reach?)
+        -> [String]
+    {
+        let known = (report.reach ?? []).compactMap { member in
+            member.figures.flatMap(part).map { (name: member.name, text: $0.text) }
+        }
+        if Set(known.map(\.text)).count == 1 { return [row(label, plain: known[0].text)] }
+        return known.enumerated().map { row($0 == 0 ? label : "", plain: "\($1.name): \($1.text)") }
     }
 
     // MARK: Figures

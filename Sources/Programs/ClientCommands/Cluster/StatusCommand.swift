@@ -7,8 +7,8 @@ struct StatusCommand: AsyncParsableCommand {
         abstract: "Show whether a server and its cluster are healthy.",
         discussion: """
             Shows the leader, readiness (/readyz), problems and what to do about them, log, \
-            state, disk, clients, request rates and members with their lag; for a Consul server, \
-            what it reports. NO_COLOR turns colors off.
+            state, disk, clients, how far history and backups reach, request rates and members \
+            with their lag; for a Consul server, what it reports. NO_COLOR turns colors off.
 
             Exit code 1: no leader. Exit code 3: server unreachable.
 

@@ -6,6 +6,7 @@ package import NodeRuntime
 package import ProcessConfiguration
 import Raft
 import Replica
+package import ServerBackups
 package import ServerMetrics
 
 /// Makes the cluster's overview from the leader's list of members and each member's own report.
@@ -15,6 +16,7 @@ package actor OverviewCollector {
     private let metrics: MetricsCollector
     private let nodeStatus: NodeStatusService
     private let load: LoadCollector
+    private let backups: BackupService?
     private let configuration: ServerConfiguration
     /// `began`: monotonic milliseconds.
     private var latest: (began: Int64, json: Task<[UInt8], Never>)?
@@ -24,8 +26,10 @@ package actor OverviewCollector {
         _ metrics: MetricsCollector,
         _ nodeStatus: NodeStatusService,
         _ load: LoadCollector,
+        _ backups: BackupService?,
         _ configuration: ServerConfiguration
     ) {
+        self.backups = backups
         self.configuration = configuration
         self.engine = engine
         self.load = load
@@ -48,6 +52,7 @@ package actor OverviewCollector {
             return .failure(.unavailable("node is stopping"))
         }
         report.failures = nodeStatus.readinessFailures
+        report.backups = backups?.reach ?? BackupReach()
         report.aclMode = configuration.protection.configured.acls
         report.ownSchemes = configuration.protection.configured.zooKeeper
         report.enforced = configuration.protection.enforced
