@@ -59,11 +59,7 @@ package struct Server: Sendable {
     package func run() async throws {
         let signals = try StopSignals(logger: logger) { ProcessParts.current.streams.metricsReport }
         let configuration = await resolvingRecursors()
-        let security = try await Security.open(
-            configuration,
-            registry: registry,
-            logger: logger
-        )
+        let security = try await Security.open(configuration, registry: registry, logger: logger)
         let definitions = AsyncStream<DefinitionsUpdate>
             .makeStream(bufferingPolicy: .bufferingNewest(1))
         definitions.continuation.yield(DefinitionsUpdate(configuration.consul?.definitions))
@@ -107,12 +103,7 @@ package struct Server: Sendable {
             aclModes: ACLModeWatch(configuration.protection, engine, logger: logger),
             keyring: KeyringService(engine, configuration, security.peerKeys.local, logger: logger),
             exporter: exporter,
-            backups: BackupService(
-                configuration.settings,
-                engine,
-                exporter: exporter,
-                logger: logger
-            ),
+            backups: BackupService(settings, engine, exporter: exporter, logger: logger),
             restorer: Restorer(engine, logger: logger),
             checks: ServerChecks(engine, configuration: configuration, logger: logger),
             adminPorts: adminPorts
