@@ -120,7 +120,7 @@ struct UndoForecast {
         writer.endEntry()
         // The record itself pushes older ones out of a history that is full.
         let neededBytes = writer.records.count + (needsEarlier ? status.byteCount : 0)
-        if neededBytes <= history.retention.bytes { return nil }
+        if neededBytes <= history.status.bytesMax { return nil }
         return "the history is too full to keep all its values; save a snapshot first"
     }
 }
