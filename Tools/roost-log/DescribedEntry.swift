@@ -46,18 +46,30 @@ struct DescribedEntry {
         }
     }
 
+    /// The kind in tables. A server also writes an `abandonRestore` after a successful restore,
+    /// where it does nothing. That one has neither a client nor a count of pieces.
+    var shownKind: String {
+        guard let summary, summary.kind == .abandonRestore, summary.client.isEmpty,
+            !summary.fields.contains(where: { $0.name == "pieces" })
+        else { return kind }
+        return Self.restoreEndKind
+    }
+
     var summary: CommandSummary? {
         guard case .command(let summary) = content else { return nil }
         return summary
     }
 
+    private static let restoreEndKind = "endRestore"
     private static let emptyKind = "empty"
     private static let membershipKind = "membership"
     private static let undecodableKind = "undecodable"
 
     /// All kinds of entries.
     static var kinds: [String] {
-        CommandKind.allCases.map(\.name) + [emptyKind, membershipKind, undecodableKind]
+        CommandKind.allCases.map(\.name) + [
+            restoreEndKind, emptyKind, membershipKind, undecodableKind,
+        ]
     }
 }
 

@@ -38,7 +38,9 @@ struct EntryFilter {
     }
 
     func wants(_ entry: DescribedEntry) -> Bool {
-        if !kinds.isEmpty, !kinds.contains(entry.kind) { return false }
+        if !kinds.isEmpty, !kinds.contains(entry.kind), !kinds.contains(entry.shownKind) {
+            return false
+        }
         guard needsCommand else { return true }
         guard let summary = entry.summary else { return false }
         if let since, summary.timeMilliseconds < since { return false }

@@ -13,7 +13,7 @@ enum EntryTable {
             "\(entry.index.rawValue)",
             "\(entry.term.rawValue)",
             summary.map { TimeText.text(milliseconds: $0.timeMilliseconds) } ?? "",
-            entry.kind,
+            entry.shownKind,
             summary.map { $0.session.isSet ? "\($0.session)" : "" } ?? "",
             summary.map(client) ?? "",
             what(entry)

@@ -8,19 +8,22 @@ import StateMachine
 extension DirectoryOptions {
     var hasBackups: Bool { BackupSet.exists(at: path) }
 
-    /// As `inspect`, for a directory of backups. Names each file that was found unusable.
+    /// As `inspect`, for a directory of backups.
     func inspectBackups(_ verb: (BackupSet, Output) throws -> ExitCode) throws {
-        try run { output in
-            let backups = try BackupSet(path, cluster: cluster)
-            do {
-                return try backups.reportingFlaws(
-                    to: { Output.printError($0) },
-                    after: { try verb(backups, output) }
-                )
-            } catch ChainError.broken(let reason, let reached) {
-                let advice = "the last state before is at entry \(reached.appliedIndex)"
-                throw ChainError.broken("\(reason); \(advice)", reached: reached)
-            }
+        try run { output in try readBackups(at: path) { try verb($0, output) } }
+    }
+
+    /// Names each file that was found unusable.
+    func readBackups<Value>(at path: String, _ body: (BackupSet) throws -> Value) throws -> Value {
+        let backups = try BackupSet(path, cluster: cluster)
+        do {
+            return try backups.reportingFlaws(
+                to: { Output.printError($0) },
+                after: { try body(backups) }
+            )
+        } catch ChainError.broken(let reason, let reached) {
+            let advice = "the last state before is at entry \(reached.appliedIndex)"
+            throw ChainError.broken("\(reason); \(advice)", reached: reached)
         }
     }
 }

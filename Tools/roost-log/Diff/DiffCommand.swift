@@ -1,4 +1,5 @@
 import ArgumentParser
+import Backup
 import Bytes
 import JSON
 import Moments
@@ -10,18 +11,23 @@ import StateMachine
 struct DiffCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "diff",
-        abstract: "Compare two nodes, snapshots or points in time.",
+        abstract: "Compare two nodes, backups, snapshots or points in time.",
         discussion: """
             A and B are data directories, snapshot files, or points (index, time or age) in the \
             history of --data-dir, in any combination. For two directories, compares the logs, \
             then the states after the same entry. If only the states differ, prints the first \
             entry with a different effect, and whether each state matches a replay of its own log.
 
+            A, B and --data-dir may also be directories of backups. As A or B, one stands for its \
+            newest state. Files of `roost snapshot save` are read too.
+
             EXAMPLES
               roost-log diff /backup/n1 /backup/n2
               roost-log diff 120000 now --data-dir /var/lib/roost --path /app/ --prefix
               roost-log diff snapshots/1000-2.mdb snapshots/2000-2.mdb --json
               roost-log diff 1h 5m --kind key
+              roost-log diff 2d now --data-dir /backup/roost --key app/ --prefix
+              roost-log diff monday.snap /backup/roost
 
             EXIT CODES
               0   equal
@@ -35,7 +41,7 @@ struct DiffCommand: ParsableCommand {
             """
     )
 
-    @Argument(help: .init("Data directory, snapshot file or point in time.", valueName: "a"))
+    @Argument(help: .init("Data directory, backup, snapshot or point in time.", valueName: "a"))
     var left: String
 
     @Argument(help: .init("The same; \"now\" is the newest state.", valueName: "b"))
@@ -89,13 +95,28 @@ struct DiffCommand: ParsableCommand {
                 usesState: true
             )
         }
-        if FileSystem.exists(text) || text.hasSuffix(".mdb") {
+        if DataPath.isSnapshot(text) || text.hasSuffix(".mdb") {
             return try StateSource(snapshotAt: text, scratch: scratch.path)
         }
+        if FileSystem.exists(text) || text.hasSuffix(".snap") { return try saved(at: text) }
+        let point = text == "now" ? nil : try MomentReader().announcedPoint(text, option: "diff")
+        if options.hasBackups { return try state(ofBackups: options.path, at: point) }
         let replay = try DirectoryPair.replay(options.path, scratch.path)
-        if text == "now" { return try StateSource(replay, at: nil, usesState: true) }
-        let point = try MomentReader().announcedPoint(text, option: "diff")
         return try StateSource(replay, at: point, usesState: true)
+    }
+
+    private func saved(at path: String) throws -> StateSource {
+        if try FileSystem.status(path).isDirectory { return try state(ofBackups: path, at: nil) }
+        do {
+            let state = try ReplayedState(unpacking: BackupFile(path), in: scratch.path)
+            return StateSource(state, scratch: scratch.path)
+        } catch let error as BackupError {
+            throw InspectionFailure.other("\(path): \(error)")
+        }
+    }
+
+    private func state(ofBackups path: String, at point: PointInTime?) throws -> StateSource {
+        try options.readBackups(at: path) { try StateSource($0, at: point, scratch: scratch.path) }
     }
 
     // MARK: Directories

@@ -10,6 +10,8 @@ struct EntryTally {
         var bytes = 0
     }
 
+    /// JSON has the kinds as they are stored; see `DescribedEntry.shownKind`.
+    var isForTable = false
     private(set) var kinds: [String: Count] = [:]
     /// By minute since 1970.
     private(set) var minutes: [Int64: Count] = [:]
@@ -23,7 +25,8 @@ struct EntryTally {
         }
         let described = DescribedEntry(entry)
         guard filter.wants(described) else { return }
-        Self.add(described.payloadBytes, to: &kinds[described.kind, default: Count()])
+        let kind = isForTable ? described.shownKind : described.kind
+        Self.add(described.payloadBytes, to: &kinds[kind, default: Count()])
         guard let summary = described.summary else { return }
         let minute = summary.timeMilliseconds / 60_000
         if minutes[minute] != nil || minutes.count < InspectorLimits.minutesMax {

@@ -104,6 +104,7 @@ struct StatCommand: ParsableCommand {
     ) throws -> ExitCode {
         guard wants(.entries, .minutes, .names) else { return .success }
         var tally = EntryTally()
+        tally.isForTable = !options.json
         let progress = CountProgress("counted")
         try log.read(entries.range) { item in
             tally.add(item, filter)

@@ -30,15 +30,9 @@ package struct ChainReplay {
     /// Unpacks and verifies a snapshot. Nil if it is unusable, which `backups` then records.
     package init?(_ snapshot: BackupSet.Snapshot, of backups: BackupSet, scratch: String) throws {
         (self.snapshot, self.backups) = (snapshot, backups)
-        let (file, progress) = (snapshot.file, CountProgress("unpacked MiB"))
-        defer { progress.end() }
+        let file = snapshot.file
         do {
-            state = try ReplayedState(in: scratch) { folder in
-                try file.unpack(to: "\(folder)/data.mdb") { bytes in
-                    progress.update(UInt64(bytes >> 20), of: UInt64(file.byteCount >> 20))
-                }
-                return try ScratchFile.open(folder)
-            }
+            state = try ReplayedState(unpacking: file, in: scratch)
         } catch let error as BackupError {
             switch error {
             case .damaged, .truncated, .foreign: break
