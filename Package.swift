@@ -27,14 +27,14 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "RetriesTests": "", "ZlibTests": "Bytes SeededRandom",
     ],
     "Consensus": [
-        "LMDB": "Bytes CLMDB", "Raft": "",
+        "LMDB": "Bytes CLMDB", "Raft": "", "RaftTests": "SeededRandom",
         "RaftStore": "Bytes Crypto HeapModule LMDB MetricTypes Platform Raft",
         "LMDBTests": "Platform SeededRandom", "RaftStoreTests": "DiskRecorder SeededRandom",
-        "RaftTests": "SeededRandom",
     ],
     "State": [
         "CatalogCosts": "Bytes LogCommands", "ChangeRecords": "Bytes IPAddresses LogCommands",
         "ConsulACL": "Bytes", "HistoryStore": "Bytes ChangeRecords Platform Retries Settings",
+        "Excerpts": "Bytes ChangeRecords LogCommands StateMachine",
         "LogCommands": "Bytes ConsulACL Crypto IPAddresses", "Watches": "Bytes LogCommands",
         "StateMachine": """
         Bytes CatalogCosts ChangeRecords ConsulACL Crypto Fairness GoFormats IPAddresses LMDB
@@ -159,21 +159,21 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         TransportSecurity WebClient
         """,
         "LoginRules": "Bytes ConsulACL ConsulProtocol Fairness Filters GoFormats JSON LogCommands",
-        "PolicyLanguage": "Bytes ConsulACL HCL",
+        "LoginRulesTests": "", "PolicyLanguage": "Bytes ConsulACL HCL",
         "ProcessReports": "AgentAPI Logging Platform ProcessOutputs",
         "RoostAPI": """
-        Bytes ChangeRecords ConsulACL ConsulAudit ConsulProtocol ConsulServer DequeModule Fairness
-        GoFormats HTTP HistoryStore IPAddresses JSON LoadReports LogCommands NIOCore Replica
-        Settings StateMachine WebConsole Workers ZnodeAccess
+        Bytes ChangeRecords ConsulACL ConsulAudit ConsulProtocol ConsulServer DequeModule Excerpts
+        Fairness GoFormats HTTP HistoryStore IPAddresses JSON LoadReports LogCommands NIOCore
+        Replica Settings StateMachine WebConsole Workers ZnodeAccess
         """,
-        "WebConsole": "Bytes CWebConsole HTTP IPAddresses JSON",
+        "WebConsole": "Bytes CWebConsole HTTP IPAddresses JSON", "WebConsoleTests": "",
         "ConsulConfigurationTests": "SeededRandom", "ConsulProtocolTests": "",
         "ConsulServerTests": """
-        HistoryStore NIOEmbedded RoostAPI SeededRandom VirtualReplica ZnodeAccess
+        ChangeRecords Excerpts HistoryStore NIOEmbedded RoostAPI SeededRandom VirtualReplica
+        ZnodeAccess
         """,
         "DNSProtocolTests": "", "DNSServerTests": "JSON NIOEmbedded VirtualReplica",
         "FiltersTests": "SeededRandom", "HealthChecksTests": "Crypto SeededRandom SwiftASN1 X509",
-        "LoginRulesTests": "", "WebConsoleTests": "",
     ],
     "Agent": [
         "AgentState": """
@@ -223,10 +223,10 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         FileCommands GoFormats HCL JSON Platform Raft RaftStore RoostClient X509 Zlib
         """,
         "FileCommands": """
-        AgentState ArgumentParser AsyncHTTPClient Backup ByteStreams Bytes ClientCommands
-        ClientFormats ConsulProtocol Crypto GoFormats Import JSON LogCommands Moments NIOCore
-        NIOHTTP1 NIOPosix Platform Raft RaftStore RoostClient StateMachine TransportSecurity
-        ZooKeeperFiles ZooKeeperProtocol
+        AgentState ArgumentParser AsyncHTTPClient Backup ByteStreams Bytes ChangeRecords
+        ClientCommands ClientFormats ConsulProtocol Crypto Excerpts GoFormats Import JSON
+        LogCommands Moments NIOCore NIOHTTP1 NIOPosix Platform Raft RaftStore RoostClient
+        StateMachine TransportSecurity ZooKeeperFiles ZooKeeperProtocol
         """,
         "NodeRuntime": """
         AdminProtocol Backup Bytes Daemon Fairness HistoryStore LMDB Listeners LogCommands Logging

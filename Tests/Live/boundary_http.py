@@ -97,7 +97,7 @@ ROUTES = [
     ("GET", "/v1/roost/changes", "", "key prefix service znode exact values index"),
     ("GET", "/v1/roost/history", "", "key prefix service znode exact values limit before client accessor session"),
     ("GET PUT", "/v1/roost/undo", "", "entry missing cas overwrite values limit dry-run"),
-    ("GET PUT", "/v1/roost/rewind", "", "key prefix znode exact to missing cas overwrite values limit"),
+    ("GET PUT POST", "/v1/roost/rewind", "", "key prefix znode exact to dry-run missing cas overwrite values limit"),
     ("GET PUT", "/v1/roost/deletion", "", "key prefix znode exact cas limit"),
     ("GET", "/v1/roost/search", "", "q kind after limit"),
     ("GET PUT", "/v1/roost/protection", "", "acls zookeeper-auth"),
@@ -105,7 +105,7 @@ ROUTES = [
     ("GET", "/v1/roost/znodes", "", "path after depth limit"),
     ("GET", "/v1/roost/openapi.json", "", ""),
     ("GET", "/v1/roost/keys", "", f"{READ} prefix recurse after limit inline"),
-    ("GET PUT POST DELETE", "/v1/roost/znode", "", "path version cas parents sequential recurse"),
+    ("GET PUT POST DELETE", "/v1/roost/znode", "", "path version cas parents sequential numbered recurse"),
     ("PUT", "/v1/roost/znode/acl", "", "path version"),
     ("GET", "/v1/roost/znode/children", "", "path prefix after limit inline"),
     *[("GET", f"/v1/roost/{path}", "", "protocol id prefix after limit")

@@ -43,6 +43,7 @@ REQUESTS = [
     *[("GET", f"search?q={text}", None, 200) for text in ("web", "app&kind=key", "lock&kind=znode")],
     *[("GET", route, None, 200) for route in ("services?order=availability", "checks?group=cause")],
     *[(method, "rewind?prefix=app/&to=1", None, 200) for method in ("GET", "PUT")],
+    ("POST", "rewind?prefix=app/&dry-run", None, 400),
     *[(method, "undo?entry=1", None, 404) for method in ("GET", "PUT")],
     ("GET", "deletion?znode=/lock", None, 200),
     ("PUT", "deletion?znode=/lock&cas=1", None, 409),

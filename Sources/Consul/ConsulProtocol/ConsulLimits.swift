@@ -137,6 +137,14 @@ public struct ConsulLimits: Sendable {
     public var historySearchesMax = 128
     /// The memory for the names and old values of one undo or rewind.
     public var reversalHeldBytesMax = 128 << 20
+    /// The part of a backup in one request for a rewind. It is in memory several times over: as the
+    /// body, the old values and the entry. The longest value always fits.
+    public var excerptBytesMax: Int {
+        max(reversalHeldBytesMax / 8, max(valueBytesMax, znodeRequestBytesMax) + 4 * keyBytesMax)
+    }
+    /// Without ADMIN, a client raises the counter of a znode's sequential children only this far,
+    /// so that it cannot make the counter overflow for others.
+    public static let raisedSequenceMax: Int32 = 1 << 30
     /// The names that the refusal of an undo or rewind lists.
     public static let reversalNamesMax = 100
     /// How often a reader asks for history that is being fetched from peers.

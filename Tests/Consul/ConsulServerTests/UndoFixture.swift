@@ -2,6 +2,8 @@ import Bytes
 import ConsulServer
 import Foundation
 import LogCommands
+import NIOCore
+import NIOEmbedded
 import RoostAPI
 import Synchronization
 import Testing
@@ -27,14 +29,21 @@ final class UndoFixture {
     init(
         level: ClusterLevel = .newest,
         znodes: ZnodeSettings = ZnodeSettings(),
-        earlier: [Command] = []
+        earlier: [Command] = [],
+        configure: (inout ConsulSettings) -> Void = { _ in }
     ) throws {
         var services = ServerServices.unavailable
         services.workers = WorkerPool(
             limits: WorkerLimits(),
             spawn: { [jobs] job in jobs.waiting.withLock { $0.append(job) } }
         )
-        server = try HistoryNode(services: services, znodes: znodes, level: level, earlier: earlier)
+        server = try HistoryNode(
+            services: services,
+            znodes: znodes,
+            level: level,
+            earlier: earlier,
+            configure: configure
+        )
         try apply(.createSession(CreateSession(timeoutMilliseconds: 60_000, password: [])))
     }
 
@@ -76,6 +85,7 @@ final class UndoFixture {
         _ method: String,
         _ route: String,
         as user: String? = nil,
+        body: [UInt8] = [],
         expecting status: Int = 200,
         meanwhile: () throws -> Void = {}
     ) throws -> [String: Any] {
@@ -83,7 +93,10 @@ final class UndoFixture {
         let proof = user.map {
             "X-Roost-Znode-Auth: digest \(Data($0.utf8).base64EncodedString())\r\n"
         }
-        try client.send("\(method) /v1/roost/\(route) HTTP/1.1\r\nHost: x\r\n\(proof ?? "")\r\n")
+        try client.send("\(method) /v1/roost/\(route) HTTP/1.1\r\nHost: x\r\n\(proof ?? "")")
+        let rest = Array("Content-Length: \(body.count)\r\n\r\n".utf8) + body
+        try client.channel.writeInbound(ByteBuffer(bytes: rest))
+        try replica.settle()
         try server.run()
         replica.isPaused = true
         while let job = jobs.waiting.withLock({ $0.popLast() }) { job() }

@@ -146,6 +146,8 @@ HISTORY = [
     needs("GET PUT", "roost/rewind?prefix=PREFIX", WRITE_PREFIX, WRITE_KEY, case="KEY is any name below PREFIX",
           query="to=ENTRY"),
     needs("GET PUT", "roost/rewind?znode=PATH", WRITE_CLUSTER, query="to=ENTRY"),
+    needs("POST", "roost/rewind?prefix=PREFIX", WRITE_PREFIX, WRITE_KEY, case="KEY is any name below PREFIX"),
+    needs("POST", "roost/rewind?znode=PATH", WRITE_CLUSTER),
     needs("GET PUT", "roost/deletion?key=KEY", WRITE_KEY, query="cas=1"),
     needs("GET PUT", "roost/deletion?prefix=PREFIX", WRITE_PREFIX, WRITE_KEY, case="KEY is any name below PREFIX",
           query="cas=1"),

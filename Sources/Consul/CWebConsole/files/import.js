@@ -110,7 +110,7 @@ const znodeImporter = {
     const write = async (/** @type {Step} */ { Action, Path: path = '', Value: Data, index, ...step }) => {
       const { ACL, ZnodeKind, TTLMilliseconds } = step;
       const body = JSON.stringify({ Data, ACL, ZnodeKind, TTLMilliseconds });
-      const query = Action === 'create' ? { path, parents: true } : { path, cas: index };
+      const query = Action === 'create' ? { path, parents: true, numbered: true } : { path, cas: index };
       await call(Action === 'create' ? 'POST' : 'PUT', 'roost/znode', { query, body }).catch((error) => {
         throw new Error(`${plain(path)}: ${error.message}`);
       });
@@ -130,7 +130,7 @@ function znodeWarnings(created) {
   return [
     shut && `The access list of ${plain(shut.Path || '')} may keep you from creating its children.`,
     created.some(({ Path = '' }) => /\d{10}$/.test(Path)) &&
-      'The file has no counters, so new sequential znodes may get lower numbers than the imported ones, or the same.',
+      'Stop the producers of these queues until the import ends. New sequential znodes then follow the imported ones.',
   ].map((text) => text && notice('warning', text));
 }
 

@@ -5,7 +5,7 @@ package import HTTP
 /// How long the body of an endpoint's requests may be, and who may send a long one.
 package struct BodyRule: Sendable {
     package enum Kind: Sendable {
-        case unused, short, keyValue, transaction, znode, snapshot, definition
+        case unused, short, keyValue, transaction, znode, snapshot, excerpt, definition
     }
 
     let kind: Kind
@@ -22,6 +22,7 @@ package struct BodyRule: Sendable {
     static let znode = BodyRule(kind: .znode, resources: [.operator])
     /// Of any length: the request is authorized before it, and it goes to a file.
     static let snapshot = BodyRule(kind: .snapshot)
+    static let excerpt = BodyRule(kind: .excerpt, resources: [.key, .operator])
 
     static func writing(_ resources: AccessRight.Resource...) -> BodyRule {
         BodyRule(kind: .definition, resources: resources)
@@ -60,6 +61,7 @@ package struct BodyLimit {
         case .transaction: bytesMax = max(limits.transactionBytesMax, limits.valueBytesMax)
         // Its data is in base64.
         case .znode: bytesMax = max(limits.bodyBytesMax, 2 * limits.znodeRequestBytesMax)
+        case .excerpt: bytesMax = limits.excerptBytesMax
         case .unused, .snapshot, .definition: bytesMax = limits.bodyBytesMax
         }
     }

@@ -11,7 +11,7 @@ enum OwnParameters {
     /// Those that are off unless they are given. Handlers only ask whether one is there.
     private static let switches = [
         "stale", "consistent", "verbose", "recurse", "exact", "parents", "sequential", "ephemeral",
-        "container", "dry-run", "force", "missing", "overwrite",
+        "container", "dry-run", "force", "missing", "overwrite", "numbered",
     ]
 
     /// What some route, command or protocol takes for a condition, a mode or the object of a write.
@@ -31,7 +31,7 @@ enum OwnParameters {
     // swift-format-ignore
     /// The parameters of the writes, by method and path.
     private static let served: [String: Set<String>] = [
-        "POST /v1/roost/znode":          ["path", "parents", "sequential"],
+        "POST /v1/roost/znode":          ["path", "parents", "sequential", "numbered"],
         "PUT /v1/roost/znode":           ["path", "version", "cas"],
         "DELETE /v1/roost/znode":        ["path", "version", "cas", "recurse"],
         "PUT /v1/roost/znode/acl":       ["path", "version"],
@@ -39,6 +39,8 @@ enum OwnParameters {
                                           "limit"],
         "PUT /v1/roost/rewind":          ["key", "prefix", "znode", "service", "exact", "to",
                                           "missing", "cas", "overwrite", "values", "limit"],
+        "POST /v1/roost/rewind":         ["prefix", "znode", "dry-run", "missing", "cas",
+                                          "overwrite", "values", "limit"],
         "PUT /v1/roost/deletion":        ["key", "prefix", "znode", "service", "exact", "cas",
                                           "limit"],
         "PUT /v1/roost/members/remove":  ["member"],

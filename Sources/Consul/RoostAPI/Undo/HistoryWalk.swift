@@ -107,7 +107,7 @@ struct HistoryWalk: Sendable {
             throw Response.refusal(
                 410,
                 "the history does not reach back that far; the earliest state that can be brought "
-                    + "back is that of index \(oldest)"
+                    + "back is that of index \(oldest); \(Response.backupAdvice)"
             )
         case .slice(let slice):
             try view.spend(steps: slice.records.count)
@@ -119,7 +119,7 @@ struct HistoryWalk: Sendable {
         let cause = isRestore ? "restored a snapshot" : "changed too much to be recorded"
         return .refusal(
             410,
-            "the history has a gap: entry \(index) \(cause), so only a backup has what was before"
+            "the history has a gap: entry \(index) \(cause); \(Response.backupAdvice)"
         )
     }
 }

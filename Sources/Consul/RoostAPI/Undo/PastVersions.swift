@@ -31,9 +31,11 @@ struct PastVersion {
     var accessList: [ACLEntry]?
     /// The last deletion of a child, which may have made it deletable.
     var childDeletedAt: UInt64 = 0
+    /// Its CreateIndex or czxid, if it comes from a backup.
+    var createIndex: UInt64?
 }
 
-/// The past versions of all that a reversal concerns, gathered from history.
+/// The past versions of all that a reversal concerns, gathered from history or from a backup.
 ///
 /// A name's first change after the moment tells what was before: it carries the value, or the index
 /// of the change that wrote it.
@@ -70,6 +72,14 @@ struct PastVersions {
         switch request.scope {
         case .entry(let index): try gather(entry: index, in: view)
         case .selection(let selector, let moment): try gather(selector, since: moment, in: view)
+        case .excerpt(let selector, let body):
+            kind = selector.kind
+            if kind == .znode { user = try rights.znodeUser() }
+            var sent = try ExcerptVersions(body, of: selector, by: user, limits: limits, in: view)
+            try sent.addChanges(after: request.previewIndex ?? .max, from: walk, in: view)
+            (target, outerSequences) = (sent.target, sent.outerSequences)
+            byName = isOnlyMissing ? sent.byName.filter { $1.deletedAt != nil } : sent.byName
+            return
         }
         if !isOfLists {
             try readUnchangedData(in: view)
@@ -333,7 +343,8 @@ struct PastVersions {
         if missing.isEmpty { return }
         throw Response.refusal(
             410,
-            "the history no longer has the old value, so nothing was changed; a backup may have it",
+            "the history no longer has the old value, so nothing was changed; "
+                + Response.backupAdvice,
             names: missing
         )
     }

@@ -71,23 +71,18 @@ private struct ZnodeSteps {
         let others = items.filter { $0.target.action != .delete }
         if plan.level < .eight { return deletions + others }
         let returning = plan.steps.filter { $0.past.deletedAt != nil }.map(\.name)
-        let writes = (others + parents(of: returning)).sorted { $0.target.name < $1.target.name }
+        let writes = (others + parents).sorted { $0.target.name < $1.target.name }
         return deletions + writes + counters(above: returning)
     }
 
-    /// A parent that a client has made anew may be gone again when the entry is applied.
-    private func parents(of returning: [ByteString]) -> [Item] {
-        ZnodePaths.ancestors(of: returning).subtracting(plan.steps.map(\.name)).compactMap { path in
-            guard let past = plan.versions.byName[path], past.deletedAt != nil,
-                past.accessList != nil
-            else { return nil }
-            let create = creation(for: ReversalPlan.Step(name: path, past: past, present: nil))
+    private var parents: [Item] {
+        plan.deletedParents.map { step in
             let restore = ReversalOperation.restore(
-                create,
+                creation(for: step),
                 replacing: nil,
                 tolerating: [.absence, .occupant]
             )
-            return (.init(name: path), .reversal(restore))
+            return (.init(name: step.name), .reversal(restore))
         }
     }
 

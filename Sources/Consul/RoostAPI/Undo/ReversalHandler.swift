@@ -15,6 +15,8 @@ import ZnodeAccess
 /// conditional writes, so all members apply it alike whatever history they keep, and all of it or
 /// nothing. A write that gets in between fails the entry if that would overwrite it unseen. But
 /// what running clients do all the time does not: see `ReversalOperation`.
+///
+/// POST takes the past versions from an excerpt of a backup in its body, and `?dry-run` reports.
 struct ReversalHandler: Sendable {
     let settings: ZnodeSettings
 
@@ -32,8 +34,12 @@ struct ReversalHandler: Sendable {
         on loop: ConsulLoop
     ) throws(StateError) -> HandlerAction {
         if let wait = request.wait(for: .consistent, on: loop) { return wait }
-        guard loop.replica.history.isOn else { return .respond(.withoutHistory) }
-        let needed: ClusterLevel = wanted.isOnlyMissing ? .eight : .seven
+        guard loop.replica.history.isOn || wanted.hasExcerpt else {
+
+            return .respond(.text(501, "this server keeps no history; \(Response.backupAdvice)"))
+
+        }
+        let needed: ClusterLevel = wanted.isOnlyMissing || wanted.hasExcerpt ? .eight : .seven
         guard loop.level >= needed else {
             return .respond(.text(501, "this \(loop.level.shortfall(from: needed))"))
         }
@@ -48,6 +54,9 @@ struct ReversalHandler: Sendable {
                 in: view
             )
             let plan = try ReversalPlan(versions, for: wanted, in: view)
+            if wanted.hasExcerpt {
+                try ExcerptVersions.requireWritable(plan, limits: limits, policy: settings.writes)
+            }
             // Also for a preview, which so tells if it is too large.
             let command =
                 plan.steps.isEmpty

@@ -264,6 +264,19 @@ struct ReversalPlan {
 
     // MARK: The tree of znodes
 
+    /// The parents that clients have made anew, and that stay as they are. They may be gone again
+    /// when the entry is applied, and are created then.
+    var deletedParents: [Step] {
+        guard kind == .znode else { return [] }
+        let returning = steps.filter { $0.past.deletedAt != nil }.map(\.name)
+        return ZnodePaths.ancestors(of: returning).subtracting(steps.map(\.name)).sorted()
+            .compactMap {
+                guard let past = versions.byName[$0], past.deletedAt != nil, past.accessList != nil
+                else { return nil }
+                return Step(name: $0, past: past, present: nil)
+            }
+    }
+
     /// To set a list back takes ADMIN and level 8. Without them the rest is restored, unless data
     /// that not everybody could read would come under another list.
     private mutating func keepUnwritableLists(in view: borrowing StateView) throws {

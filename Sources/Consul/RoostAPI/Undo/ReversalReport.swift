@@ -11,6 +11,7 @@ struct ReversalReport: Sendable {
     private let kind: ChangeKind
     private let target: UInt64
     private let request: ReversalRequest
+    private let excerptBytesMax: Int
     private var counts: [ChangeAction: Int] = [:]
     private var expiring: Set<ByteString> = []
     /// The first steps, each with its object of JSON.
@@ -21,6 +22,7 @@ struct ReversalReport: Sendable {
     init(_ plan: ReversalPlan, limits: ConsulLimits, in view: borrowing StateView) throws {
         (kind, target, request) = (plan.kind, plan.versions.target, plan.request)
         (skipCount, skips) = (plan.skips.count, Array(plan.skips.prefix(request.itemsMax)))
+        excerptBytesMax = limits.excerptBytesMax
         var bytes = 0
         for step in plan.steps {
             counts[step.action, default: 0] += 1
@@ -85,6 +87,7 @@ struct ReversalReport: Sendable {
         json.beginObject()
         json.member("To", target)
         if request.isOnlyMissing { json.member("Missing", true) }
+        if request.hasExcerpt, request.isPreview { json.member("ExcerptBytesMax", excerptBytesMax) }
         json.member("Creates", counts[.create] ?? 0)
         json.member("Updates", counts[.set] ?? 0)
         json.member("Deletes", counts[.delete] ?? 0)
@@ -206,6 +209,8 @@ extension Response {
         response.head.status = status
         return response
     }
+
+    static let backupAdvice = "to use a backup, run roost rewind --from DIRECTORY or SNAPSHOT"
 
     static let tooLargeForReversal = Response.text(
         413,

@@ -7,6 +7,7 @@ import ConsulServer
 import GoFormats
 import HTTP
 import LogCommands
+import NIOCore
 
 /// A request for /v1/roost/undo or /v1/roost/rewind. Both are reversals: they bring keys or znodes
 /// back to what they were after some entry, by one new entry.
@@ -22,6 +23,8 @@ struct ReversalRequest: Sendable {
         case entry(UInt64)
         /// All that the selector matches.
         case selection(ChangeSelector, to: Moment)
+        /// The same, back to the `Excerpt` of a backup. It is decoded after the rights are checked.
+        case excerpt(ChangeSelector, ByteBuffer)
     }
 
     let scope: Scope
@@ -37,6 +40,7 @@ struct ReversalRequest: Sendable {
     let showsValues: Bool
 
     var isUndo: Bool { if case .entry = scope { true } else { false } }
+    var hasExcerpt: Bool { if case .excerpt = scope { true } else { false } }
 
     static func undo(_ request: Request, on loop: ConsulLoop) throws(Response) -> Self {
         for name in ["key", "prefix", "znode", "service", "to"] where request.parameters.has(name) {
@@ -50,6 +54,15 @@ struct ReversalRequest: Sendable {
 
     static func rewind(_ request: Request, on loop: ConsulLoop) throws(Response) -> Self {
         let selector = try selector(in: request, limits: loop.limits)
+        if request.method == .post {
+            switch selector {
+            case .prefix, .subtree: break
+            default:
+                throw Response.text(400, "an excerpt needs ?prefix=, or ?znode= without ?exact")
+            }
+            let scope = Scope.excerpt(selector, request.body ?? ByteBuffer())
+            return try Self(scope, request, limits: loop.limits)
+        }
         let text = request.parameters.first("to")
         let time = GoTime.milliseconds(parsing: Array(text.utf8))
         guard let moment = UInt64(text).map(Moment.index) ?? time.map(Moment.time) else {
@@ -82,7 +95,7 @@ struct ReversalRequest: Sendable {
     private init(_ scope: Scope, _ request: Request, limits: ConsulLimits) throws(Response) {
         let parameters = request.parameters
         self.scope = scope
-        isPreview = request.method == .get
+        isPreview = request.method == .get || parameters.has("dry-run")
         isOnlyMissing = parameters.has("missing")
         previewIndex = try Self.previewIndex(in: parameters)
         overwrites = parameters.has("overwrite")
@@ -93,8 +106,10 @@ struct ReversalRequest: Sendable {
     /// A preview needs the same rights: it shows old values, and is as much work. What an undo
     /// needs is known only from its entry, which `ReversalRights` decides on.
     func requirement(of request: Request) -> Requirement {
-        if case .selection(let selector, _) = scope {
+        switch scope {
+        case .selection(let selector, _), .excerpt(let selector, _):
             return ReversalRights.requirement(of: request, for: selector)
+        case .entry: break
         }
         guard let rights = request.authorizer?.rights else { return .nothing }
         let mayWrite = ReversalRights.mayWriteZnodes(rights) || rights.allowsAny(.write, .key)
@@ -107,7 +122,8 @@ extension RequestAudit {
     func describeReversal(of request: Request) {
         let routes = ["/v1/roost/undo", "/v1/roost/rewind", "/v1/roost/deletion"]
         guard routes.contains(request.endpoint.row.name) else { return }
-        for name in ["missing", "overwrite", "exact"] where request.parameters.has(name) {
+        for name in ["missing", "overwrite", "exact", "dry-run"] where request.parameters.has(name)
+        {
             details[name] = "true"
         }
         for name in ["entry", "key", "prefix", "znode", "to"] where request.parameters.has(name) {

@@ -19,6 +19,7 @@ struct ReversalRights: Sendable {
         let isManagement: Bool
         var identities: IdentityList
         let address: ClientAddress
+        let lists: ProvableLists
         /// Whether only access lists are read and written, and no data.
         var isForLists = false
 
@@ -65,7 +66,8 @@ struct ReversalRights: Sendable {
             let user = ZnodeUser(
                 isManagement: client.isManagement,
                 identities: client.identities,
-                address: client.address
+                address: client.address,
+                lists: client.lists
             )
             znodes = .success(user)
         } catch {

@@ -116,8 +116,7 @@ struct ZnodeClient {
         isManagement ? authentication.identities.passingAllLists : authentication.identities
     }
 
-    /// See `ProvableLists`.
-    func provable(_ entries: [ACLEntry]) -> [ACLEntry] { authentication.lists.provable(entries) }
+    var lists: ProvableLists { authentication.lists }
 
     static func isSuperuser(_ request: Request, settings: ZnodeSettings) -> Bool {
         let rules = settings.authentication.rules

@@ -21,6 +21,8 @@ struct ZnodeWrite {
     private var kind = CreateRequest.plain
     private let isSequential: Bool
     private let createsParents: Bool
+    /// `?numbered`: the number in which the name ends. The parent's counter is raised past it.
+    private var keptNumber: Int32?
     /// `?recurse`: all below it is deleted too, in the same entry.
     private let deletesTree: Bool
     private var version: Int32?
@@ -44,6 +46,11 @@ struct ZnodeWrite {
         path = try ZnodeResponses.path(in: request, isSequential: isSequential)
         version = try Self.number("version", in: parameters)
         modifyIndex = try Self.number("cas", in: parameters)
+        if parameters.has("numbered"), request.method == .post, !isSequential, level >= .eight,
+            let number = ZnodePaths.sequence(of: path), number < ConsulLimits.raisedSequenceMax
+        {
+            keptNumber = number
+        }
         if request.method == .delete || request.method == .post && request.body == nil { return }
         // With ACLs the token decides too. It is resolved after decoding, and screened before.
         if !loop.settings.tokens.isEnabled {
@@ -76,7 +83,7 @@ struct ZnodeWrite {
     private static let attemptsMax = 32
 
     func action(for request: Request, on loop: ConsulLoop) throws(StateError) -> HandlerAction {
-        let mayRepeat = request.outcomes.count < Self.attemptsMax
+        let mayRepeat = createsParents && request.outcomes.count < Self.attemptsMax
         if let last = request.outcomes.last, let done = response(to: last, mayRepeat: mayRepeat) {
             return .respond(done)
         }
@@ -100,7 +107,7 @@ struct ZnodeWrite {
         }
         switch plan {
         case .command(let command):
-            let kind = createsParents ? .handleAgain(request) : responseKind
+            let kind = createsParents || keptNumber != nil ? .handleAgain(request) : responseKind
             return .propose([command.encode(header)], kind)
         case .failed(let error): return .respond(ZnodeResponses.failure(error, at: path))
         case .tooLarge(let bytes):
@@ -154,7 +161,7 @@ struct ZnodeWrite {
         if let acl {
             let operation = SetACLOperation(
                 path: path,
-                acl: client.provable(acl),
+                acl: client.lists.provable(acl),
                 version: version ?? -1
             )
             return .command(.setACL(operation, client.identities))
@@ -199,7 +206,7 @@ struct ZnodeWrite {
         limits: ConsulLimits,
         in view: borrowing StateView
     ) throws(StateError) -> Plan {
-        let acl = client.provable(acl ?? [.open])
+        let acl = client.lists.provable(acl ?? [.open])
         let overhead = Self.fixedBytes + Self.bytes(of: acl)
         var bytes = overhead + path.bytes.count + (data?.count ?? 0)
         let options = settings.writes.createOptions(flags: flags, at: level)
@@ -221,9 +228,15 @@ struct ZnodeWrite {
             request: kind,
             options: options
         )
-        if parents.isEmpty { return .command(.createZnode(own, client.identities)) }
-        parents.reverse()
-        return .command(.multi(parents + [.create(own)], client.identities))
+        var before = Array(parents.reversed())
+        if let keptNumber {
+            // The creation itself then adds one.
+            before.append(
+                .reversal(.raiseSequence(path: ZnodePaths.parent(of: path), to: keptNumber))
+            )
+        }
+        if before.isEmpty { return .command(.createZnode(own, client.identities)) }
+        return .command(.multi(before + [.create(own)], client.identities))
     }
 
     /// The response to a creation with parents; nil: another client has created or deleted one of
