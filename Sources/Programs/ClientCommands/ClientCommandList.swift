@@ -12,11 +12,14 @@ package import ArgumentParser
 /// exit codes, `CommandLimits` the limits.
 package enum ClientCommandList {
     /// The commands for keys, znodes, sessions and the catalog.
-    package static let data: [any ParsableCommand.Type] = [
-        KeyCommands.self, WatchCommand.self, SessionCommands.self, LockCommand.self,
-        HistoryCommand.self, UndoCommand.self, RewindCommand.self, ZnodeCommands.self,
-        TreeCommand.self, ServicesCommand.self, NodesCommand.self, ChecksCommand.self,
-    ]
+    /// - Parameter rewind: it can read backups, and so is in another module.
+    package static func data(rewind: any ParsableCommand.Type) -> [any ParsableCommand.Type] {
+        [
+            KeyCommands.self, WatchCommand.self, SessionCommands.self, LockCommand.self,
+            HistoryCommand.self, UndoCommand.self, rewind, ZnodeCommands.self,
+            TreeCommand.self, ServicesCommand.self, NodesCommand.self, ChecksCommand.self,
+        ]
+    }
 
     /// The commands that watch and operate the servers.
     package static let cluster: [any ParsableCommand.Type] = [

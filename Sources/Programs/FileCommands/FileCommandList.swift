@@ -3,10 +3,12 @@ package import ArgumentParser
 /// The commands of `roost` that read or write snapshots and data directories. The module must never
 /// import one that runs a replica or serves a client.
 ///
-/// Map: `Snapshots` saves, verifies and restores. `Import` makes a data directory from other
-/// servers' files, writes such files, and compares with those servers.
+/// Map: `Snapshots` saves, verifies, restores and rewinds. `Import` makes a data directory from
+/// other servers' files, writes such files, and compares with those servers.
 package enum FileCommandList {
     package static let all: [any ParsableCommand.Type] = [
         SnapshotCommands.self, ImportCommands.self, ExportCommands.self,
     ]
+    /// The help lists it beside `undo`.
+    package static let rewind: any ParsableCommand.Type = RewindCommand.self
 }

@@ -68,8 +68,8 @@ struct Roost: AsyncParsableCommand {
               64  wrong usage
             """,
         version: "0.17.2",
-        subcommands: running + ClientCommandList.data + ClientCommandList.cluster
-            + FileCommandList.all + configuring
+        subcommands: running + ClientCommandList.data(rewind: FileCommandList.rewind)
+            + ClientCommandList.cluster + FileCommandList.all + configuring
     )
 
     private static let running: [any ParsableCommand.Type] = [

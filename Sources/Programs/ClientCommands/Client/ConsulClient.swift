@@ -126,7 +126,7 @@ package struct ConsulClient: Sendable {
         endpoint.httpRequest(for: APIRequest(method, path, query, what: ""))
     }
 
-    static func decode<T: Decodable>(
+    package static func decode<T: Decodable>(
         _ type: T.Type,
         _ response: Response,
         what: String

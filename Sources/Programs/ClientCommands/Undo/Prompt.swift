@@ -1,14 +1,14 @@
 import Foundation
 
 /// Asks the user before a change.
-enum Prompt {
+package enum Prompt {
     static var isPossible: Bool { Terminal.isOutput && isatty(STDIN_FILENO) == 1 }
 
     /// An interactive shell makes a command the leader of the terminal's foreground process group.
     /// A script's commands stay in the script's group, although they have its terminal.
-    static var isCommandTyped: Bool { isPossible && tcgetpgrp(STDIN_FILENO) == getpid() }
+    package static var isCommandTyped: Bool { isPossible && tcgetpgrp(STDIN_FILENO) == getpid() }
 
-    static func confirm() throws(CommandFailure) {
+    package static func confirm() throws(CommandFailure) {
         Terminal.write(Data("Go on? [y/N] ".utf8))
         let reply = readLine()?.trimmingCharacters(in: .whitespaces).lowercased()
         guard reply == "y" || reply == "yes" else { throw .conditionNotMet("nothing was changed") }

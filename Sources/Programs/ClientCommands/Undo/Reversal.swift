@@ -43,9 +43,11 @@ struct Reversal {
         if isEmpty, !json, !options.missing { Terminal.printError(earlier) }
     }
 
-    private func configured(_ route: ReversalRoute) -> ReversalRoute {
+    var itemsMax: Int { json || options.dryRun ? CommandLimits.pageItemsMax : Self.itemsShown }
+
+    func configured(_ route: ReversalRoute) -> ReversalRoute {
         var route = route
-        route.itemsMax = json || options.dryRun ? CommandLimits.pageItemsMax : Self.itemsShown
+        route.itemsMax = itemsMax
         route.onlyMissing = options.missing
         return route
     }
@@ -53,6 +55,11 @@ struct Reversal {
     private func carryOut(_ preview: ReversalReport, title: String, _ route: ReversalRoute)
         async throws
     {
+        if try isWanted(preview, title: title) { try await write(preview, route) }
+    }
+
+    /// Shows a preview and asks. False for a dry run, or if there is nothing to change.
+    func isWanted(_ preview: ReversalReport, title: String) throws -> Bool {
         if !json {
             preview.print(title: title)
             if preview.skips > preview.skipped.count, !options.dryRun {
@@ -65,9 +72,13 @@ struct Reversal {
             var preview = preview
             if !options.dryRun { preview.index = 0 }
             if json { try Terminal.json(preview) }
-            return
+            return false
         }
         if !options.yes { try confirm() }
+        return true
+    }
+
+    func write(_ preview: ReversalReport, _ route: ReversalRoute) async throws {
         let done = try await Self.explaining { try await commit(preview, route) }
         if json { return try Terminal.json(done) }
         Terminal.line(
@@ -110,7 +121,7 @@ struct Reversal {
         try Prompt.confirm()
     }
 
-    private static func explaining(
+    static func explaining(
         _ request: () async throws -> ReversalReport
     ) async throws -> ReversalReport {
         do { return try await request() } catch let failure as CommandFailure {
@@ -125,6 +136,9 @@ struct Reversal {
         }
         if status == 404 {
             return .refused(status: 404, text: "the servers have no undo; upgrade them", what: what)
+        }
+        if status == 405 {
+            return .refused(status: 405, text: "--from needs newer servers and agents", what: what)
         }
         guard let refusal = ReversalRefusal(failure) else { return ZnodeClient.advised(failure) }
         if refusal.names.count > 1 {

@@ -62,6 +62,7 @@ struct ReversalReport: Codable {
     /// The number of items with a note, also of those that are not listed.
     var expiring: Int?
     var isOnlyMissing: Bool?
+    var excerptBytesMax: Int?
 
     enum CodingKeys: String, CodingKey {
         case index = "Index"
@@ -74,6 +75,7 @@ struct ReversalReport: Codable {
         case skipped = "Skipped"
         case expiring = "Expiring"
         case isOnlyMissing = "Missing"
+        case excerptBytesMax = "ExcerptBytesMax"
     }
 
     var count: Int { creates + updates + deletes }

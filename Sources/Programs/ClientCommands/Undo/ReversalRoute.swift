@@ -7,6 +7,8 @@ struct ReversalRoute {
     private let path: String
     private let query: [(String, String?)]
     private let what: String
+    /// Nil: the server reads its history.
+    private var excerpt: Data?
     /// The number of keys or znodes that a report lists.
     var itemsMax = 1
     var onlyMissing = false
@@ -26,7 +28,15 @@ struct ReversalRoute {
         query = subject.query + [("to", moment)]
     }
 
+    init(rewinding subject: Subject, toExcerpt excerpt: Data, client: ConsulClient) {
+        self.client = client
+        (path, what) = ("/v1/roost/rewind", "rewinding \(subject)")
+        query = subject.query
+        self.excerpt = excerpt
+    }
+
     func preview() async throws(CommandFailure) -> ReversalReport {
+        if excerpt != nil { return try await send(.post, query + [("dry-run", nil)]) }
         let report = try await send(.get, query)
         // Older servers ignore the parameter, and would delete and overwrite.
         guard !onlyMissing || report.isOnlyMissing == true else {
@@ -40,7 +50,7 @@ struct ReversalRoute {
         fixed.append(("cas", "\(preview.index)"))
         if overwrites { fixed.append(("overwrite", nil)) }
         do {
-            return try await send(.put, fixed)
+            return try await send(excerpt == nil ? .put : .post, fixed)
         } catch {
             if error.isTransient, error.status != 429 {
                 Terminal.printError(
@@ -57,7 +67,7 @@ struct ReversalRoute {
     ) async throws(CommandFailure) -> ReversalReport {
         var query = query + [("limit", "\(itemsMax)")]
         if onlyMissing { query.append(("missing", nil)) }
-        let response = try await client.send(method, path, query, what: what)
+        let response = try await client.send(method, path, query, body: excerpt, what: what)
         return try ConsulClient.decode(ReversalReport.self, response, what: what)
     }
 }

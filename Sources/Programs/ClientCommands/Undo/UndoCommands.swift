@@ -39,60 +39,52 @@ struct UndoCommand: AsyncParsableCommand {
     }
 }
 
-struct RewindCommand: AsyncParsableCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "rewind",
-        abstract: "Bring a folder of keys or a subtree of znodes back to an earlier moment.",
-        discussion: """
-            Shows the difference, asks, and then writes it as one new change: all of it or \
-            nothing. What was created since is deleted, unless you add --missing. roost undo \
-            reverses a rewind.
-
-            Name the last good change, not the first bad one. Everything returns as it was \
-            then, also with --missing, so an earlier moment brings back stale values and finished \
-            jobs. Local times are in the zone that date uses.
-
-            It refuses if the history does not reach back that far, or if something in the \
-            difference changes before you confirm; --yes takes such a change back too. Locks and \
-            ephemeral znodes are left alone.
-
-            Exit code 1: refused, or not confirmed; nothing was changed.
-
-            EXAMPLES
-              roost rewind --prefix app/ --to 10:42 --dry-run
-              roost rewind --prefix app/ --to 15m
-              roost rewind --prefix app/ --to 2026-12-30T10:42:00Z
-              roost rewind --znode /app --to 41      as it was after change 41
-              roost rewind --znode /app --to 0x29 --missing
-            """
-    )
-
+/// What `roost rewind` selects, and its requests. The command itself is in FileCommands.
+package struct RewindOptions: ParsableArguments {
     @Option(help: "All keys that begin with this.") var prefix: String?
     @Option(help: ArgumentHelp("This znode and all below it.", valueName: "path"))
     var znode: String?
-    @Option(help: ArgumentHelp(MomentReader.pointHelp, valueName: "moment")) var to: String
     @OptionGroup var manner: ReversalOptions
     @OptionGroup var options: ClientOptions
 
-    func validate() throws {
+    package init() {}
+
+    package var name: String { subject.name }
+    package var isOfZnodes: Bool { subject.isZnode }
+
+    private var subject: Subject {
+        znode.map { Subject.subtree(ZnodePath(argument: $0).text) } ?? .prefix(prefix ?? "")
+    }
+
+    package func validate() throws {
         guard (prefix == nil) != (znode == nil) else {
             throw ValidationError("give either --prefix for keys, or --znode")
         }
         if let znode { try ZnodePath(argument: znode).validate() }
-        _ = try MomentReader().pastPoint(to, option: "--to")
     }
 
-    func run() async throws {
+    /// To a moment in the history.
+    package func rewind(to: String) async throws {
         let reader = MomentReader()
         let moment = try reader.pastPoint(to, option: "--to")
         if case .time(let time) = moment {
             Terminal.printError(reader.explanation(of: to, milliseconds: time))
         }
-        let keys = Subject.prefix(prefix ?? "")
-        let subject = znode.map { Subject.subtree(ZnodePath(argument: $0).text) } ?? keys
         try await options.perform { client in
             let reversal = Reversal(client: client, options: manner, json: options.json)
             try await reversal.rewind(subject, to: moment)
+        }
+    }
+
+    /// To a backup; see `BackupRewind.run`.
+    package func rewind(probingWith empty: [UInt8], to open: () throws -> RewindSource) async throws
+    {
+        try await options.perform { client in
+            let reversal = Reversal(client: client, options: manner, json: options.json)
+            try await BackupRewind(reversal: reversal, subject: subject).run(
+                empty: empty,
+                open: open
+            )
         }
     }
 }

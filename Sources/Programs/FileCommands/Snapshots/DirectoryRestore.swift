@@ -44,11 +44,21 @@ struct DirectoryRestore {
         let state: RebuiltState
     }
 
+    /// The state itself with its time, for a rewind.
+    func state(scratch: String) throws -> (state: ReplayedState, time: Int64) {
+        try options.reading(path) { backups in
+            let replay = try replay(backups, scratch: scratch)
+            return (replay.state, replay.time)
+        }
+    }
+
     /// Makes a snapshot of the state, which lasts while `send` restores it into a running cluster.
+    /// - Returns: nil if the state is not wanted.
     func sending(
         scratch: String,
+        if isWanted: (RebuiltState) async throws -> Bool,
         by send: (_ snapshot: String) async throws -> RunningRestore
-    ) async throws -> RunningRestore {
+    ) async throws -> RunningRestore? {
         let folder = "\(scratch)/roost-restore-\(UUID().uuidString)"
         defer {
             do { try FileSystem.removeDirectory(folder) } catch {
@@ -66,6 +76,7 @@ struct DirectoryRestore {
             return file
         }
         defer { extendLifetime(file) }
+        guard try await isWanted(state) else { return nil }
         Terminal.printError("sending the state of \(state.time), index \(state.index)")
         var result = try await send("/proc/self/fd/\(file.fileDescriptor)")
         (result.file, result.state) = (path, state)

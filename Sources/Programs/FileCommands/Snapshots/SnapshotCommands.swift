@@ -25,6 +25,7 @@ package struct SnapshotCommands: AsyncParsableCommand {
 
             EXIT CODES
               0   success
+              1   a restore was not confirmed
               2   refused by the server
               3   server unreachable
               4   file cannot be read or written, or --to is outside the backup
@@ -223,7 +224,9 @@ package struct SnapshotCommands: AsyncParsableCommand {
             discussion: """
                 Without --data-dir, the snapshot REPLACES the data of the cluster at --address. \
                 Members stay, and indexes go on growing. The file may be Roost's or Consul's; \
-                one of Consul leaves the znodes as they are.
+                one of Consul leaves the znodes as they are. If you type the command at a \
+                terminal, it shows what will be lost, and asks; in a script it does not. To bring \
+                back only one folder or subtree, use `roost rewind --from`.
 
                 With --data-dir, creates a new single-node cluster in an empty or new directory. \
                 Run this as the server's user. Start the node with `roost server --data-dir DIR` \
@@ -239,6 +242,7 @@ package struct SnapshotCommands: AsyncParsableCommand {
                 Sessions are restored and expire unless their clients reconnect.
 
                 EXAMPLES
+                  roost snapshot restore monday.snap --dry-run
                   roost snapshot restore monday.snap --address http://10.0.0.2:8500
                   roost snapshot restore monday.snap --data-dir /var/lib/roost --name n1
                   roost snapshot restore a.snap --data-dir d --first-index "$(date +%s%6N)"
@@ -261,12 +265,16 @@ package struct SnapshotCommands: AsyncParsableCommand {
             transform: IndexText.value
         )
         var firstIndex: UInt64?
+        @OptionGroup var consent: RestoreConsent
         @OptionGroup var options: ClientOptions
 
         func validate() throws {
             try backups.validate(for: file, to: to)
             guard dataDir != nil || name == nil && firstIndex == nil else {
                 throw ValidationError("--name and --first-index need --data-dir")
+            }
+            guard dataDir == nil || !consent.dryRun else {
+                throw ValidationError("--data-dir replaces nothing, so it takes no --dry-run")
             }
             guard (1...CommandLimits.firstIndexMax).contains(firstIndex ?? 1) else {
                 throw ValidationError("--first-index must be 1 to \(CommandLimits.firstIndexMax)")
@@ -281,6 +289,9 @@ package struct SnapshotCommands: AsyncParsableCommand {
                 }
             }
             try await options.perform { client in
+                guard try await consent.isGiven(for: file, by: client, asJSON: options.json) else {
+                    return
+                }
                 try await RunningRestore(sending: file, by: client).show(asJSON: options.json)
             }
         }
@@ -302,9 +313,16 @@ package struct SnapshotCommands: AsyncParsableCommand {
                 let result = try await restore.sending(
                     scratch: scratch ?? BackupOptions.usualScratch
                 ) {
+                    try await consent.isGiven(
+                        for: file,
+                        state: $0,
+                        by: client,
+                        asJSON: options.json
+                    )
+                } by: {
                     try await RunningRestore(sending: $0, by: client)
                 }
-                try result.show(asJSON: options.json)
+                try result?.show(asJSON: options.json)
             }
         }
 

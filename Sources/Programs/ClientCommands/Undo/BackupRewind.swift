@@ -1,0 +1,106 @@
+package import Bytes
+import Foundation
+
+/// The selected keys or znodes of a backup, which the server gets as excerpts.
+package struct RewindSource {
+    /// - Returns: the excerpt from a key on, and where the next one begins; empty after the last.
+    package typealias Cut = (_ start: ByteString, _ bytesMax: Int) throws -> (
+        bytes: [UInt8], end: ByteString
+    )
+
+    let description: String
+    let cut: Cut
+
+    package init(_ description: String, cut: @escaping Cut) {
+        (self.description, self.cut) = (description, cut)
+    }
+}
+
+/// A rewind to a backup. It is one change, unless a folder of keys is too large for that. Then each
+/// range of keys is a change, and all ranges are previewed before the first is written.
+struct BackupRewind {
+    let reversal: Reversal
+    let subject: Subject
+
+    /// Its excerpt is cut again when it is written, so that only one is in memory at a time.
+    private struct Part {
+        let start: ByteString
+        let bytesMax: Int
+        let preview: ReversalReport
+    }
+
+    /// If the server refuses so small an excerpt, the keys that it has now are too many.
+    private static let partBytesMin = 256 << 10
+
+    /// - Parameter empty: an excerpt without items. With it the server checks the rights and tells
+    ///   its limit, before the backup is read, which may take long.
+    func run(empty: [UInt8], open: () throws -> RewindSource) async throws {
+        var probe = route(empty)
+        probe.onlyMissing = true
+        let limit = try await Reversal.explaining { try await probe.preview() }.excerptBytesMax
+        let source = try open()
+        let all = try await previews(of: source, bytesMax: limit ?? Self.partBytesMin)
+        let parts = all.filter { $0.preview.count > 0 }
+        let preview = sum(of: all.map(\.preview))
+        var title = "Rewind \(subject) to \(source.description)"
+        if parts.count > 1 { title += ", in \(parts.count) changes" }
+        if try reversal.isWanted(preview, title: title) {
+            return try await write(parts, of: source)
+        }
+        if preview.count == 0, !reversal.json {
+            Terminal.printError("if the backup has the mistake too, choose an earlier moment")
+        }
+    }
+
+    private func route(_ excerpt: [UInt8]) -> ReversalRoute {
+        reversal.configured(
+            ReversalRoute(rewinding: subject, toExcerpt: Data(excerpt), client: reversal.client)
+        )
+    }
+
+    /// At least one.
+    private func previews(of source: RewindSource, bytesMax: Int) async throws -> [Part] {
+        var (parts, start, bytesMax) = ([Part](), "" as ByteString, bytesMax)
+        while true {
+            let (bytes, end) = try source.cut(start, bytesMax)
+            do {
+                let preview = try await Reversal.explaining { try await route(bytes).preview() }
+                parts.append(Part(start: start, bytesMax: bytesMax, preview: preview))
+                if end.bytes.isEmpty { return parts }
+                start = end
+            } catch let failure as CommandFailure where failure.status == 413 && !subject.isZnode {
+                bytesMax = min(bytesMax, bytes.count) / 2
+                if bytesMax < Self.partBytesMin { throw failure }
+            }
+        }
+    }
+
+    private func sum(of reports: [ReversalReport]) -> ReversalReport {
+        var sum = reports[0]
+        sum.excerptBytesMax = nil
+        for report in reports.dropFirst() {
+            sum.creates += report.creates
+            sum.updates += report.updates
+            sum.deletes += report.deletes
+            sum.skips += report.skips
+            sum.items = Array((sum.items + report.items).prefix(reversal.itemsMax))
+            sum.skipped = Array((sum.skipped + report.skipped).prefix(reversal.itemsMax))
+        }
+        return sum
+    }
+
+    private func write(_ parts: [Part], of source: RewindSource) async throws {
+        for (place, part) in parts.enumerated() {
+            do {
+                let excerpt = try source.cut(part.start, part.bytesMax)
+                try await reversal.write(part.preview, route(excerpt.bytes))
+            } catch  where place > 0 {
+                Terminal.printError(
+                    "\(place) of \(parts.count) changes are written; repeat the command for the "
+                        + "rest. The next change failed:"
+                )
+                throw error
+            }
+        }
+    }
+}

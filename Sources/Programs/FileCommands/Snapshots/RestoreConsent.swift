@@ -1,0 +1,99 @@
+import ArgumentParser
+import Backup
+import ClientCommands
+import Foundation
+import Moments
+import RoostClient
+
+/// Shows what a restore into a running cluster discards, and asks. A script is not asked.
+struct RestoreConsent: ParsableArguments {
+    @Flag(help: "Only show what would be lost.") var dryRun = false
+    @Flag(name: [.short, .long], help: "Do not ask at a terminal.") var yes = false
+
+    /// - Parameters:
+    ///   - name: the snapshot as the user named it.
+    ///   - state: what it holds, if it was made from a directory of backups.
+    /// - Returns: false after a dry run.
+    /// - Throws: if the user declines.
+    func isGiven(
+        for name: String,
+        state: RebuiltState? = nil,
+        by client: ConsulClient,
+        asJSON: Bool
+    ) async throws -> Bool {
+        guard dryRun || !yes && Prompt.isCommandTyped else { return true }
+        var preview = Preview(file: name, address: client.address)
+        if let state {
+            (preview.time, preview.counts) = (state.time, state.counts)
+        } else if let head = try head(of: name) {
+            preview.time = TimeText.text(milliseconds: head.time)
+            preview.counts = Dictionary(uniqueKeysWithValues: head.counts.named.map { ($0, $1) })
+        }
+        preview.currentCounts = try await Self.counts(at: client)
+        if asJSON { try Terminal.json(preview) } else { preview.show() }
+        if !dryRun { try Prompt.confirm() }
+        return !dryRun
+    }
+
+    /// Nil for a file that is not Roost's, and for a pipe that is still to be sent.
+    private func head(of name: String) throws -> ArchiveHead? {
+        do {
+            if dryRun {
+                return try InputFile.withPath(of: name) { path in
+                    try SnapshotFile.naming(name) { try BackupFile(path).read(stateTo: nil) }
+                }
+            }
+            if name == "-" { return nil }
+            return try SnapshotFile.naming(name) {
+                let file = try BackupFile(name)
+                return file.byteCount == 0 ? nil : try file.describe()
+            }
+        } catch CommandFailure.foreign {
+            Terminal.printError(
+                "\(name) is not a snapshot of this or an older Roost, so only the server can check "
+                    + "it; one of Consul leaves the znodes as they are"
+            )
+            return nil
+        }
+    }
+
+    private struct Overview: Decodable {
+        var counts: [String: UInt64]?
+
+        enum CodingKeys: String, CodingKey { case counts = "Counts" }
+    }
+
+    /// Nil if the server does not tell them, which must not prevent a restore.
+    private static func counts(at client: ConsulClient) async throws -> [String: UInt64]? {
+        let what = "counting the cluster's data"
+        do throws(CommandFailure) {
+            let response = try await client.send(.get, "/v1/roost/overview", what: what)
+            return try ConsulClient.decode(Overview.self, response, what: what).counts
+        } catch {
+            if case .unreachable = error { throw error }
+            Terminal.printError("warning: \(error)")
+            return nil
+        }
+    }
+
+    private struct Preview: Encodable {
+        let file: String
+        let address: String
+        let verdict = "not restored"
+        var time: String?
+        var counts: [String: UInt64]?
+        var currentCounts: [String: UInt64]?
+
+        func show() {
+            Terminal.line("A restore of \(file) replaces the data of the cluster at \(address).")
+            let rows = ["Keys", "Znodes", "Ephemerals", "ZooKeeperSessions"].map { name in
+                [name] + [currentCounts, counts].map { $0?[name]?.description ?? "unknown" }
+            }
+            Terminal.table(["WHAT", "NOW", "AFTERWARDS"], rows)
+            Terminal.line("Every write since \(time ?? "the snapshot") will be lost.")
+            Terminal.line("That includes sessions, locks and ACL tokens. A restore has no undo.")
+            Terminal.line("To keep a copy of the present data: roost snapshot save FILE")
+            Terminal.line("To bring back only one folder or subtree: roost rewind --from")
+        }
+    }
+}

@@ -1,0 +1,122 @@
+import ArgumentParser
+import Backup
+import Bytes
+import ChangeRecords
+import ClientCommands
+import Excerpts
+import Moments
+import StateMachine
+
+/// It is in this module because it can read backups. `RewindOptions` talks to the server.
+struct RewindCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "rewind",
+        abstract: "Bring a folder of keys or a subtree of znodes back to an earlier moment.",
+        discussion: """
+            Shows the difference, asks, and then writes it as one new change: all of it or \
+            nothing. What was created since is deleted, unless you add --missing. roost undo \
+            reverses a rewind.
+
+            Name the last good change, not the first bad one. Everything returns as it was \
+            then, also with --missing, so an earlier moment brings back stale values and finished \
+            jobs. Local times are in the zone that date uses.
+
+            If the history does not reach back that far, add --from with a snapshot or a \
+            directory of backups on this machine. Without --to, a directory gives its newest \
+            state. A folder of keys that is too large for one change then returns in several.
+
+            It refuses if something in the difference changes before you confirm; --yes takes \
+            such a change back too. Locks and ephemeral znodes are left alone.
+
+            Exit code 1: refused, or not confirmed.
+
+            EXAMPLES
+              roost rewind --prefix app/ --to 10:42 --dry-run
+              roost rewind --prefix app/ --to 15m
+              roost rewind --prefix app/ --to 2026-12-30T10:42:00Z
+              roost rewind --znode /app --to 41      as it was after change 41
+              roost rewind --znode /app --to 0x29 --missing
+              roost rewind --prefix app/ --from /backup/roost --to 2d
+              roost rewind --znode /app --from monday.snap
+            """
+    )
+
+    @Option(help: .init(MomentReader.pointHelp, valueName: "moment")) var to: String?
+    @Option(
+        help: .init("Snapshot file, directory of backups, or - for stdin.", valueName: "backup")
+    )
+    var from: String?
+    @OptionGroup var backups: BackupOptions
+    @Option(help: .init("With --from: where to unpack; default: /var/tmp.", valueName: "dir"))
+    var scratch: String?
+    @OptionGroup var options: RewindOptions
+
+    func validate() throws {
+        if let from { return try backups.validate(for: from, to: to) }
+        guard let to else { throw ValidationError("give --to with a moment, or --from a backup") }
+        guard backups.cluster == nil, scratch == nil else {
+            throw ValidationError("--cluster and --scratch need --from")
+        }
+        _ = try MomentReader().pastPoint(to, option: "--to")
+    }
+
+    func run() async throws {
+        guard let from else { return try await options.rewind(to: to ?? "") }
+        var empty = Excerpt(of: options.isOfZnodes ? .znode : .key)
+        // Its range has no key, so the server need not read the folder.
+        empty.head.end = "\0"
+        try await options.rewind(probingWith: empty.bytes) {
+            let (state, time) = try open(from)
+            let index = state.machine.summary.clientIndex
+            let text = "index \(index) (\(TimeText.text(milliseconds: time))) of \(from)"
+            return RewindSource(text) { start, bytesMax in
+                let excerpt = try cut(state, named: text, from: start, bytesMax: bytesMax)
+                return (excerpt.bytes, excerpt.head.end)
+            }
+        }
+    }
+
+    private func open(_ path: String) throws -> (state: ReplayedState, time: Int64) {
+        let place = scratch ?? BackupOptions.usualScratch
+        if BackupOptions.isDirectory(path) {
+            return try DirectoryRestore(path, to: to, backups).state(scratch: place)
+        }
+        return try InputFile.withPath(of: path) { readable in
+            try SnapshotFile.naming(path) {
+                let file = try BackupFile(readable)
+                return (try ReplayedState(unpacking: file, in: place), try file.describe().time)
+            }
+        }
+    }
+
+    private func cut(
+        _ state: ReplayedState,
+        named source: String,
+        from start: ByteString,
+        bytesMax: Int
+    ) throws(CommandFailure) -> Excerpt {
+        let name = Array(options.name.utf8)
+        let found = try SnapshotFile.naming(source) {
+            try state.read { view -> Excerpt? in
+                options.isOfZnodes
+                    ? try Excerpt.znodes(from: name, bytesMax: bytesMax, in: view)
+                    : try Excerpt.keys(below: name, from: start, bytesMax: bytesMax, in: view)
+            }
+        }
+        guard let found else {
+            throw .conditionNotMet(
+                "'\(options.name)' exceeds the \(bytesMax >> 20) MiB of one change, so nothing "
+                    + "was changed; create it if it is gone, and rewind its children one by one"
+            )
+        }
+        // The wrong backup or moment must not delete all that exists now.
+        guard !found.isEmpty else {
+            let kind = options.isOfZnodes ? "znode" : "key that begins with"
+            throw .conditionNotMet(
+                "\(source) has no \(kind) '\(options.name)', so nothing was changed; check the "
+                    + "name, or choose a moment before the mistake with --to or another snapshot"
+            )
+        }
+        return found
+    }
+}
