@@ -18,7 +18,7 @@
 // - Values/             input and output types, and the encoding of memberships
 // - Storage/            read access to the stored log
 // - Log/                the log, its newest entries in memory, pending writes
-// - Elections/          roles, terms, votes, timeouts, leadership transfer
+// - Elections/          roles, terms, votes, timeouts, narrow links, leadership transfer
 // - Replication/        the leader's sending and committing, the follower's accepting, Ready
 // - Reports/            what nodes tell of their logs and disks; entries that a node has lost
 // - Tracker/            what a leader knows of each follower
@@ -68,6 +68,8 @@ package struct RaftNode: ~Copyable {
     var electionJitter = 0
     /// Elections in which this node still lets the others campaign first.
     var electionsToYield = 0
+    /// When this node last stepped down for narrow links, and at which `TransitTimer.overrun`.
+    var narrowStepDown: (tick: UInt64, overrun: Int)?
     var timeout: ElectionTimeout
     /// When a follower last heard its leader, a leader a quorum, or a candidate asked for votes.
     var lastContact: (term: Term, tick: UInt64)?

@@ -6,7 +6,7 @@ extension RaftNode {
         memberships.current.isVoter(id) && !isRemoved && !isStorageFailed
             && !isUnfitToLead && !isStorageStalled
             && pendingSnapshot == nil && forgotten == nil && log.end >= knownCommitted
-            && !awaitsReports
+            && !awaitsReports && !avoidsLeading
     }
 
     // MARK: Time
@@ -32,6 +32,7 @@ extension RaftNode {
             return transferToBestVoter()
         }
         if !checkQuorum() { return stepDownWithoutQuorum() }
+        if shouldStepDownForNarrowLinks { return stepDownForNarrowLinks() }
         guard heartbeatElapsed >= limits.heartbeatTicks else { return }
         sendHeartbeats(beginningRound: reads.wantsRound || limits.leaseTicks != nil)
         reports.queueAll()

@@ -62,6 +62,7 @@ extension RaftNode {
     private mutating func receiveFollowerReport(_ report: Message.Report, from node: NodeID) {
         guard let position = tracker.position(of: node) else { return }
         tracker[position].fitness = report.fitness
+        tracker[position].received(report.end.index, at: now, limits: limits)
         let match = tracker[position].match
         if match >= termStart, report.end < LogPosition(term: term, index: match) {
             tracker[position].probeMatch()

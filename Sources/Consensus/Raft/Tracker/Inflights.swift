@@ -1,7 +1,7 @@
 /// Unacknowledged append messages to one follower: a ring buffer of their last indexes and sizes,
 /// with limits for both count and bytes (thesis §10.2.1, pipelining).
 struct Inflights {
-    private struct Slot {
+    struct Slot {
         var last: LogIndex
         var bytes: Int
     }
@@ -10,6 +10,9 @@ struct Inflights {
     private var head = 0
     private(set) var count = 0
     private(set) var bytes = 0
+
+    /// The oldest first.
+    var messages: [Slot] { (0..<count).map { ring[(head + $0) % ring.count] } }
 
     func isFull(countMax: Int, bytesMax: Int) -> Bool {
         count >= countMax || (count > 0 && bytes >= bytesMax)
@@ -43,9 +46,8 @@ struct Inflights {
     }
 
     private mutating func grow() {
-        let slots = (0..<count).map { ring[(head + $0) % ring.count] }
         let room = Slot(last: .zero, bytes: 0)
-        ring = slots + Array(repeating: room, count: max(4, count))
+        ring = messages + Array(repeating: room, count: max(4, count))
         head = 0
     }
 }

@@ -28,6 +28,7 @@ struct Progress {
     private(set) var next: LogIndex
     private(set) var state = State.probe(isPaused: false)
     private(set) var inflights = Inflights()
+    private(set) var transit = TransitTimer()
     /// The commit index last sent to the follower.
     private(set) var sentCommit = LogIndex.zero
     /// A message may be lost: send an append even without new entries.
@@ -89,7 +90,7 @@ struct Progress {
     mutating func beginSnapshot(_ index: LogIndex) {
         assert(mayProbe() || state == .replicate, "a follower gets one snapshot at a time")
         assert(index >= match, "a snapshot is not behind the follower")
-        inflights.removeAll()
+        forgetInflights()
         state = .snapshot(index)
     }
 
@@ -102,6 +103,11 @@ struct Progress {
     // MARK: Responses
 
     mutating func heard(at tick: UInt64) { (contactTick, isConnectionWorking) = (tick, true) }
+
+    /// The follower's log ends at `index`, whether that is durable or not.
+    mutating func received(_ index: LogIndex, at tick: UInt64, limits: RaftLimits) {
+        transit.update(received: index, of: inflights, at: tick, limits: limits)
+    }
 
     /// Both ends of both directions report the same break, which counts once.
     mutating func connectionBroke(last: LogIndex) {
@@ -181,15 +187,20 @@ struct Progress {
 
     private mutating func becomeProbe(after index: LogIndex) {
         assert(index >= match, "a probe is not below the match")
-        inflights.removeAll()
+        forgetInflights()
         next = index.next
         state = .probe(isPaused: false)
         isCheckDue = false
     }
 
     private mutating func becomeReplicate() {
-        inflights.removeAll()
+        forgetInflights()
         next = match.next
         state = .replicate
+    }
+
+    private mutating func forgetInflights() {
+        inflights.removeAll()
+        transit = TransitTimer()
     }
 }

@@ -12,6 +12,12 @@ package struct RaftLimits: Hashable, Sendable {
     package var brokenTransfersMax = 3
     /// A leader that has stepped down for such links campaigns last in so many elections in a row.
     package var yieldedElectionsMax = 8
+    /// A link is narrow if entries take longer to arrive than so many times `electionTicks`, and a
+    /// tick for each so many bytes.
+    package var transitTimeouts = 8
+    package var transitBytesPerTick = 12_500
+    /// For so many ticks after it has stepped down for narrow links, a node allows twice as long.
+    package var narrowLinkMemoryTicks = 12_000
     /// When the leader's process has ended, each voter starts its election this many ticks after
     /// the previous voter in the membership.
     package var successionTicks = 2

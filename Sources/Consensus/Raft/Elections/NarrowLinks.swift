@@ -1,0 +1,46 @@
+// Heartbeats overtake entries, so they keep a leader whose links are too narrow for any write to
+// succeed. Only that leader can notice it.
+
+extension RaftNode {
+    /// Whether this node has just stepped down for narrow links. It has the longest log and would
+    /// win again, so it does not campaign until the others' timeouts have passed, however grown.
+    package var avoidsLeading: Bool {
+        let ticks = UInt64(2 * limits.electionGrowthMax * limits.electionTicks)
+        return narrowStepDown.map { now - $0.tick < ticks } ?? false
+    }
+
+    /// Whether every quorum needs a narrow link, and the others could go on without this node.
+    var shouldStepDownForNarrowLinks: Bool {
+        let overrunMax = overrunMax
+        guard tracker.peers.contains(where: { $0.transit.overrun >= overrunMax }) else {
+            return false
+        }
+        let hasWideQuorum = memberships.current.isQuorum { node in
+            node == id || heardPeer(node).map { $0.transit.overrun < overrunMax } == true
+        }
+        return !hasWideQuorum
+            && memberships.current.isQuorum { heardPeer($0)?.fitness?.mayLead == true }
+    }
+
+    /// The entries that are still on their way would count as contact with a leader, and delay the
+    /// election. So this node ends its term, and says so in a message that overtakes them.
+    mutating func stepDownForNarrowLinks() {
+        let followers = tracker.peers.map(\.id)
+        narrowStepDown = (now, overrunMax)
+        electionsToYield = limits.yieldedElectionsMax
+        becomeFollower(term: term.next, leader: nil)
+        for follower in followers { send(to: follower, .staleTerm) }
+    }
+
+    /// Doubles with each step down, so that the elections end if all links are equally narrow.
+    private var overrunMax: Int {
+        guard let last = narrowStepDown, now - last.tick < limits.narrowLinkMemoryTicks else {
+            return 1
+        }
+        return 2 * last.overrun
+    }
+
+    private func heardPeer(_ node: NodeID) -> Progress? {
+        tracker.progress(of: node).flatMap { now - $0.contactTick < timeout.ticks ? $0 : nil }
+    }
+}

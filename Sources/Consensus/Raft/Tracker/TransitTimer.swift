@@ -1,0 +1,29 @@
+/// Times how long entries take to reach a follower, one sample after the other.
+///
+/// It goes by the end of the log in the follower's reports, which does not wait for the disk. And
+/// it allows time for each byte, so a flood that fills a good link does not count either.
+struct TransitTimer {
+    /// What was on its way at one tick.
+    private var sample: (last: LogIndex, bytes: Int, tick: UInt64)?
+    /// How many times the sample has used up its allowance; 0 on a good link.
+    private(set) var overrun = 0
+
+    mutating func update(
+        received: LogIndex,
+        of inflights: Inflights,
+        at tick: UInt64,
+        limits: RaftLimits
+    ) {
+        let missing = inflights.messages.drop { $0.last <= received }
+        guard let sample, let arriving = missing.first, arriving.last <= sample.last else {
+            let bytes = missing.reduce(0) { $0 + $1.bytes }
+            (sample, overrun) = (missing.last.map { ($0.last, bytes, tick) }, 0)
+            return
+        }
+        let waiting = missing.dropFirst().prefix { $0.last <= sample.last }
+        let begunBytes = waiting.reduce(sample.bytes) { $0 - $1.bytes }
+        let allowance =
+            limits.transitTimeouts * limits.electionTicks + begunBytes / limits.transitBytesPerTick
+        overrun = Int(tick - sample.tick) / allowance
+    }
+}
