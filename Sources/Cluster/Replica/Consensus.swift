@@ -16,6 +16,7 @@ import StateMachine
 /// (corrupt states) and `Monitoring` (lag, full disks). `LeaderTasks`, `CorruptionCheck`,
 /// `LevelControl`, `LagMonitor` and `SpaceControl` decide for them. `Applier` owns the state.
 /// `Health/` has readiness, and the members' health. `LeaseReads` serves default reads.
+/// `Renewals/` finds the ZooKeeper sessions whose renewals do not reach the leader.
 /// `ReplicaDriver` and `ApplyDriver` run the two, in servers and in the simulator.
 /// `ReplicaHandle` is an event loop's access to both. `Mailbox` and `LoopInbox` carry batches
 /// between threads. `RestoreSequence` decides the proposals of a restore.
@@ -62,6 +63,8 @@ package struct Consensus: ~Copyable {
     var refills = MemberRefills()
     var levelControl: LevelControl
     var lagMonitor = LagMonitor()
+    var congestion = CongestionProbe()
+    var renewals = RenewalRelay()
     var spaceControl = SpaceControl()
     var healthExchange: HealthExchange
     /// As in the last `ApplyReport` that had them; complete once a leader has applied its term.
@@ -150,6 +153,7 @@ package struct Consensus: ~Copyable {
         expireRequests(&effects)
         try compareStates(&effects)
         try monitor(&effects)
+        confirmRenewals(&effects)
         guard let leadership, leadership.role == .leader else { return }
         requestConfirmation()
         try raiseLevelIfDue()
@@ -188,11 +192,9 @@ package struct Consensus: ~Copyable {
                 requests.proposals.map(\.origin) + requests.barriers + requests.leaseBarriers
             return effects.append(.refuse(origins, .noLeader))
         }
-        if leadership?.role == .leader {
-            tasks.renew(requests.heartbeats, now: now)
-        } else if let leader = leadership?.leader, !requests.heartbeats.isEmpty {
-            let beats = ForwardedRequests(heartbeats: requests.heartbeats)
-            effects.append(.forward(to: leader, beats))
+        if !requests.heartbeats.isEmpty {
+            renewals.add(requests.heartbeats.zooKeeper)
+            renew(requests.heartbeats, &effects)
         }
         let deadline = now + limits.leaderWaitMilliseconds
         var proposals = exchange(&requests.proposals, with: [])
@@ -353,6 +355,7 @@ extension Consensus {
         (confirmations, confirmedAt, hasHandedOver) = ([], nil, false)
         announcesTransfer = false
         tasks.leadershipChanged(isLeader: change.role == .leader)
+        renewals.interrupt()
         corruption.leadershipChanged()
         refills = MemberRefills()
         levelControl.leadershipChanged()

@@ -32,5 +32,8 @@ enum LeaderCommands {
         ReapTombstones(throughIndex: index).encode(CommandHeader())
     }
 
+    /// The expiry of no session in no term, which every version can apply.
+    static var noChange: [UInt8] { CloseSession(expired: true, term: 0).encode(CommandHeader()) }
+
     static var reapTokens: [UInt8] { ACLCommand.reapTokens.encode(CommandHeader()) }
 }

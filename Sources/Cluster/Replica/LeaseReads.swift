@@ -26,4 +26,5 @@ extension ReadID {
 
     var acceptsLease: Bool { rawValue & Self.leaseBit != 0 }
     var acceptingLease: ReadID { ReadID(rawValue | Self.leaseBit) }
+    var counted: ReadID { ReadID(rawValue & ~Self.leaseBit) }
 }

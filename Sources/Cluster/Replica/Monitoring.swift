@@ -24,6 +24,7 @@ extension Consensus {
     mutating func monitor(_ effects: inout [ConsensusEffect]) throws(ReplicaError) {
         node.hasSpace = stateDiskError == nil && log.room == .normal
         let status = node.status()
+        monitorCongestion(status, &effects)
         monitorLag(status, &effects)
         if status.role == .leader { return try monitorSpace(status, &effects) }
         do { node.entryBytesMax = try log.entryBytesMax() } catch { throw .log(error) }
@@ -65,6 +66,8 @@ extension Consensus {
             lagMonitor.forgot()
         } else if status.role == .leader {
             lagMonitor.caughtUp()
+        } else if congestion.isCongested, status.leader != nil {
+            lagMonitor.becameCongested()
         } else if status.leader == nil || corruption.isCorrupt {
             lagMonitor.pause()
         } else if healthExchange.isUnheard {

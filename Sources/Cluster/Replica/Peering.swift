@@ -10,6 +10,7 @@ extension Consensus {
         _ effects: inout [ConsensusEffect]
     ) throws(ReplicaError) {
         if let response = responseByLease(to: message) { return effects.append(.send([response])) }
+        confirmRenewals(by: message)
         do { try node.step(message) } catch {
             if case .storage = error { throw .raft(error) }
             effects.append(.invalidMessage(error))
@@ -73,6 +74,7 @@ extension Consensus {
     ) throws(ReplicaError) {
         let hadStrays = pending.hasStrays
         for response in responses {
+            if response.id == CongestionProbe.id { congestion.end() }
             guard let request = pending.removeSent(response.id) else { continue }
             let origin = request.origin
             switch response.outcome {
@@ -94,6 +96,7 @@ extension Consensus {
 
     /// The connection to a peer broke: requests in transit may be lost.
     package mutating func lost(_ peer: NodeID, _ effects: inout [ConsensusEffect]) {
+        if peer == leadership?.leader { renewals.interrupt() }
         node.unreachable(peer)
         refuse(pending.loseSent { $0 == peer }, &effects)
     }
@@ -121,6 +124,7 @@ extension Consensus {
         _ effects: inout [ConsensusEffect]
     ) throws(ReplicaError) {
         levelControl.peers[peer] = levels
+        if peer == leadership?.leader { renewals.interrupt() }
         healthExchange.setConnected(levels != nil, to: peer)
         // Versions before level 3 close the connection at a report.
         node.setTakesReports(levels.map { $0.upperBound > .two } ?? false, peer: peer)

@@ -217,6 +217,7 @@ extension Consensus {
     /// Completes reads. A barrier that the leader did not confirm is retried at the next tick.
     mutating func respond(_ reads: [ReadState], _ effects: inout [ConsensusEffect]) {
         for read in reads {
+            if read.index != nil { renewals.succeeded(read.id) }
             if let place = confirmations.firstIndex(where: { $0.read == read.id }) {
                 let asked = confirmations.remove(at: place)
                 guard read.index != nil else { continue }

@@ -156,7 +156,9 @@ package struct ReplicaDriver: ~Copyable {
         seatMonitor.tick(status, clusterCommit: clusterCommit, now: now)
         let seat = seatMonitor.seat
         let isTakingOver = status.role == .leader && !consensus.hasAppliedTerm(status)
+        let renewalsConfirmedAt = consensus.renewals.confirmedAt
         sharedStatus.update {
+            $0.renewalsConfirmedAt = renewalsConfirmedAt
             $0.isTakingOver = isTakingOver
             $0.standing.update(seat, at: $0.level)
             $0.clusterCommit = clusterCommit.rawValue

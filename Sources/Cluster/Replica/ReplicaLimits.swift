@@ -108,6 +108,17 @@ package struct ReplicaLimits: Sendable {
     /// The pause after such a transfer has failed; no delete is accepted during one.
     static let transferRetryMilliseconds: Int64 = 5_000
 
+    /// Between two writes that test whether a congested link is free again.
+    static let congestionProbeMilliseconds: Int64 = 2_000
+
+    /// After so long without a confirmation of renewals, the leader is asked again.
+    static let renewalRetryMilliseconds: Int64 = 250
+    /// How often an event loop checks for that confirmation, the checks after which it is late, and
+    /// those that are remembered.
+    package static let renewalCheckMilliseconds: Int64 = 100
+    static let lateRenewalChecks = 4
+    static let renewalChecksMax = 128
+
     /// A longer step of the clock means that the node did not run.
     static let gapMilliseconds: Int64 = 500
 

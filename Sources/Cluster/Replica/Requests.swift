@@ -78,6 +78,24 @@ package struct LoopRequests: Sendable {
     }
 }
 
+/// For the simulator's clients, which have no event loop. Each has a connection of its own.
+extension LoopRequests {
+    package init(renewing session: SessionID) {
+        self.init()
+        heartbeats.zooKeeper = [session]
+    }
+
+    package init(writing payload: [UInt8], from slot: ClientSlot) {
+        let origin = Origin(loop: 0, slot: slot, generation: 0, tag: 0)
+        self.init(proposals: [PendingProposal(payload: payload, origin: origin)])
+    }
+
+    package init(readingFrom slot: ClientSlot, acceptsLease: Bool) {
+        let origins = [Origin(loop: 0, slot: slot, generation: 0, tag: 0)]
+        self = acceptsLease ? Self(leaseBarriers: origins) : Self(barriers: origins)
+    }
+}
+
 /// Why a request was not executed.
 package enum Refusal: Hashable, Sendable {
     /// There is no leader, or leadership changed before the outcome was known.

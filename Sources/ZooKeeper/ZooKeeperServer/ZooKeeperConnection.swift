@@ -242,6 +242,7 @@ final class ZooKeeperConnection {
     }
 
     func connect(_ request: ConnectRequest) {
+        client.session.renewals = SessionRenewals(requestedAt: loop.lastKnownTime)
         let action = client.session.connect(request, loop.settings, loop.sessionIDs)
         state.connectRequested()
         meter.countReceived()
@@ -360,6 +361,11 @@ final class ZooKeeperConnection {
             close(.noSession)
         case .wait: return
         }
+    }
+
+    func isSessionAtRisk(at time: Int64) -> Bool {
+        let timeout = Int64(client.session.timeoutMilliseconds)
+        return client.session.renewals.isAtRisk(timeout: timeout, now: time, on: loop.renewals)
     }
 
     /// Ends a read-only session when its client is silent, or can get a real session.

@@ -37,6 +37,9 @@ final class ZooKeeperLoop {
     private var leaderlessSince: Int64?
     private var hasKnownLeader = false
     private var pause = SweepPause()
+    private(set) var renewals = LoopRenewals()
+    /// The time of the newest renewal; set while a check of the renewals is scheduled.
+    private var awaitedRenewal: Int64?
     private var knownLevel = ClusterLevel.oldest
     let childLists: ChildLists
     let reads: LoopReads
@@ -118,9 +121,11 @@ final class ZooKeeperLoop {
         traffic.connectionsAccepted += 1
     }
 
-    /// Sorted, so that simulations are reproducible.
-    private var connectionsInOrder: [ZooKeeperConnection] {
-        connections.values.sorted { $0.client.slot.rawValue < $1.client.slot.rawValue }
+    private var connectionsInOrder: [ZooKeeperConnection] { inOrder(connections.values) }
+
+    /// Sorts them, so that simulations are reproducible.
+    private func inOrder(_ chosen: some Sequence<ZooKeeperConnection>) -> [ZooKeeperConnection] {
+        chosen.sorted { $0.client.slot.rawValue < $1.client.slot.rawValue }
     }
 
     func remove(_ connection: ZooKeeperConnection) {
@@ -220,6 +225,36 @@ final class ZooKeeperLoop {
     func retire() {
         isRetiring = true
         for connection in connectionsInOrder { connection.retire() }
+    }
+
+    // MARK: Renewals
+
+    func renew(_ session: SessionID, at time: Int64) {
+        replica.touch(session)
+        if exchange(&awaitedRenewal, with: time) == nil { scheduleRenewalCheck() }
+    }
+
+    private func scheduleRenewalCheck() {
+        let pause = TimeAmount.milliseconds(ReplicaLimits.renewalCheckMilliseconds)
+        eventLoop.assumeIsolated().scheduleTask(in: pause) { self.checkRenewals() }
+    }
+
+    /// Disconnects each client before its session can expire, however long this node takes to find
+    /// that it is cut off.
+    private func checkRenewals() {
+        replica.flushOutgoing()
+        let time = now
+        renewals.check(replica.status, now: time)
+        if renewals.lateBefore != nil {
+            let leaving = connections.values.filter { $0.isSessionAtRisk(at: time) }
+            for connection in inOrder(leaving) {
+                connection.recordCloseReason(.noLeader, ["error": "its session cannot be renewed"])
+                connection.close()
+            }
+        }
+        guard let awaited = awaitedRenewal, !renewals.hasConfirmed(awaited), !connections.isEmpty
+        else { return awaitedRenewal = nil }
+        scheduleRenewalCheck()
     }
 
     // MARK: Send buffers

@@ -8,12 +8,15 @@ package enum Lag: Hashable, Sendable {
     case late
     /// The leader does not get its messages, and so would expire the sessions of its clients.
     case unheard
+    /// It has stepped down for narrow links, and writes do not get through to the new leader yet.
+    case congested
 
     package var text: String {
         switch self {
         case .forgotten: "this node has lost entries; the leader sends them again"
         case .late: "this node is behind the cluster; check its disk and its link to the leader"
         case .unheard: "this node hears the leader but cannot reach it; check firewalls and routes"
+        case .congested: "this node's links were too slow for it to lead; check their bandwidth"
         }
     }
 }
@@ -36,6 +39,8 @@ struct LagMonitor {
 
     mutating func wentUnheard() { (lag, sample) = (.unheard, nil) }
 
+    mutating func becameCongested() { (lag, sample) = (.congested, nil) }
+
     /// Without a leader nothing arrives, which says nothing about this node.
     mutating func pause() { sample = nil }
 
@@ -47,7 +52,7 @@ struct LagMonitor {
     ///   - now: milliseconds in which this node ran.
     mutating func follow(commit: LogIndex, applied: LogIndex, now: Int64) {
         if applied >= commit { return caughtUp() }
-        if lag == .unheard { lag = .late }
+        if lag == .unheard || lag == .congested { lag = .late }
         if isStarting, commit.count(after: applied) > ReplicaLimits.lagEntriesMax {
             lag = lag ?? .late
         }

@@ -74,7 +74,7 @@ final class HistoryThread: @unchecked Sendable {
 
     /// A follower that is behind may need the leader's snapshot, and a state made of it.
     private func makeRoomForSnapshot(freeBytes: Int) {
-        guard let lag = dependencies.sharedStatus.current.lag, lag != .unheard,
+        guard let lag = dependencies.sharedStatus.current.lag, lag != .unheard, lag != .congested,
             let stateBytes = try? dependencies.currentState.environment.usedBytes()
         else { return }
         let needed = 2 * stateBytes + StorageLimits.snapshotFreeBytesMin

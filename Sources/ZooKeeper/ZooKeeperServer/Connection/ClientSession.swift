@@ -1,4 +1,5 @@
 import LogCommands
+import Replica
 import ZooKeeperProtocol
 
 /// A client's session.
@@ -11,6 +12,7 @@ struct ClientSession {
     /// The read-only field of the connect reply; nil: the client is too old to know it.
     private var sendsReadOnly: Bool? = false
     private var lastTouch: Int64 = 0
+    var renewals = SessionRenewals(requestedAt: 0)
 
     var id: SessionID { header.session }
     /// Whether only this node knows of the connection.

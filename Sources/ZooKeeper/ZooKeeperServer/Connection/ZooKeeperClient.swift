@@ -78,7 +78,8 @@ final class ZooKeeperClient {
     /// - Parameter time: in milliseconds.
     func touch(at time: Int64) {
         if case .renew = session.touch(at: time, interval: loop.limits.touchMilliseconds) {
-            loop.replica.touch(session.id)
+            session.renewals.renew(at: time, on: loop.renewals)
+            loop.renew(session.id, at: time)
         }
     }
 

@@ -1,0 +1,100 @@
+import LogCommands
+import Raft
+
+/// Keeps the renewals of ZooKeeper sessions until a leader is known to have them.
+///
+/// A server answers pings by itself, so a client cannot notice that its renewal was lost. A read
+/// follows the renewals on the same connection. Its response proves that the leader has them and
+/// still led, and any later leader gives each session its full timeout.
+struct RenewalRelay {
+    enum Action: Equatable {
+        case wait
+        /// Pass these renewals to the leader again, and then begin the read.
+        case ask(repeating: Set<SessionID>)
+    }
+
+    private struct Round {
+        let sessions: Set<SessionID>
+        let startedAt: Int64
+        /// The response to this read, or to any later one, ends the round.
+        let firstRead: ReadID
+        var askedAt: Int64
+    }
+
+    /// All renewals that were added before this time are confirmed, in monotonic milliseconds.
+    private(set) var confirmedAt: Int64 = 0
+    private var round: Round?
+    /// The renewals since the round began.
+    private var waiting: Set<SessionID> = []
+    private var mayBeLost = false
+
+    mutating func add(_ sessions: Set<SessionID>) {
+        if waiting.isEmpty { waiting = sessions } else { waiting.formUnion(sessions) }
+    }
+
+    /// The leader or the connection to it has changed.
+    mutating func interrupt() {
+        if let broken = round.take() { add(broken.sessions) }
+        mayBeLost = true
+    }
+
+    /// Call it only while a leader can be reached.
+    /// - Parameter read: the ID that the next read will have.
+    mutating func tick(now: Int64, read: ReadID) -> Action {
+        if let askedAt = round?.askedAt {
+            guard now - askedAt >= ReplicaLimits.renewalRetryMilliseconds else { return .wait }
+            round?.askedAt = now
+            return .ask(repeating: [])
+        }
+        let repeats = exchange(&mayBeLost, with: false)
+        guard !waiting.isEmpty else {
+            confirmedAt = now
+            return .wait
+        }
+        let sessions = exchange(&waiting, with: [])
+        round = Round(sessions: sessions, startedAt: now, firstRead: read, askedAt: now)
+        return .ask(repeating: repeats ? sessions : [])
+    }
+
+    mutating func succeeded(_ read: ReadID) {
+        guard let ended = round, read.counted.rawValue >= ended.firstRead.rawValue else { return }
+        (confirmedAt, round) = (ended.startedAt, nil)
+    }
+}
+
+/// Performs what `RenewalRelay` decides.
+extension Consensus {
+    /// Passes renewals of this node's clients to the leader, if there is one.
+    mutating func renew(_ heartbeats: Heartbeats, _ effects: inout [ConsensusEffect]) {
+        guard let leader = leadership?.leader, !heartbeats.isEmpty else { return }
+        guard leader != node.id else { return tasks.renew(heartbeats, now: now) }
+        effects.append(.forward(to: leader, ForwardedRequests(heartbeats: heartbeats)))
+    }
+
+    mutating func confirmRenewals(_ effects: inout [ConsensusEffect]) {
+        let read = ReadID(lastRead.rawValue + 1)
+        guard reachableLeader != nil,
+            case .ask(let sessions) = renewals.tick(now: monotonic, read: read)
+        else { return }
+        var repeated = Heartbeats()
+        repeated.zooKeeper = sessions
+        renew(repeated, &effects)
+        lastRead = read
+        // The relay asks again if too many reads are waiting.
+        do { try node.read(read.acceptingLease) } catch { return }
+    }
+
+    /// Counts a follower's read also if Raft has given up on it, as it does on a far link.
+    mutating func confirmRenewals(by message: Message) {
+        guard case .readResponse(let read, .some) = message.body, node.leadership == leadership,
+            message.term == leadership?.term, read.counted.rawValue <= lastRead.rawValue
+        else { return }
+        renewals.succeeded(read)
+    }
+
+    /// Nil also while a change of leadership is not published yet.
+    var reachableLeader: NodeID? {
+        guard node.leadership == leadership, let leader = leadership?.leader else { return nil }
+        return unreachable.contains(leader) ? nil : leader
+    }
+}
