@@ -96,6 +96,8 @@ final class FleetLinks: ReplicaPeers {
     }
 
     func send(_ requests: ForwardedRequests, to leader: NodeID) {
+        let isRepetition = requests.isUrgent && self[leader]?.openedAt == fleet.now
+        if isRepetition, fleet.defects.link == .losesRenewals { return }
         let bytes = requests.proposals.reduce(0) { $0 + $1.payload.count }
         send(
             .forwarded(requests, from: node),

@@ -24,6 +24,7 @@ final class FleetMember {
     private var waiting: [LeaderDriver.Ticket: (DriverResponse) -> Void] = [:]
     /// The entry of a reconfig, whose outcome the driver waits for.
     private var reconfig: (position: LogPosition, ticket: LeaderDriver.Ticket)?
+    private var requests = FleetRequests()
     private var nextDescription: Int64 = 0
 
     private var fleet: Fleet { server.fleet }
@@ -116,6 +117,15 @@ final class FleetMember {
 
     func write(_ time: Int64) { propose(FleetState.payload(ofWrite: time)) }
 
+    /// A client's request, which a follower forwards.
+    @discardableResult
+    func request(_ kind: FleetRequest.Kind, payload: [UInt8]? = nil) -> FleetRequest {
+        let payload = payload ?? FleetState.payload(ofWrite: fleet.now)
+        let (request, input) = requests.begin(kind, payload: payload)
+        inbox.post(.requests(input))
+        return request
+    }
+
     // MARK: Time
 
     func tick() {
@@ -145,6 +155,7 @@ final class FleetMember {
                 }
             }
         } catch { fleet.fail("\(server.name): \(error)") }
+        if let mutant = fleet.defects.link { sharedStatus.update(mutant.spoil) }
         peers.transmit()
     }
 
@@ -271,10 +282,13 @@ extension FleetMember: ReplicaSurroundings {
     }
 
     func submit(_ task: ApplyTask, of consensus: borrowing Consensus) {
+        requests.complete(by: task)
         guard case .apply(let batch) = task, let last = batch.entries.last else { return }
         let before = (state.records, state.ensemble)
+        let session = state.session
         for entry in batch.entries { apply(entry) }
         var report = ApplyReport(applied: last.index)
+        if batch.startsLeases || session != state.session { report.leasesAll = state.leases }
         if before != (state.records, state.ensemble) {
             (report.members, report.ensemble) = (state.records, state.ensemble)
         }

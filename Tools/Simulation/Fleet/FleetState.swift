@@ -1,6 +1,7 @@
 import Bytes
 import LogCommands
 import Raft
+import Replica
 import StateMachine
 
 /// What a `Fleet` needs of the replicated state.
@@ -9,8 +10,16 @@ struct FleetState {
     private(set) var ensemble = Ensemble()
     /// By their times.
     var writes: Set<Int64> = []
+    /// The only ZooKeeper session, which stands for a lock.
+    private(set) var session: CreateSession?
 
+    static let sessionID = SessionID(1)
     private static let writePrefix = "write "
+
+    var leases: [LeaseChange] {
+        guard let timeout = session?.timeoutMilliseconds else { return [] }
+        return [.started(.zooKeeper(Self.sessionID), durationMilliseconds: Int64(timeout))]
+    }
 
     /// Any command serves as a client's write; this one has the least beside a text.
     static func payload(ofWrite time: Int64) -> [UInt8] {
@@ -38,6 +47,8 @@ struct FleetState {
     mutating func apply(_ command: Command, at index: UInt64) {
         switch command {
         case .changeEnsemble(let change): ensemble.apply(change, at: index)
+        case .createSession(let created): session = created
+        case .closeSession(let close) where close.term > 0: session = nil
         case .recordCluster(let cluster): record(cluster)
         case .admitMember(let member):
             if let place = records.firstIndex(where: { $0.name == member.name }) {

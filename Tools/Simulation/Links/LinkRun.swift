@@ -4,7 +4,7 @@ import Raft
 import Replica
 
 /// A run in which three servers of a `Fleet` meet one kind of bad network, or too little processor
-/// time. The seed chooses the kind. Times are milliseconds.
+/// time. The seed chooses the kind, unless a deliberate bug does. Times are milliseconds.
 package final class LinkRun {
     package enum Scenario: String, CaseIterable, Sendable {
         case largeEntries = "large entries"
@@ -15,14 +15,19 @@ package final class LinkRun {
         case twoStops = "two stops"
         case slowProcessors = "slow processors"
         case smallPacketsOnly = "small packets only"
+        case narrowLeader = "narrow leader"
+        case allNarrow = "all narrow"
+        case isolatedHolder = "isolated holder"
+        case lostPings = "lost pings"
     }
 
     package let scenario: Scenario
     package var tracer: ((String) -> Void)?
     private let fleet: Fleet
 
-    package init(seed: UInt64, mutant: LinkMutant? = nil) {
-        scenario = Scenario.allCases[Int(seed % UInt64(Scenario.allCases.count))]
+    package init(seed: UInt64, mutant: LinkMutant? = nil, scenario chosen: Scenario? = nil) {
+        let drawn = Scenario.allCases[Int(seed % UInt64(Scenario.allCases.count))]
+        scenario = chosen ?? mutant?.scenario ?? drawn
         fleet = Fleet(seed: seed, defects: Fleet.Defects(link: mutant))
         fleet.network.usual = .acrossZones
         fleet.network.hasUrgentConnections =
@@ -39,6 +44,7 @@ package final class LinkRun {
         guard let leader = fleet.leader else { return fleet.violation ?? "no leader at the start" }
         let followers = fleet.servers.filter { $0 !== leader.server }
         fleet.trace(scenario.rawValue)
+        let progress = ProgressScenarios(fleet: fleet, leader: leader, followers: followers)
         switch scenario {
         case .largeEntries, .singleConnections: writeLargeEntries(at: leader)
         case .catchingUp: stop(followers[0], whileCatchingUp: followers[1], under: leader)
@@ -47,10 +53,15 @@ package final class LinkRun {
         case .twoStops: grantStops(to: followers, under: leader)
         case .slowProcessors: starve(without: followers[0])
         case .smallPacketsOnly: dropLargeFrames(of: leader, to: followers)
+        case .narrowLeader: progress.narrowLeader()
+        case .allNarrow: progress.narrowAll()
+        case .isolatedHolder: progress.isolateHolder()
+        case .lostPings: progress.losePings()
         }
         fleet.network.heal()
         for server in fleet.servers where !server.isRunning { server.start() }
         fleet.requireRecovery()
+        ReadyServiceChecker(fleet: fleet).check()
         return fleet.violation.map { "\(scenario.rawValue), \($0)" }
     }
 
@@ -156,7 +167,7 @@ package final class LinkRun {
     private func dropLargeFrames(of leader: FleetMember, to followers: [FleetServer]) {
         for follower in followers { fleet.network[leader.server, follower].frameBytesMax = 1_400 }
         leader.propose(FleetState.ballast(byteCount: fleet.dice.pick([2_000, 100_000])))
-        fleet.requireWrite("beside a leader whose entries do not arrive", within: 30_000)
+        WriteProgressChecker(fleet: fleet).check(at: followers)
     }
 }
 
@@ -175,15 +186,43 @@ package enum LinkMutant: String, CaseIterable, Sendable {
     case keepsTimeout
     /// Heartbeats keep a leader whose entries never arrive.
     case ignoresBrokenTransfers
+    /// Heartbeats keep a leader whose entries arrive too slowly.
+    case keepsNarrowLeader
+    /// A leader steps down for narrow links as early as the time before.
+    case forgetsStepDowns
+    /// A former leader is ready while its entries still fill its links.
+    case ignoresCongestion
+    /// A renewal counts without the leader's confirmation.
+    case keepsCutOffClients
+    /// Renewals are not repeated on a new connection.
+    case losesRenewals
 
     /// Seeds within which it is found.
     package static let seedsMax: UInt64 = 48
+
+    /// A scenario in which it shows.
+    package var scenario: LinkRun.Scenario {
+        switch self {
+        case .queuesHeartbeats: .largeEntries
+        case .probesWithData, .trustsLaggards: .catchingUp
+        case .ignoresContacts: .followersApart
+        case .forgetsGrants: .twoStops
+        case .keepsTimeout: .slowProcessors
+        case .ignoresBrokenTransfers: .smallPacketsOnly
+        case .keepsNarrowLeader, .ignoresCongestion: .narrowLeader
+        case .forgetsStepDowns: .allNarrow
+        case .keepsCutOffClients: .isolatedHolder
+        case .losesRenewals: .lostPings
+        }
+    }
 
     var raftLimits: RaftLimits {
         var limits = RaftLimits()
         if self == .probesWithData { limits.probeBytesMax = limits.payloadBytesMax }
         if self == .keepsTimeout { limits.electionGrowthMax = 1 }
         if self == .ignoresBrokenTransfers { limits.brokenTransfersMax = .max }
+        if self == .keepsNarrowLeader { limits.transitTimeouts = 1_000 }
+        if self == .forgetsStepDowns { limits.narrowLinkMemoryTicks = 0 }
         return limits
     }
 
@@ -196,6 +235,11 @@ package enum LinkMutant: String, CaseIterable, Sendable {
             return .health(health, from: peer)
         default: return input
         }
+    }
+
+    func spoil(_ status: inout ReplicaStatus) {
+        if self == .ignoresCongestion, status.lag == .congested { status.lag = nil }
+        if self == .keepsCutOffClients { status.renewalsConfirmedAt = .max }
     }
 
     func spoil(_ report: inout ReplicaReport) {
