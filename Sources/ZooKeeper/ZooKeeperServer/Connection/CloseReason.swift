@@ -21,6 +21,7 @@ package enum CloseReason: String, CaseIterable, Sendable {
     case readOnlyEnded = "read_only_ended"
     case behind
     case timedOut = "timed_out"
+    case overloaded
     case notServing = "not_serving"
     case stopping
     case failed
@@ -44,6 +45,7 @@ package enum CloseReason: String, CaseIterable, Sendable {
         case .readOnlyEnded: "a leader is known again, and its session was read-only"
         case .behind: "this node is behind the cluster"
         case .timedOut: "a write timed out and may still happen"
+        case .overloaded: "too many requests wait for the log"
         case .notServing: "this node does not serve clients"
         case .stopping: "this node is stopping"
         case .failed: "an internal error"

@@ -63,8 +63,9 @@ extension ReplyBuffer {
         case .noLeader: return .closeWhenSent(.noLeader)
         case .timedOut: return .closeWhenSent(.timedOut)
         case .stopping: return .closeWhenSent(.stopping)
+        // The next write, which the client may have sent already, would succeed and leave a gap.
+        case .overloaded: return .closeWhenSent(.overloaded)
         case .diskFull: code = .systemError
-        case .overloaded: code = .throttledOperation
         case .tooLarge: code = .badArguments
         case .unknownCommand: code = .unimplemented
         }
