@@ -17,6 +17,7 @@ import StateMachine
 /// `LevelControl`, `LagMonitor` and `SpaceControl` decide for them. `Applier` owns the state.
 /// `Health/` has readiness, and the members' health. `LeaseReads` serves default reads.
 /// `Renewals/` finds the ZooKeeper sessions whose renewals do not reach the leader.
+/// `WriteOrder` keeps gaps out of a connection's writes.
 /// `ReplicaDriver` and `ApplyDriver` run the two, in servers and in the simulator.
 /// `ReplicaHandle` is an event loop's access to both. `Mailbox` and `LoopInbox` carry batches
 /// between threads. `RestoreSequence` decides the proposals of a restore.
@@ -25,6 +26,9 @@ package struct Consensus: ~Copyable {
     package let log: any DurableLog
     let limits: ReplicaLimits
     var pending: PendingRequests
+    var chain = WriteChain()
+    var chainEnds = ChainEnds()
+    var fences = WriteFences()
     var barriers: [ReadID: [HeldBarrier]] = [:]
     var lastRead: ReadID
     /// Time of the last input: monotonic milliseconds, and milliseconds since 1970.
@@ -190,7 +194,7 @@ package struct Consensus: ~Copyable {
         if corruption.divergence != nil {
             let origins =
                 requests.proposals.map(\.origin) + requests.barriers + requests.leaseBarriers
-            return effects.append(.refuse(origins, .noLeader))
+            return refuse(origins, .noLeader, &effects)
         }
         if !requests.heartbeats.isEmpty {
             renewals.add(requests.heartbeats.zooKeeper)
@@ -258,7 +262,9 @@ package struct Consensus: ~Copyable {
                 effects.append(.handingOver)
             }
             if !ready.messages.isEmpty { effects.append(.send(ready.messages)) }
+            let awaitedOutcome = pending.awaitsOutcome
             handOut(ready.committed, &effects)
+            if awaitedOutcome, !pending.awaitsOutcome { try retryProposals(&effects) }
             respond(ready.reads, &effects)
             for transfer in ready.snapshotTransfers { effects.append(.sendSnapshot(transfer)) }
             if ready.needsSnapshot { effects.append(.takeSnapshot) }
@@ -340,7 +346,7 @@ extension Consensus {
             lost += batch.origins.map(\.origin)
             node.dropped(upTo: entries[entries.count - 1].index)
         }
-        if !lost.isEmpty { effects.append(.refuse(lost, .noLeader)) }
+        refuse(lost, .noLeader, &effects)
         if !isDropped { effects.append(.order(.apply(batch))) }
     }
 

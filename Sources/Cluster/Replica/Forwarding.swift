@@ -2,10 +2,27 @@ package import Raft
 
 /// Identifies a proposal that a follower sent to the leader; unique per follower process.
 package struct ForwardID: RawRepresentable, Hashable, Comparable, Sendable {
+    /// Bits above the number, which begins below 2^48; see `WriteChain`. Versions before 0.18.0 set
+    /// none, and return an ID as they got it.
+    package enum Mark: UInt64 {
+        /// The leader must append nothing of the frame behind a proposal that it refuses.
+        case chained = 0x80_0000_0000_0000
+        /// The leader must have appended the proposal with the previous number, in the same term.
+        case continues = 0x40_0000_0000_0000
+        /// In the response to a chained proposal: the leader obeys these marks.
+        case checked = 0x20_0000_0000_0000
+    }
+
     package var rawValue: UInt64
 
     package init(rawValue: UInt64) { self.rawValue = rawValue }
     package init(_ rawValue: UInt64) { self.rawValue = rawValue }
+
+    package var unmarked: ForwardID { ForwardID(rawValue & (Mark.checked.rawValue - 1)) }
+    var next: ForwardID { ForwardID(rawValue &+ 1) }
+
+    func has(_ mark: Mark) -> Bool { rawValue & mark.rawValue != 0 }
+    func marked(_ mark: Mark) -> ForwardID { ForwardID(rawValue | mark.rawValue) }
 
     package static func < (left: ForwardID, right: ForwardID) -> Bool {
         left.rawValue < right.rawValue
@@ -43,7 +60,8 @@ package struct ForwardResponse: Hashable, Sendable {
     package enum Outcome: Hashable, Sendable {
         /// Appended to the leader's log; committed if an entry with this index and term is.
         case placed(index: LogIndex, term: Term)
-        /// Not executed: the receiver does not lead, or is transferring leadership.
+        /// Not executed: the receiver does not lead, is transferring leadership, or has not
+        /// appended an earlier proposal of the chain. It may be sent again.
         case notLeader
         /// Not executed.
         case refused(Refusal)

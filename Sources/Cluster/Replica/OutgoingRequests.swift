@@ -14,11 +14,12 @@ struct OutgoingRequests {
         self.limits = limits
     }
 
+    var isFull: Bool { requests.proposals.count >= limits.outgoingProposalsMax }
+
     /// - Returns: why the command is refused; nil if it may be appended.
     @inline(__always)
     func refusal(ofCommandBytes bytes: Int) -> Refusal? {
         if isStopped { return .stopping }
-        if requests.proposals.count >= limits.outgoingProposalsMax { return .overloaded }
         guard bytes > limits.commandBytesMax else { return nil }
         return .tooLarge(bytes: bytes, bound: limits.commandBytesMax)
     }

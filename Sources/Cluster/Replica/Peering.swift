@@ -24,7 +24,8 @@ extension Consensus {
         _ effects: inout [ConsensusEffect]
     ) throws(ReplicaError) {
         if leadership?.role == .leader { tasks.renew(requests.heartbeats, now: now) }
-        guard !requests.proposals.isEmpty else { return }
+        guard let first = requests.proposals.first?.id else { return }
+        var hasGap = !chainEnds.admits(first, from: peer, in: node.leadership.term)
         var responses: [ForwardResponse] = []
         var accepted: [ForwardedProposal] = []
         for proposal in requests.proposals {
@@ -32,20 +33,25 @@ extension Consensus {
             let isCommand = Command.isCommand(proposal.payload)
             if let refusal = isCommand ? refusal(of: proposal.payload) : .unknownCommand {
                 responses.append(ForwardResponse(id: proposal.id, outcome: .refused(refusal)))
+                // Only the follower knows which of the others are of the same connection.
+                hasGap = first.has(.chained)
+            } else if hasGap {
+                responses.append(ForwardResponse(id: proposal.id, outcome: .notLeader))
             } else {
                 accepted.append(proposal)
             }
         }
-        try place(accepted, &responses)
+        try place(accepted, from: peer, &responses)
         assert(responses.count == requests.proposals.count, "each proposal gets one response")
         effects.append(.respond(peer, responses))
     }
 
     private mutating func place(
         _ proposals: [ForwardedProposal],
+        from peer: NodeID,
         _ responses: inout [ForwardResponse]
     ) throws(ReplicaError) {
-        guard !proposals.isEmpty else { return }
+        guard let last = proposals.last?.id else { return }
         var payloads = proposals.map(\.payload)
         for offset in payloads.indices { stamp(&payloads[offset]) }
         do {
@@ -57,8 +63,10 @@ extension Consensus {
             for (offset, proposal) in proposals.enumerated() {
                 let index = range.first.advanced(by: offset)
                 let outcome = ForwardResponse.Outcome.placed(index: index, term: range.term)
-                responses.append(ForwardResponse(id: proposal.id, outcome: outcome))
+                let id = last.has(.chained) ? proposal.id.marked(.checked) : proposal.id
+                responses.append(ForwardResponse(id: id, outcome: outcome))
             }
+            chainEnds.appended(upTo: last, from: peer, in: range.term)
         } catch {
             let refusal = try refusal(for: error)
             let outcome: ForwardResponse.Outcome =
@@ -77,28 +85,28 @@ extension Consensus {
             if response.id == CongestionProbe.id { congestion.end() }
             guard let request = pending.removeSent(response.id) else { continue }
             let origin = request.origin
+            chain.handle(response)
             switch response.outcome {
             case .placed(let index, let term):
                 let deadline = now + limits.requestMilliseconds
                 if !pending.place(origin, at: index, term: term, until: deadline) {
-                    effects.append(.refuse([origin], .noLeader))
+                    refuse([origin], .noLeader, &effects)
                 }
-                // A later request of the same connection is in the log already, so these cannot
-                // follow it.
-                let overtaken = pending.dropHeld(before: request)
-                if !overtaken.isEmpty { effects.append(.refuse(overtaken, .noLeader)) }
             case .notLeader: pending.hold(request)
-            case .refused(let refusal): effects.append(.refuse([origin], refusal))
+            case .refused(let refusal): refuse([origin], refusal, &effects)
             }
         }
-        if hadStrays, !pending.hasStrays { try retryHeld(&effects) }
+        // A leader that sends everything back is asked again only at the next tick.
+        if hadStrays || responses.contains(where: { $0.outcome != .notLeader }) {
+            try retryProposals(&effects)
+        }
     }
 
     /// The connection to a peer broke: requests in transit may be lost.
     package mutating func lost(_ peer: NodeID, _ effects: inout [ConsensusEffect]) {
         if peer == leadership?.leader { renewals.interrupt() }
         node.unreachable(peer)
-        refuse(pending.loseSent { $0 == peer }, &effects)
+        refuse(pending.loseSent { $0 == peer }, .noLeader, &effects)
     }
 
     /// The leader changed. One that transferred leadership still responds to requests sent before,
@@ -108,12 +116,8 @@ extension Consensus {
         if now - leaderHeardAt < limits.strayMilliseconds {
             pending.stray(from: leader, until: now + limits.strayMilliseconds)
         } else {
-            refuse(pending.loseSent { $0 != leader }, &effects)
+            refuse(pending.loseSent { $0 != leader }, .noLeader, &effects)
         }
-    }
-
-    private func refuse(_ lost: [Origin], _ effects: inout [ConsensusEffect]) {
-        if !lost.isEmpty { effects.append(.refuse(lost, .noLeader)) }
     }
 
     /// The transport can or cannot reach a peer. Requests wait while the leader is unreachable.
@@ -136,7 +140,7 @@ extension Consensus {
     package mutating func died(_ peer: NodeID) { node.leaderDied(peer) }
 
     mutating func loseLateStrays(_ effects: inout [ConsensusEffect]) {
-        refuse(pending.loseLateStrays(now: now), &effects)
+        refuse(pending.loseLateStrays(now: now), .noLeader, &effects)
     }
 
     /// A snapshot of the leader is complete and on the disk.

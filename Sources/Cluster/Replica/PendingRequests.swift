@@ -3,7 +3,7 @@ import Raft
 
 /// Requests of this node's clients without an outcome. Each is in one of three places:
 ///
-/// - held: it waits for a leader. It was not executed, and may be sent later.
+/// - held: it waits for a leader, or for the next `WriteChain`. It was not executed.
 /// - sent: it went to the leader, which has not responded. If that leader is lost, the outcome is
 ///   unknown, and the client must be told so. If it transferred leadership, the request is a stray:
 ///   the old leader still responds.
@@ -39,6 +39,8 @@ struct PendingRequests {
     private var lastArrival: UInt64 = 0
     /// The last entry handed out for applying; nothing can be placed up to here.
     private var settled = LogIndex.zero
+    /// Its term; no later entry has a lower one.
+    private var settledTerm = Term.zero
 
     /// - Parameter firstForward: a number that earlier processes of this node have not used, so
     ///   that late responses to their requests are not mistaken for responses to this one's.
@@ -51,13 +53,8 @@ struct PendingRequests {
     var sentCount: Int { sent.count }
     var placedCount: Int { placed.count }
     var hasStrays: Bool { strayCount > 0 }
-
-    /// Whether held requests can be sent. Not while a later request is still at a leader that
-    /// refused the first held one: it may yet be appended there, before it.
-    var mayRetry: Bool {
-        guard let first = held.first else { return !heldBarriers.isEmpty && !hasStrays }
-        return !hasStrays && !sent.values.contains { $0.request.arrival > first.arrival }
-    }
+    /// Whether a write is sent or placed.
+    var awaitsOutcome: Bool { !placed.isEmpty || !sent.isEmpty }
 
     /// Visits all requests.
     private func assertInvariants() {
@@ -111,22 +108,15 @@ struct PendingRequests {
         heldBarriers.append((barrier, deadline))
     }
 
-    /// Removes held requests of the same connection that arrived earlier.
-    mutating func dropHeld(before later: PendingProposal) -> [Origin] {
-        removeHeld { request in
-            request.arrival < later.arrival
-                && request.origin.isOfSameConnection(as: later.origin)
-        }
+    mutating func takeHeldProposals() -> [PendingProposal] {
+        defer { held.removeAll() }
+        heldBytes = 0
+        return Array(held)
     }
 
-    /// Removes and returns all held requests.
-    mutating func takeHeld() -> (proposals: [PendingProposal], barriers: [HeldBarrier]) {
-        let proposals = Array(held)
-        let barriers = heldBarriers.map { HeldBarrier(origin: $0.origin, deadline: $0.deadline) }
-        held.removeAll()
-        heldBytes = 0
-        heldBarriers.removeAll()
-        return (proposals, barriers)
+    mutating func takeHeldBarriers() -> [HeldBarrier] {
+        defer { heldBarriers.removeAll() }
+        return heldBarriers.map { HeldBarrier(origin: $0.origin, deadline: $0.deadline) }
     }
 
     // MARK: Sent
@@ -136,16 +126,17 @@ struct PendingRequests {
         to leader: NodeID,
         until deadline: Int64
     ) -> ForwardedProposal {
-        lastForward = ForwardID(lastForward.rawValue &+ 1)
+        lastForward = lastForward.next
+        let id = (awaitsOutcome ? lastForward.marked(.continues) : lastForward).marked(.chained)
         assert(sent[lastForward] == nil, "a forward ID names one request")
         sentBytes += request.payload.count
         sent[lastForward] = Sent(request: numbered(request), leader: leader, deadline: deadline)
-        return ForwardedProposal(id: lastForward, payload: request.payload)
+        return ForwardedProposal(id: id, payload: request.payload)
     }
 
     /// - Returns: the request that the leader has responded to; nil if it has ended already.
     mutating func removeSent(_ id: ForwardID) -> PendingProposal? {
-        remove(id)?.request
+        remove(id.unmarked)?.request
     }
 
     private mutating func remove(_ id: ForwardID) -> Sent? {
@@ -190,15 +181,15 @@ struct PendingRequests {
 
     // MARK: Placed
 
-    /// - Returns: false if the entry at this index was handed out already; the outcome is unknown
-    ///   then.
+    /// - Returns: false if the entry at this index, or one of a later term, was handed out already;
+    ///   the outcome is unknown then.
     mutating func place(
         _ origin: Origin,
         at index: LogIndex,
         term: Term,
         until deadline: Int64
     ) -> Bool {
-        guard index > settled else { return false }
+        guard index > settled, term >= settledTerm else { return false }
         let new = Placed(index: index, term: term, origin: origin, deadline: deadline)
         var position = placed.count
         while position > 0, placed[position - 1].index > index { position -= 1 }
@@ -207,7 +198,7 @@ struct PendingRequests {
     }
 
     /// An entry is handed out for applying.
-    /// - Parameter lost: gets the requests that expected another entry at this index.
+    /// - Parameter lost: gets the requests that expected another entry here, or a term that is over.
     /// - Returns: the request that it completes.
     mutating func complete(_ entry: Entry, _ lost: inout [Origin]) -> Origin? {
         assert(placed.first.map { $0.index > settled } ?? true, "no request waits for a past entry")
@@ -221,17 +212,26 @@ struct PendingRequests {
                 lost.append(first.origin)
             }
         }
+        if entry.term > settledTerm { settle(entry.term, &lost) }
         return completed
     }
 
+    /// The next chain must not wait for the log to reach the indexes of overwritten entries.
+    private mutating func settle(_ term: Term, _ lost: inout [Origin]) {
+        settledTerm = term
+        lost += placed.filter { $0.term < term }.map(\.origin)
+        placed.removeAll { $0.term < term }
+    }
+
     /// A snapshot replaces all entries up to `index`; the requests among them are lost.
-    mutating func skip(upTo index: LogIndex) -> [Origin] {
+    mutating func skip(upTo index: LogIndex, term: Term) -> [Origin] {
         settled = max(settled, index)
         var lost: [Origin] = []
         while let first = placed.first, first.index <= index {
             placed.removeFirst()
             lost.append(first.origin)
         }
+        if term > settledTerm { settle(term, &lost) }
         return lost
     }
 

@@ -11,10 +11,49 @@ extension Consensus {
         _ proposals: inout [PendingProposal],
         _ effects: inout [ConsensusEffect]
     ) throws(ReplicaError) {
-        guard !pending.holdsProposals, !pending.hasStrays else {
-            return hold(proposals, &effects)
-        }
+        if !fences.isEmpty { removeFenced(&proposals, areNew: true, &effects) }
+        guard !pending.holdsProposals, maySubmit else { return hold(proposals, &effects) }
         try submit(&proposals, &effects)
+    }
+
+    /// Every write that fails here must take this way, or later ones could leave a gap.
+    mutating func refuse(
+        _ origins: [Origin],
+        _ refusal: Refusal,
+        _ effects: inout [ConsensusEffect]
+    ) {
+        guard !origins.isEmpty else { return }
+        fences.raise(behind: origins, refusal)
+        effects.append(.refuse(origins, refusal))
+    }
+
+    private mutating func removeFenced(
+        _ proposals: inout [PendingProposal],
+        areNew: Bool,
+        _ effects: inout [ConsensusEffect]
+    ) {
+        let hasUnplaced = pending.holdsProposals || pending.sentCount > 0
+        var keptCount = 0
+        for place in proposals.indices {
+            if let refusal = fences.refusal(of: proposals[place]) {
+                refuse([proposals[place].origin], refusal, &effects)
+                continue
+            }
+            if areNew, proposals[place].sender?.position == .alone {
+                fences.lift(for: proposals[place].origin, hasUnplaced: hasUnplaced)
+            }
+            proposals.swapAt(keptCount, place)
+            keptCount += 1
+        }
+        proposals.removeLast(proposals.count - keptCount)
+    }
+
+    /// Whether there is a leader, and writes can begin a `WriteChain` or continue the current one.
+    private var maySubmit: Bool {
+        guard let leadership, let leader = leadership.leader,
+            leader == node.id || !unreachable.contains(leader)
+        else { return false }
+        return !pending.awaitsOutcome || !pending.hasStrays && chain.mayContinue(under: leadership)
     }
 
     /// - Parameter proposals: a leader stamps them in place, and removes those that it refuses.
@@ -23,13 +62,15 @@ extension Consensus {
         _ effects: inout [ConsensusEffect]
     ) throws(ReplicaError) {
         assert(!pending.holdsProposals && !pending.hasStrays, "no request overtakes one that waits")
-        guard !proposals.isEmpty else { return }
-        guard leadership?.role == .leader else { return forward(proposals, &effects) }
+        guard !proposals.isEmpty, let leadership else { return }
+        chain.extend(in: leadership.term)
+        guard leadership.role == .leader else { return forward(proposals, &effects) }
         var payloads: [[UInt8]] = []
         payloads.reserveCapacity(proposals.count)
         for place in proposals.indices {
-            if let refusal = admit(&proposals[place].payload) {
-                effects.append(.refuse([proposals[place].origin], refusal))
+            let fenced = payloads.count < place ? fences.refusal(of: proposals[place]) : nil
+            if let refusal = fenced ?? admit(&proposals[place].payload) {
+                refuse([proposals[place].origin], refusal, &effects)
                 continue
             }
             payloads.append(proposals[place].payload)
@@ -56,35 +97,32 @@ extension Consensus {
         } catch {
             let refusal = try refusal(for: error)
             if refusal == .noLeader { return hold(proposals, &effects) }
-            effects.append(.refuse(proposals.map(\.origin), refusal))
+            refuse(proposals.map(\.origin), refusal, &effects)
         }
     }
 
-    /// Forwards proposals to the leader, or holds them until there is one.
+    /// Forwards proposals to the leader, and holds those that must wait for the next chain.
     private mutating func forward(
         _ proposals: [PendingProposal],
         _ effects: inout [ConsensusEffect]
     ) {
-        guard let leader = leadership?.leader, leader != node.id, !unreachable.contains(leader)
-        else {
+        guard let leader = leadership?.leader, leader != node.id else {
             return hold(proposals, &effects)
         }
         var sent: [ForwardedProposal] = []
         var bytes = 0
-        // Once one is refused for lack of room, so are those after it, to keep their order.
-        var isFull = false
-        for request in proposals {
+        for (place, request) in proposals.enumerated() {
             let payload = request.payload
-            isFull =
-                isFull || pending.sentCount >= limits.forwardedMax
-                || pending.sentBytes + payload.count > limits.forwardedBytesMax
-            guard !isFull else {
-                effects.append(.refuse([request.origin], .overloaded))
-                continue
-            }
             if bytes + payload.count > limits.forwardBytesMax, !sent.isEmpty {
                 effects.append(.forward(to: leader, ForwardedRequests(proposals: sent)))
+                guard maySubmit else { return hold(Array(proposals[place...]), &effects) }
                 (sent, bytes) = ([], 0)
+            }
+            guard pending.sentCount < limits.forwardedMax,
+                pending.sentBytes + payload.count <= limits.forwardedBytesMax
+            else {
+                refuse(proposals[place...].map(\.origin), .overloaded, &effects)
+                break
             }
             let deadline = now + limits.requestMilliseconds
             sent.append(pending.send(request, to: leader, until: deadline))
@@ -105,7 +143,7 @@ extension Consensus {
             if pending.heldCount < limits.heldMax, bytes <= limits.heldBytesMax {
                 pending.hold(request)
             } else {
-                effects.append(.refuse([request.origin], .noLeader))
+                refuse([request.origin], .noLeader, &effects)
             }
         }
     }
@@ -114,19 +152,24 @@ extension Consensus {
     mutating func retryHeld(
         _ effects: inout [ConsensusEffect]
     ) throws(ReplicaError) {
-        guard pending.mayRetry, let leader = leadership?.leader, !unreachable.contains(leader)
-        else { return }
-        var held = pending.takeHeld()
-        try submit(&held.proposals, &effects)
-        requestReads(held.barriers, &effects)
+        guard let leader = leadership?.leader, !unreachable.contains(leader) else { return }
+        try retryProposals(&effects)
+        requestReads(pending.takeHeldBarriers(), &effects)
+    }
+
+    mutating func retryProposals(_ effects: inout [ConsensusEffect]) throws(ReplicaError) {
+        guard pending.holdsProposals, maySubmit else { return }
+        var held = pending.takeHeldProposals()
+        removeFenced(&held, areNew: false, &effects)
+        try submit(&held, &effects)
     }
 
     mutating func expireRequests(_ effects: inout [ConsensusEffect]) {
         guard now >= nextExpiry else { return }
         nextExpiry = now + limits.expiryCheckMilliseconds
         let ended = pending.expire(now: now)
-        if !ended.leaderless.isEmpty { effects.append(.refuse(ended.leaderless, .noLeader)) }
-        if !ended.unknown.isEmpty { effects.append(.refuse(ended.unknown, .timedOut)) }
+        refuse(ended.leaderless, .noLeader, &effects)
+        refuse(ended.unknown, .timedOut, &effects)
     }
 
     /// Proposes commands of the leader itself. A refused one is not retried: it becomes due again.

@@ -69,7 +69,7 @@ package struct ReplicaDriver: ~Copyable {
             }
         }
         if now >= nextTick { try tick(now: now, wall: wall, surroundings) }
-        if gate.canRelease, !hasUntoldRefusal {
+        if gate.canRelease {
             consensus.updateClocks(now, wall)
             try consensus.handle(gate.release(), &effects)
         }
@@ -98,11 +98,6 @@ package struct ReplicaDriver: ~Copyable {
     ) throws(ReplicaError) -> LogWrite? {
         try consensus.finish(upkeep, error: error, &effects)
         return try advance(surroundings)
-    }
-
-    /// The gate must learn of a lost write before it releases the later ones of that connection.
-    private var hasUntoldRefusal: Bool {
-        effects.contains { if case .refuse = $0 { true } else { false } }
     }
 
     /// Publishes what an input changes beside `Consensus`.
@@ -199,7 +194,8 @@ package struct ReplicaDriver: ~Copyable {
         switch effect {
         case .order(let task): try submit(task, surroundings)
         case .refuse(let origins, let refusal):
-            post(.refused(gate.refused(origins, refusal), refusal))
+            gate.refused(origins)
+            post(.refused(origins, refusal))
         case .leadership(let change): publish(change, surroundings)
         case .committed(let index):
             sharedStatus.update { $0.commit = index.rawValue }

@@ -204,6 +204,7 @@ package final class ReplicaHandle {
                 )
             }
             outgoing.append(PendingProposal(payload: payload, origin: origin, sender: sender))
+            if outgoing.isFull, let requests = outgoing.take() { outbox.post(.requests(requests)) }
         }
         finish(origin, refusal: refusal)
     }

@@ -22,8 +22,6 @@ package struct Origin: Hashable, Sendable {
     }
 
     var connection: Connection { Connection(loop: loop, slot: slot, generation: generation) }
-
-    func isOfSameConnection(as other: Origin) -> Bool { connection == other.connection }
 }
 
 /// A command to propose, and the request it comes from.

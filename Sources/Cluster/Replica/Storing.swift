@@ -145,8 +145,7 @@ extension Consensus {
         guard let manifest = log.manifests.last(where: { $0.descriptor == snapshot }) else {
             preconditionFailure("snapshot \(snapshot.index.rawValue) was not received")
         }
-        let lost = pending.skip(upTo: snapshot.index)
-        if !lost.isEmpty { effects.append(.refuse(lost, .noLeader)) }
+        refuse(pending.skip(upTo: snapshot.index, term: snapshot.term), .noLeader, &effects)
         let isCorrupt = corruption.isCorrupt
         corruption.replacementBegan(at: manifest.index, commit: node.commit)
         effects.append(.order(isCorrupt ? .refill(manifest) : .install(manifest)))

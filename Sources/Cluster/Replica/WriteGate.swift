@@ -189,13 +189,7 @@ final class WriteGate {
         queue.beginRound()
     }
 
-    /// A connection's waiting writes fail with an earlier one that may be lost.
-    /// - Returns: these requests and those that fail with them.
-    func refused(_ origins: [Origin], _ refusal: Refusal) -> [Origin] {
+    func refused(_ origins: [Origin]) {
         window.remove(weight: origins.reduce(0) { $0 + Int($1.weight) }, appliedAt: nil)
-        guard refusal == .noLeader || refusal == .timedOut else { return origins }
-        let dropped = origins.compactMap { backlogs.removeValue(forKey: $0.connection) }
-        for backlog in dropped { backlog.lane.cancel() }
-        return origins + dropped.flatMap { $0.writes.map(\.origin) }
     }
 }

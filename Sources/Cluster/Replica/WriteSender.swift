@@ -1,6 +1,7 @@
 public import Fairness
 
-/// Whose write a command is, for the order in which a saturated log takes writes.
+/// Whose write a command is, for the order in which a saturated log takes writes, and for
+/// `WriteFences`.
 public struct WriteSender: Sendable {
     public enum Position: Sendable {
         /// Its connection has no other request in work.

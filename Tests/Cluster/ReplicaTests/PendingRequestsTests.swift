@@ -78,26 +78,15 @@ import Watches
         #expect(table.sentCount == 0)
     }
 
-    @Test func `a bounced request keeps its first deadline, and is not sent behind a later one`() {
+    @Test func `a bounced request keeps its first deadline`() {
         var table = PendingRequests(firstForward: 7 << 20)
         let sent = table.send(Self.request(1, until: 50), to: Self.leader, until: 100)
-        #expect(sent.id.rawValue > 7 << 20)
+        #expect(sent.id.unmarked.rawValue > 7 << 20)
         guard let bounced = table.removeSent(sent.id) else {
             Issue.record("the answer finds its request")
             return
         }
         #expect(bounced.deadline == 50)
-        table.hold(bounced)
-        #expect(table.holdsProposals)
-        var later = Self.request(5, until: 50)
-        later.arrival = bounced.arrival + 1
-        var stranger = later
-        stranger.origin.slot = ClientSlot(rawValue: 2)
-        let none = table.dropHeld(before: stranger)
-        #expect(none.isEmpty)
-        let dropped = table.dropHeld(before: later)
-        #expect(dropped == [Self.origin(1)])
-        #expect(!table.holdsProposals)
     }
 
     @Test func `what a leader that handed over sends back goes before what came after it`() {
@@ -118,32 +107,8 @@ import Watches
         #expect(late == [Self.origin(3)] && !table.hasStrays)
         let tooLate = table.removeSent(third.id)
         #expect(tooLate == nil)
-        let held = table.takeHeld()
-        #expect(held.proposals.map(\.origin.tag) == [1, 2, 4])
-    }
-
-    /// The leader gave up a transfer in between: it refused the first and took the second.
-    @Test func `a refused request waits for the responses to those that were sent after it`() {
-        var table = PendingRequests(firstForward: 0)
-        let sent = (1...3).map {
-            table.send(Self.request($0, until: 50), to: Self.leader, until: 100)
-        }
-        guard let second = table.removeSent(sent[1].id) else {
-            Issue.record("the answer finds its request")
-            return
-        }
-        table.hold(second)
-        let early = table.mayRetry
-        #expect(!early)
-        guard let third = table.removeSent(sent[2].id) else {
-            Issue.record("the answer finds its request")
-            return
-        }
-        let overtaken = table.dropHeld(before: third)
-        #expect(overtaken == [Self.origin(2)])
-        table.hold(Self.request(4, until: 50))
-        let afterwards = table.mayRetry
-        #expect(afterwards, "the first was sent before it, and may stay there")
+        let held = table.takeHeldProposals()
+        #expect(held.map(\.origin.tag) == [1, 2, 4])
     }
 
     @Test func `held requests are taken once and in order`() {
@@ -151,9 +116,10 @@ import Watches
         table.hold(Self.request(1, until: 50))
         table.hold(Self.request(2, until: 60))
         table.hold(Self.origin(3), until: 60)
-        let held = table.takeHeld()
-        #expect(held.proposals.map(\.origin) == [Self.origin(1), Self.origin(2)])
-        #expect(held.barriers.map(\.origin) == [Self.origin(3)])
+        let held = table.takeHeldProposals()
+        let barriers = table.takeHeldBarriers()
+        #expect(held.map(\.origin) == [Self.origin(1), Self.origin(2)])
+        #expect(barriers.map(\.origin) == [Self.origin(3)])
         #expect(table.heldCount == 0)
     }
 
@@ -179,7 +145,7 @@ import Watches
         #expect(result18)
         let result19 = table.place(Self.origin(2), at: LogIndex(9), term: Term(1), until: 10)
         #expect(result19)
-        let result20 = table.skip(upTo: LogIndex(5))
+        let result20 = table.skip(upTo: LogIndex(5), term: Term(1))
         #expect(result20 == [Self.origin(1)])
         var lost: [Origin] = []
         let result21 = table.complete(Self.entry(9, 1), &lost)

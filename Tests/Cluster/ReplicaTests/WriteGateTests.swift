@@ -128,13 +128,11 @@ import Watches
         #expect(scale.weight(bytes: 1, isBounded: false, of: dear) == 1)
     }
 
-    @Test(arguments: [Refusal.noLeader, .timedOut, .overloaded])
-    func `no waiting write follows one that may be lost`(refusal: Refusal) {
+    @Test func `refused writes make room for those that wait`() {
         let first = write(full + 10, slot: 0, of: "a").map(\.origin)
         write(1, slot: 1, of: "b")
-        let isLost = refusal != .overloaded
-        #expect(gate.refused(first, refusal).count == (isLost ? full + 10 : full))
-        #expect(gate.release().proposals.count == (isLost ? 1 : 11))
+        gate.refused(first)
+        #expect(gate.release().proposals.count == 11)
     }
 
     @Test(arguments: [false, true])

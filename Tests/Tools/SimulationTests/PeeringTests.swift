@@ -11,7 +11,7 @@ import Watches
 
 /// How a node handles its peers' messages, step by step.
 @Suite struct PeeringTests {
-    private final class Node {
+    final class Node {
         let id: NodeID
         let log = SimulatedLog(
             membership: Membership(voters: [NodeID(1), NodeID(2), NodeID(3)]),
@@ -53,7 +53,7 @@ import Watches
 
         /// Takes the node's pending messages.
         func messages() -> [Message] {
-            defer { effects = [] }
+            defer { effects.removeAll { if case .send = $0 { true } else { false } } }
             return effects.flatMap { effect -> [Message] in
                 if case .send(let messages) = effect { messages } else { [] }
             }
@@ -65,7 +65,7 @@ import Watches
     }
 
     /// Nodes 1 and 2, led by 1; 3 is silent.
-    private struct Pair {
+    struct Pair {
         let leader: Node
         let follower: Node
 
@@ -169,6 +169,9 @@ import Watches
         )
         try follower.take(.messages([heartbeat]))
         try follower.advance()
+        let first = try #require(follower.forwarded().first?.proposals.first).id.marked(.checked)
+        let placed = ForwardResponse(id: first, outcome: .placed(index: LogIndex(1), term: Term(1)))
+        try follower.take(.forwardResponses([placed]))
         let sent = follower.forwarded().map { $0.proposals.map(\.payload.count).reduce(0, +) }
         #expect(sent.reduce(0, +) == most * bytes)
         #expect(sent.allSatisfy { $0 <= limits.forwardBytesMax } && sent.count >= most / 4)
