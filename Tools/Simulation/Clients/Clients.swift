@@ -5,6 +5,7 @@ final class Clients {
     private unowned let run: SimulationRun
     private var keyClients: [KeyClient] = []
     private var znodeClients: [ZnodeClient] = []
+    private var pipelines: [PipelineClient] = []
     private var owners: [EphemeralClient] = []
     private var lockers: [LockClient] = []
     private var tokenClients: [TokenClient] = []
@@ -42,6 +43,10 @@ final class Clients {
         }
         for client in keyClients { client.begin() }
         for client in znodeClients { client.begin() }
+        pipelines = (0..<run.settings.pipelineCount).map {
+            PipelineClient(path: "/pipeline\($0)", run: run)
+        }
+        for client in pipelines { client.begin() }
         for client in owners { client.begin() }
         for client in lockers { client.begin() }
         for client in tokenClients { client.begin() }
@@ -68,6 +73,7 @@ final class Clients {
     func stop() {
         for client in keyClients { client.stop() }
         for client in znodeClients { client.stop() }
+        for client in pipelines { client.stop() }
         for client in owners { client.stop() }
         for client in lockers { client.stop() }
         for client in tokenClients { client.stop() }

@@ -225,7 +225,7 @@ final class EphemeralClient: LinkOwner {
 
     private func handle(_ request: Request, _ code: ErrorCode?, _ error: Int32) {
         switch (request.purpose, code) {
-        case (_, .systemError), (_, .throttledOperation): return
+        case (_, .systemError): return
         case (.create, .ok), (.create, .nodeExists): own?.isCreated = true
         case (.close, .ok): sessionEnded()
         case (.look(let path), .ok): saw(path, request)

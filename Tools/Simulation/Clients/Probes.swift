@@ -79,7 +79,7 @@ final class ZnodeProbe: LinkOwner {
         case .reply(_, let error, _):
             switch ErrorCode(rawValue: error) {
             case .ok, .nodeExists: hasResponse = true
-            case .systemError, .throttledOperation: return
+            case .systemError: return
             default: run.invariants.fail("a probe's znode is answered with \(error)")
             }
         }

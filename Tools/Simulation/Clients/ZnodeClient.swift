@@ -272,10 +272,8 @@ final class ZnodeClient: LinkOwner {
 
     private static let plainRead = LinearizabilityChecker.Operation(kind: .read, called: 0)
 
-    /// The disk is full, or too many requests wait. A server closes the connection if the outcome
-    /// is unknown, so no other error is expected.
+    /// The disk is full. For any other refusal a server closes the connection.
     private static func isRefusal(_ error: Int32) -> Bool {
-        let code = ErrorCode(rawValue: error)
-        return code == .systemError || code == .throttledOperation
+        ErrorCode(rawValue: error) == .systemError
     }
 }

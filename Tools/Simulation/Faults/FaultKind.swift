@@ -39,6 +39,8 @@ package enum FaultKind: Int, CaseIterable, Sendable {
         }
     }
 
+    var fillsDisk: Bool { [.logDiskFull, .stateDiskFull, .leaderDiskFull].contains(self) }
+
     package var name: String {
         switch self {
         case .processCrash: "process crash"

@@ -120,6 +120,20 @@ package enum Mutant: String, CaseIterable, Sendable {
     /// Gives some fencing tokens to two holders of a lock.
     case repeatsFences
 
+    // The order of a connection's requests.
+    /// Loses a forwarded write, and appends those behind it.
+    case skipsForwardedWrite
+    /// Appends two forwarded writes in the wrong order.
+    case swapsForwardedWrites
+    /// Sends a reply behind those of later requests.
+    case swapsReplies
+    /// Answers a read from the state before the preceding write.
+    case readsTooEarly
+    /// Answers a read from the state after the following write.
+    case readsTooLate
+    /// Shows a session that has moved an older state than it has seen.
+    case resumesInThePast
+
     // History and streams.
     /// Resumes a stream after the entry of its last event, of which it may have seen a part only.
     case resumesByIndex
@@ -182,6 +196,7 @@ package enum Mutant: String, CaseIterable, Sendable {
     func adjust(_ settings: inout TrialSettings) {
         settings.faultMicroseconds = 400_000
         settings.thinkMicroseconds = 120_000
+        if concernsOrder { return adjustForOrder(&settings) }
         if concernsCheckpoints { settings.rowScale = 2_000 }
         switch self {
         case .compactsTooFar, .installsNothing:

@@ -158,6 +158,9 @@ final class Network {
 
     func send(_ requests: ForwardedRequests, from: NodeID, to: NodeID, in run: SimulationRun) {
         let isSent = connected(from: from, to: to, in: run) { process in
+            var requests = requests
+            if process.host.levelMax < .newest { requests.removeMarks() }
+            run.mutant?.spoil(&requests)
             process.receive(.forwarded(requests, from: from))
             guard run.mutant == .forwardsTwice, run.dice.chance(300) else { return }
             let again = run.now + run.dice.number(1_000...Int64(200_000))
@@ -301,6 +304,8 @@ extension Network {
         epochs += 1
         lines[direction] = Line(epoch: epochs, wasReached: true)
         run.tally.reached += 1
+        // Responses may have been dropped while there was no connection.
+        peer.receive(.lost(direction.from))
         process.receive(.reached(target.id, claimedLevels(of: target, in: run)))
     }
 

@@ -60,6 +60,9 @@ package final class SimulationRun {
         if hasAgents { settings.serveAgents() }
         settings.hasTokens = requested == nil && !hasAgents && seed.isMultiple(of: 4)
         hasTransactions = requested.map { $0 == .resumesByIndex } ?? (seed % 4 == 2)
+        if requested == nil, !hasAgents, seed % 4 == 1 {
+            settings.addPipelines(keepsFullDisks: seed % 16 == 13)
+        }
         requested?.adjust(&settings)
         let mutant = isMutantIdle ? nil : requested
         mutant?.spoil(&settings)

@@ -18,6 +18,8 @@ struct TrialSettings {
     var faultyMicroseconds: Int64
     var keyClientCount: Int
     var znodeClientCount: Int
+    /// Clients that write without waiting for replies.
+    var pipelineCount = 0
     /// Clients with ephemeral znodes, and clients with locks.
     var ownerCount: Int
     /// The longest pause between a client's requests.
@@ -71,6 +73,12 @@ struct TrialSettings {
             bytes: isBySize ? dice.pick([16 << 10, 64 << 10]) : 1 << 30
         )
         historyRetention.segmentBytes = isBySize ? 2 << 10 : dice.pick([16 << 10, 1 << 20])
+    }
+
+    /// - Parameter keepsFullDisks: with them, `OrderChecker` must excuse some gaps.
+    mutating func addPipelines(keepsFullDisks: Bool) {
+        pipelineCount = 2
+        if !keepsFullDisks { faults.removeAll(where: \.fillsDisk) }
     }
 
     /// The servers stay the same three, and serve most of the time.

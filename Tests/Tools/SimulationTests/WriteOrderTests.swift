@@ -1,0 +1,189 @@
+import Bytes
+import Fairness
+import LogCommands
+import Raft
+import Testing
+import Watches
+
+@testable import Replica
+@testable import Simulation
+
+/// A follower's client created 0, 1, 2 and so on while the leader was killed. The lost writes were
+/// refused and the later ones were sent to the next leader, so the tree had a gap.
+@Suite struct WriteOrderTests {
+    private typealias Node = PeeringTests.Node
+
+    private let pair: PeeringTests.Pair
+    private var leader: Node { pair.leader }
+    private var follower: Node { pair.follower }
+
+    init() throws { pair = try PeeringTests.Pair() }
+
+    /// A connection's tags begin at a multiple of 10. A full disk refuses only `growing`.
+    private func write(
+        _ tags: UInt32...,
+        at node: Node? = nil,
+        growing: UInt32? = nil,
+        generation: UInt32 = 0
+    ) throws {
+        var requests = LoopRequests()
+        let attach = AttachSession(timeoutMilliseconds: 1, password: Array(1...16))
+        for tag in tags {
+            let command: Command =
+                tag == growing ? .attachSession(attach) : .deleteContainer(path: "/a")
+            let slot = ClientSlot(rawValue: tag / 10)
+            let proposal = PendingProposal(
+                payload: command.encode(CommandHeader(session: SessionID(Int64(tag)))),
+                origin: Origin(loop: 0, slot: slot, generation: generation, tag: tag),
+                sender: WriteSender(.server, tag % 10 == 0 ? .alone : .pipelined)
+            )
+            requests.proposals.append(proposal)
+        }
+        try (node ?? follower).take(.requests(requests))
+    }
+
+    private func takeFrames() -> [ForwardedRequests] {
+        defer { follower.effects.removeAll { if case .forward = $0 { true } else { false } } }
+        return follower.forwarded()
+    }
+
+    private func deliver(_ frames: [ForwardedRequests], isOld: Bool = false) throws {
+        for var frame in frames {
+            if isOld { frame.removeMarks() }
+            try leader.take(.forwarded(frame, from: follower.id))
+            guard case .respond(_, let responses)? = leader.effects.popLast() else { continue }
+            try follower.take(.forwardResponses(responses))
+        }
+    }
+
+    /// Delivers everything, and returns the tags in the log.
+    @discardableResult
+    private func finish(isOld: Bool = false) throws -> [Int64] {
+        for _ in 0..<4 {
+            try deliver(takeFrames(), isOld: isOld)
+            try leader.tick()
+            try follower.tick()
+            try pair.settle()
+        }
+        return try (1...follower.consensus.status.commit.rawValue).compactMap { index in
+            guard let entry = follower.log.entry(at: LogIndex(index)), entry.kind == .normal
+            else { return nil }
+            return try Command.decode(entry.payload.rawSpan).0.session.value
+        }
+    }
+
+    private func refused(at node: Node) -> [UInt32] {
+        node.effects.flatMap { effect -> [UInt32] in
+            if case .refuse(let origins, _) = effect { origins.map(\.tag) } else { [] }
+        }
+    }
+
+    @Test func `neither held nor new writes follow a lost one, and other connections go on`() throws
+    {
+        try write(10)
+        _ = takeFrames()
+        try write(11, 20)
+        try follower.take(.lost(leader.id))
+        try write(12, 21)
+        #expect(try finish() == [20, 21])
+        #expect(refused(at: follower).sorted() == [10, 11, 12])
+    }
+
+    @Test func `a slot's next connection writes, and does not free the writes of the last`() throws
+    {
+        try write(10)
+        _ = takeFrames()
+        try write(11)
+        try follower.take(.lost(leader.id))
+        try write(10, 15, generation: 1)
+        #expect(try finish() == [10, 15])
+    }
+
+    @Test(arguments: [false, true])
+    func `a link that is replaced unnoticed leaves no gap`(isOld: Bool) throws {
+        try write(10)
+        try finish(isOld: isOld)
+        try write(11)
+        _ = takeFrames()
+        try write(12, 20)
+        try deliver(takeFrames(), isOld: isOld)
+        try follower.take(.lost(leader.id))
+        #expect(try finish(isOld: isOld) == [10, 20])
+    }
+
+    @Test(arguments: [false, true])
+    func `a transfer that is given up between two frames fails no write`(isOld: Bool) throws {
+        try write(10)
+        try finish(isOld: isOld)
+        try write(11)
+        let first = takeFrames()
+        try write(12)
+        let second = takeFrames()
+        #expect(second.isEmpty == isOld, "only an older leader gets one frame at a time")
+        try leader.consensus.transferLeadership(to: NodeID(3))
+        try deliver(first, isOld: isOld)
+        for _ in 0..<RaftLimits().transferTicks {
+            try leader.tick()
+            try pair.settle()
+        }
+        try deliver(second, isOld: isOld)
+        #expect(try finish(isOld: isOld) == [10, 11, 12])
+        #expect(refused(at: follower).isEmpty)
+    }
+
+    @Test(arguments: [false, true])
+    func `a transfer in the middle of a pipeline fails no write`(isOld: Bool) throws {
+        try write(10)
+        try deliver(takeFrames(), isOld: isOld)
+        try follower.tick()
+        try leader.consensus.transferLeadership(to: follower.id)
+        try write(11)
+        try pair.settle()
+        try write(12)
+        #expect(try finish(isOld: isOld) == [10, 11, 12])
+        #expect(follower.isLeader && refused(at: follower).isEmpty)
+    }
+
+    @Test(arguments: [false, true])
+    func `no write goes to the next leader behind an overwritten one`(atLeader: Bool) throws {
+        let node = atLeader ? leader : follower
+        let before = node.consensus.status
+        try write(30, 10, at: node)
+        try deliver(takeFrames())
+        let (index, term) = (before.last.next, Term(before.term.rawValue + 1))
+        for commit in [before.last, index] {
+            let append = Message.Append(
+                previousIndex: before.last,
+                previousTerm: before.term,
+                commit: commit,
+                entries: [Entry(index: index, term: term)]
+            )
+            let message = Message(from: NodeID(3), to: node.id, term: term, body: .append(append))
+            try node.take(.messages([message]))
+            try node.advance()
+            if commit < index { try write(11, 20, at: node) }
+        }
+        #expect(refused(at: node) == [30, 10, 11])
+        #expect(node.forwarded().map(\.proposals.count) == [1])
+    }
+
+    @Test func `a leader that is elected again continues no chain of its earlier term`() {
+        var ends = ChainEnds()
+        ends.appended(upTo: ForwardID(7).marked(.chained), from: follower.id, in: Term(1))
+        let next = ForwardID(8).marked(.continues)
+        #expect(ends.admits(next, from: follower.id, in: Term(1)))
+        #expect(!ends.admits(next, from: follower.id, in: Term(3)))
+    }
+
+    @Test(arguments: [false, true])
+    func `a full disk refuses the rest of a pipeline, and not the next`(atLeader: Bool) throws {
+        let node = atLeader ? leader : follower
+        try leader.take(.stateRoom("full"))
+        try write(10, 11, 12, 20, at: node, growing: 11)
+        try write(13, at: node)
+        #expect(try finish() == [10, 20])
+        #expect(refused(at: node) == [11, 12, 13])
+        try write(10, 14, at: node)
+        #expect(try finish() == [10, 20, 10, 14])
+    }
+}
