@@ -53,6 +53,7 @@ struct Diagnosis {
     var findings: [Finding] {
         [otherCluster, lostMajority ?? leadership, twoVoters].compactMap { $0 }
             + cluster.members.flatMap(findings(of:))
+            + ClockAgreement(cluster.members).findings
     }
 
     /// What an operator should know, although the cluster is well.

@@ -25,6 +25,8 @@ package struct MemberReading: Sendable {
     /// A server with an empty data directory responds in its place.
     package var hasLostData = false
     package var report: OwnReport?
+    /// From the request for its report to the response, by the viewer's wall clock.
+    package var askedDuring: ClosedRange<Int64>?
 
     package init(id: UInt64, name: String, address: String, isVoter: Bool) {
         self.id = id
@@ -116,6 +118,8 @@ package struct OwnReport: Equatable, Sendable {
     package var backups: BackupReach?
     /// Reasons by the names of checks.
     package var failures: [String: String] = [:]
+    /// Its wall clock; nil before 0.18.0.
+    package var wallMilliseconds: UInt64?
     /// By its settings.
     package var aclMode: ACLMode?
     /// With the cluster's protection. Before 0.11.0 a server enforces its settings.
@@ -152,6 +156,7 @@ package struct OwnReport: Equatable, Sendable {
         errors = figures.number("Errors") ?? 0
         history = HistoryReach(figures.value(of: "History"))
         backups = BackupReach(figures.value(of: "Backups"))
+        wallMilliseconds = whole.number("Clock")
         aclMode = ACLMode(rawValue: whole.text("ACLs"))
         enforced =
             whole.number("Enforced").flatMap(UInt8.init(exactly:)).flatMap(Protection.init(byte:))
@@ -178,6 +183,7 @@ package struct OwnReport: Equatable, Sendable {
         json.beginObject()
         json.name("Figures")
         writeFigures(to: &json)
+        if let wallMilliseconds { json.member("Clock", wallMilliseconds) }
         if let aclMode { json.member("ACLs", ByteString(aclMode.rawValue)) }
         if let enforced { json.member("Enforced", UInt64(enforced.byte)) }
         if let ownSchemes { json.member("OwnSchemes", UInt64(ownSchemes.rawValue)) }

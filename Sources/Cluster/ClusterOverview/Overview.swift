@@ -8,8 +8,8 @@ import JSON
 /// when all else does.
 ///
 /// Map: `MemberReading` (what is known of a member), `OwnReport` (what it says of itself),
-/// `Diagnosis` (the findings), `ACLAgreement` (whether members differ in ACLs), `OverviewLimits`.
-/// `HistoryReach` and `BackupReach` say how far back a member can go.
+/// `Diagnosis` (the findings), `ACLAgreement` and `ClockAgreement` (whether members differ),
+/// `OverviewLimits`. `HistoryReach` and `BackupReach` say how far back a member can go.
 package struct Overview: Sendable {
     package var viewer: String
     /// The leader that the viewer knows; "": none.

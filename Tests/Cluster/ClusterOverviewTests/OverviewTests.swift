@@ -36,6 +36,23 @@ import Testing
         #expect(cluster().failureTolerance == 1)
     }
 
+    @Test func `a clock that differs is named, and a slow response is not taken for one`() {
+        func problems(_ clocks: [UInt64]) -> [String] {
+            var (overview, report) = (cluster(), OwnReport())
+            for (place, clock) in clocks.enumerated() {
+                report.wallMilliseconds = clock
+                overview.members[place].report = OwnReport(json: report.json)
+                overview.members[place].askedDuring = 50_000...52_000
+            }
+            return overview.findings.map(\.text)
+        }
+        #expect(problems([50_000, 50_010, 52_000]) == [])
+        #expect(
+            problems([50_000, 82_000, 82_000]) == ["The clock of n1 is 30 s behind that of n2."]
+        )
+        #expect(problems([50_000, .max]).count == 2, "of two, either may be wrong")
+    }
+
     @Test func `a client that is held back is named, and is no problem`() {
         var (overview, report) = (cluster(), OwnReport())
         report.heldClients = ["10.0.0.7"]

@@ -53,6 +53,7 @@ package actor OverviewCollector {
         }
         report.failures = nodeStatus.readinessFailures
         report.backups = backups?.reach ?? BackupReach()
+        report.wallMilliseconds = UInt64(exactly: HostClock.wall())
         report.aclMode = configuration.protection.configured.acls
         report.ownSchemes = configuration.protection.configured.zooKeeper
         report.enforced = configuration.protection.enforced
@@ -68,7 +69,9 @@ package actor OverviewCollector {
             await admin.perform(.leader(.members))
         }
         async let counts = Self.inTime { [metrics] in try? await metrics.collected().stateCounts }
+        let askedAt = HostClock.wall()
         let reports = await reports(status)
+        let askedDuring = askedAt...max(askedAt, HostClock.wall())
         var overview = Overview(viewer: status.name)
         overview.leader = status.servers.first { $0.node == status.leader }?.name ?? ""
         (overview.term, overview.commitIndex) = (status.term, status.commit)
@@ -89,6 +92,7 @@ package actor OverviewCollector {
                 continue
             }
             overview.members[place].hasResponded = true
+            overview.members[place].askedDuring = askedDuring
             overview.members[place].report = response.content.flatMap(OwnReport.init(json:))
         }
         overview.counts = await counts ?? []
