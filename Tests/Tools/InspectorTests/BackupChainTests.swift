@@ -106,6 +106,22 @@ import Testing
         }
     }
 
+    /// A restore stopped at the entry of a clock that was ahead, and reported success.
+    @Test func `a time that the dates pass twice is refused with both indexes`() throws {
+        let (other, first) = (ScratchNode(), ScratchNode.firstTime)
+        var misdated = entries
+        CommandHeader.stamp(&misdated[29].payload, timeMilliseconds: first + 50_000)
+        try other.fill(misdated, snapshotAt: 10)
+        let log = try WriteAheadLog.open("\(other.path)/wal", settings: ScratchNode.logSettings)
+        try backUp(directory("n1"), through: 60, of: log)
+        let error = #expect(throws: ChainError.self) {
+            try self.restored(to: .time(first + 40_000))
+        }
+        #expect(error.map { "\($0)".contains("29, 40,") } == true)
+        #expect(try restored(to: .time(first + 20_000)).appliedIndex == 20)
+        #expect(try restored(to: .time(first + 55_000)).appliedIndex == 55)
+    }
+
     @Test func `any flipped or missing byte is named, and another server's file replaces it`()
         throws
     {

@@ -45,11 +45,16 @@ final class UndoChecker {
     private var reversalEntries: Set<UInt64> = []
     /// Indexes of the client's last entries.
     private(set) var recentChanges: [UInt64] = []
+    let dates: DateChecker
 
-    init(run: SimulationRun) { self.run = run }
+    init(run: SimulationRun) {
+        self.run = run
+        dates = DateChecker(run: run)
+    }
 
     func committed(_ entry: CommittedEntry) {
         newest = entry.index
+        dates.committed(entry)
         let payload = entry.payload
         guard payload.firstRange(of: "undo".utf8) != nil else { return }
         recentChanges = recentChanges.suffix(5) + [entry.index]
@@ -76,6 +81,7 @@ final class UndoChecker {
 
     func judge(_ entries: [CommittedEntry], by truth: [ChangeEvent]) throws {
         try replay(entries, with: truth)
+        dates.judge(by: truth)
         let acknowledged = Set(reversals.compactMap(\.index)).subtracting([0])
         let applied = reversalEntries.filter { changes[$0] != nil }
         if let missing = acknowledged.subtracting(applied).min() {

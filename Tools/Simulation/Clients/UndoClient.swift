@@ -1,3 +1,4 @@
+import HTTP
 import LogCommands
 import StateMachine
 
@@ -13,6 +14,8 @@ final class UndoClient: LinkOwner {
     /// Requests overlap, so that writes get between a plan and its entry.
     private var open: [(link: ClientLink, exchange: HTTPExchange, reversal: Int?)] = []
     private var serial = 0
+    /// The last preview of a rewind to a time, and the newest entry when it was sent.
+    private var timed: (link: ClientLink, time: Int64, known: UInt64)?
 
     private static let openMax = 3
     private static let paths = ["/undo", "/undo", "/undo/a", "/undo/b", "/undo/a/x", "/undo/a/y"]
@@ -41,6 +44,7 @@ final class UndoClient: LinkOwner {
             open.append((link, HTTPExchange(), nil))
             return link.send(write())
         }
+        if !checker.dates.recentDates.isEmpty, dice.chance(200) { return previewByTime(on: link) }
         let index = dice.pick(checker.recentChanges)
         let (scope, target): (UndoChecker.Scope, String) =
             switch dice.number(0...2) {
@@ -49,6 +53,19 @@ final class UndoClient: LinkOwner {
             default: (.znodes(to: index), "rewind?znode=/undo&to=\(index)")
             }
         reverse(scope, by: target, on: link)
+    }
+
+    /// As `roost rewind`, it learns the index from the preview. In runs whose wall clocks jump, it
+    /// makes that happen more often.
+    private func previewByTime(on link: ClientLink) {
+        if run.settings.faults.contains(.wallJump) {
+            dice.pick(run.hosts).clock.jumpWall(by: dice.number(-30_000_000...30_000_000))
+        }
+        let time = dice.pick(checker.dates.recentDates)
+        timed = (link, time, checker.dates.newest)
+        open.append((link, HTTPExchange(), nil))
+        let text = HTTPDate.jsonText(milliseconds: time)
+        link.send(HTTPExchange.request("GET", "/v1/roost/rewind?prefix=undo/&to=\(text)"))
     }
 
     private func reverse(_ scope: UndoChecker.Scope, by target: String, on link: ClientLink) {
@@ -89,6 +106,7 @@ final class UndoClient: LinkOwner {
 
     private func write() -> [UInt8] {
         serial += 1
+        checker.dates.sending("\(serial)")
         let path = dice.pick(Self.paths)
         // Below level 8 it depends on a node's history whether it knows an old list.
         let hasRisen = run.members.contains { $0.process?.summary.level ?? .one >= .eight }
@@ -111,7 +129,11 @@ final class UndoClient: LinkOwner {
         open[place].exchange.add(bytes)
         guard let response = open[place].exchange.next() else { return }
         if let number = open.remove(at: place).reversal { checker.answered(number, by: response) }
-        link.close()
+        guard timed?.link === link, let preview = timed.take(), response.status == 200, !run.isCalm,
+            let index = response.number(after: "\"To\":").map({ UInt64($0) })
+        else { return link.close() }
+        checker.dates.previewed(time: preview.time, as: index, known: preview.known)
+        reverse(.keys(to: index), by: "rewind?prefix=undo/&to=\(index)", on: link)
     }
 
     func lost(_ link: ClientLink) { open.removeAll { $0.link === link } }

@@ -7,7 +7,7 @@ struct NodeClock {
     private var localBase: Int64 = 1_000_000_000
     /// In millionths of the true rate.
     private var rate: Int64 = 1_000_000
-    private var wallOffset: Int64 = 1_795_493_164_000_000
+    private(set) var wallOffset: Int64 = 1_795_493_164_000_000
 
     /// Monotonic microseconds.
     func local(at time: Int64) -> Int64 { localBase + (time - trueBase) * rate / 1_000_000 }

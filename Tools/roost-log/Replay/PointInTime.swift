@@ -20,7 +20,7 @@ extension MomentReader {
 
 extension Replay {
     /// The last entry at a point in time: for a time, the one before the first later entry. Times
-    /// are from the leaders' clocks.
+    /// are from the leaders' clocks, and an ambiguous one is refused.
     func index(of point: PointInTime) throws -> LogIndex {
         switch point {
         case .index(let index): return LogIndex(index)
@@ -30,32 +30,29 @@ extension Replay {
 
     private func index(before time: Int64) throws -> LogIndex {
         guard log.first <= committed else { return committed }
-        var later: Entry?
+        var search = TimeSearch(for: time, now: TimeText.nowMilliseconds)
         let progress = CountProgress("searched")
-        var seen = log.first.rawValue
-        try directory.log.forEachEntry(log.first...committed) { payload in
-            seen += 1
-            progress.update(seen - log.first.rawValue, of: committed.rawValue)
-            guard let stamped = CommandHeader.time(of: payload) else { return false }
-            return stamped > time
-        } _: { item in
-            guard case .entry(let entry) = item else { return true }
-            let payload = entry.payload
-            guard entry.kind == .normal, let stamped = CommandHeader.time(of: payload.rawSpan),
-                stamped > time
-            else { return true }
-            later = entry
-            return false
+        try directory.log.forEachEntry(log.first...committed, where: { _ in true }) { item in
+            guard case .entry(let entry) = item, entry.kind == .normal else { return true }
+            let (index, payload) = (entry.index.rawValue, entry.payload)
+            if let date = CommandHeader.time(of: payload.rawSpan) {
+                search.add(index: index, time: date)
+            }
+            progress.update(index, of: committed.rawValue)
+            return true
         }
         progress.end()
-        guard let later else { return committed }
-        if later.index == log.first, log.first > LogIndex(1) {
+        do throws(TimeSearch.Ambiguity) { try search.finish() } catch {
+            throw InspectionFailure.other(error.text(format: TimeText.text))
+        }
+        guard let later = search.next.map({ LogIndex($0.index) }) else { return committed }
+        if later == log.first, log.first > LogIndex(1) {
             let text = TimeText.text(milliseconds: time)
             throw InspectionFailure.other(
                 "log starts after \(text), at entry \(log.first.rawValue); "
                     + "use the index of a snapshot (roost-log snapshots)"
             )
         }
-        return later.index.previous
+        return later.previous
     }
 }

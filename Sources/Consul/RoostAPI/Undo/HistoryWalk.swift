@@ -2,11 +2,17 @@ import Bytes
 import ChangeRecords
 import HTTP
 import HistoryStore
+import LogCommands
 import StateMachine
 
 /// Reads history on a worker, for a reversal. It passes no gap: that is thrown as a `Response`.
 struct HistoryWalk: Sendable {
     let history: History
+    /// Milliseconds since 1970.
+    let now: Int64
+
+    /// A search for a time reads back until so many bytes of records in a row are dated earlier.
+    private static let earlierBytesMin = 64 << 20
 
     /// Visits the changes of a range of entries, oldest first.
     /// - Parameter selector: an entry that was not kept is a gap if it may have changed what this
@@ -73,29 +79,57 @@ struct HistoryWalk: Sendable {
         }
     }
 
-    /// The index of the newest change at or before a time.
+    /// The index of the newest change at or before a time. An ambiguous time is refused.
     func index(at time: Int64, in view: borrowing StateView) throws -> UInt64 {
-        var through = try view.summary.clientIndex
-        while true {
-            let read = history.read(backFrom: through)
-            if case .tooOld(let oldest) = read, let since = history.time(ofOldest: oldest),
-                since <= time
-            {
-                return oldest
-            }
-            guard let slice = try slice(of: read, in: view) else {
-                let advice = "check the date and the time zone; index 0 is the empty state"
-                throw Response.refusal(410, "that is before the cluster's first change; \(advice)")
-            }
-            let records = slice.records
-            var reader = RecordReader(records.rawSpan)
-            var found: UInt64?
-            while let entry = try reader.next() {
-                if entry.timeMilliseconds <= time { found = entry.index }
-            }
-            if let found { return found }
+        let end = try view.summary.clientIndex
+        let start = try startOfSearch(for: time, from: end, in: view)
+        var (search, after) = (TimeSearch(for: time, now: now), start)
+        while let slice = try slice(of: history.read(after: after, through: end), in: view) {
+            try Self.forEachDate(in: slice) { search.add(index: $0, time: $1) }
+            after = slice.through
+        }
+        do throws(TimeSearch.Ambiguity) { try search.finish() } catch {
+            throw Response.refusal(409, error.text(format: HTTPDate.jsonText))
+        }
+        if let last = search.last { return last.index }
+        let read = history.read(backFrom: start)
+        if case .tooOld(let oldest) = read, history.time(ofOldest: oldest) ?? .max <= time {
+            return oldest
+        }
+        guard try slice(of: read, in: view) == nil else {
+            throw Response.text(500, "this server has just fetched more history; try again")
+        }
+        let advice = "check the date and the time zone; index 0 is the empty state"
+        throw Response.refusal(410, "that is before the cluster's first change; \(advice)")
+    }
+
+    /// An index before the newest change that precedes all with later dates, or else the history's
+    /// beginning. The first earlier date does not end the search: its clock may have been behind.
+    private func startOfSearch(for time: Int64, from end: UInt64, in view: borrowing StateView)
+        throws -> UInt64
+    {
+        var (through, earlierBytes) = (end, 0)
+        var start: UInt64?
+        while earlierBytes < Self.earlierBytesMin,
+            case .slice(let slice) = history.read(backFrom: through)
+        {
+            try view.spend(steps: slice.records.count)
+            var isEarlier = true
+            try Self.forEachDate(in: slice) { _, date in isEarlier = isEarlier && date <= time }
+            earlierBytes = isEarlier ? earlierBytes + slice.records.count : 0
+            start = earlierBytes > 0 ? start ?? slice.after : nil
             through = slice.after
         }
+        return start ?? through
+    }
+
+    private static func forEachDate(
+        in slice: HistorySlice,
+        _ body: (_ index: UInt64, _ time: Int64) -> Void
+    ) throws {
+        let records = slice.records
+        var reader = RecordReader(records.rawSpan)
+        while let entry = try reader.next() { body(entry.index, entry.timeMilliseconds) }
     }
 
     private func slice(of read: HistoryRead, in view: borrowing StateView) throws -> HistorySlice? {

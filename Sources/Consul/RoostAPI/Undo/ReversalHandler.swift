@@ -43,7 +43,8 @@ struct ReversalHandler: Sendable {
         guard loop.level >= needed else {
             return .respond(.text(501, "this \(loop.level.shortfall(from: needed))"))
         }
-        let (walk, limits) = (HistoryWalk(history: loop.replica.history), loop.limits)
+        let walk = HistoryWalk(history: loop.replica.history, now: loop.replica.clock.wall())
+        let limits = loop.limits
         let rights = ReversalRights(request, settings: settings, on: loop)
         return rights.planning { view in
             let versions = try PastVersions(

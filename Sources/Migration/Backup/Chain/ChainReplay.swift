@@ -47,12 +47,16 @@ package struct ChainReplay {
     /// The state at a point, from the newest intact snapshot before it.
     /// - Throws: `ChainError` rather than yield another state.
     package init(to point: BackupPoint, of backups: BackupSet, scratch: String) throws {
-        for snapshot in backups.snapshots.reversed() where backups.precedes(snapshot, point) {
+        var moment: BackupMoment?
+        if case .time(let time) = point {
+            moment = try BackupMoment(time, in: backups, scratch: scratch)
+        }
+        for snapshot in backups.snapshots.reversed() where snapshot.precedes(point, moment) {
             guard let replay = try ChainReplay(snapshot, of: backups, scratch: scratch) else {
                 continue
             }
             if case .clientIndex(let index) = point, replay.summary.clientIndex > index { continue }
-            try replay.advance(to: point)
+            try replay.advance(to: point, before: moment?.end)
             self = replay
             return
         }
@@ -78,7 +82,8 @@ package struct ChainReplay {
     }
 
     /// Applies the entries up to a point.
-    func advance(to point: BackupPoint) throws {
+    /// - Parameter end: for a time, the first entry after it.
+    func advance(to point: BackupPoint, before end: LogIndex? = nil) throws {
         var (run, isReached) = (ReplayRun(state.machine), false)
         var last = lastEntry(of: point)
         let (start, progress) = (index, CountProgress("replayed"))
@@ -90,7 +95,7 @@ package struct ChainReplay {
                     try run.flush()
                     throw ChainError.broken(damage.text, reached: summary)
                 case .entry(let entry):
-                    if case .time(let time) = point, entry.time ?? time > time {
+                    if entry.index == end {
                         isReached = true
                         return false
                     }
@@ -177,22 +182,19 @@ package struct ChainReplay {
     }
 }
 
-extension BackupSet {
-    fileprivate func precedes(_ snapshot: Snapshot, _ point: BackupPoint) -> Bool {
+extension BackupSet.Snapshot {
+    fileprivate func precedes(_ point: BackupPoint, _ moment: BackupMoment?) -> Bool {
         switch point {
         case .newest: true
-        case .entry(let index): snapshot.index <= index
-        case .clientIndex(let index): snapshot.clientIndex <= index
-        // Entries have the leader's time, which counts; a snapshot has its own server's.
-        case .time(let time): self.time(at: snapshot.index) ?? snapshot.head.time <= time
+        case .entry(let wanted): index <= wanted
+        case .clientIndex(let wanted): clientIndex <= wanted
+        case .time: moment?.follows(self) == true
         }
     }
 }
 
 extension Entry {
-    fileprivate var finishesRestore: Bool {
-        guard kind == .normal else { return false }
-        var reader = SpanReader(payload.rawSpan)
-        return (try? CommandHeader.decode(&reader).kind) == .finishRestore
+    var finishesRestore: Bool {
+        kind == .normal && CommandKind(of: payload.rawSpan) == .finishRestore
     }
 }
