@@ -213,8 +213,8 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         """,
         "ClientCommands": """
         ArgumentParser AsyncHTTPClient Bytes ClientFormats ConsulACL ConsulProtocol Crypto Fairness
-        HCL HTTP IPAddresses Listeners LogCommands Moments NIOCore NIOHTTP1 Platform Retries
-        RoostClient Settings SwiftASN1 TransportSecurity WebClient X509
+        GoFormats HCL HTTP IPAddresses Listeners LogCommands Moments NIOCore NIOHTTP1 Platform
+        Retries RoostClient Settings SwiftASN1 TransportSecurity WebClient X509
         """,
         "ClientFormats": "Bytes GoFormats JSON", "ClientFormatsTests": "",
         "ConsulCommands": """

@@ -190,7 +190,7 @@ export async function getPage(path, query, signal, cursor = 'after') {
     const limit = Math.min(query.limit - page.Items.length, 1000);
     if (limit <= 0) break;
     const more = await get(path, { ...query, limit, [cursor]: page.Next }, signal);
-    for (const list of ['Items', 'NotKept', 'Restores']) {
+    for (const list of ['Items', 'NotKept', 'Restores', 'Omitted']) {
       if (more[list]) page[list] = [...(page[list] || []), ...more[list]];
     }
     page.Next = more.Next;

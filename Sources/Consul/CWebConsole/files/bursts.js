@@ -10,7 +10,10 @@ import { getPage } from './api.js';
  * @typedef {Version & {Index: number, Ordinal: number, Time: string, Action: string, PreviousIndex: number,
  *   Key?: string, Path?: string, Session?: string, Who?: Who, Previous?: Version,
  *   ACL?: import('./znodes.js').Access[], PreviousACL?: import('./znodes.js').Access[],
- *   Stat?: {ModifyIndex: number, EphemeralOwner: string | null}}} Change
+ *   Stat?: {ModifyIndex: number, EphemeralOwner: string | null}, omitted?: Omitted}} Change
+ * @typedef {{Index: number, Time: string, Count: number, Deletions: number, Folder: string, Who?: Who}} Omitted
+ *   The changes of an entry that the server has only counted. The last listed one carries them.
+ * @typedef {Omitted | {Index: number}} Gap An entry that was too large to be kept.
  * @typedef {{changes: Change[], isPart?: boolean}} Entry The changes of one entry of the log.
  */
 /**
@@ -35,17 +38,24 @@ export const oldestOf = (entries) => entries[entries.length - 1].changes[0];
  * A page of the history. A restore of a snapshot is no item, and is put among them by its index.
  * @param {Query & {limit: number}} query
  * @param {AbortSignal} signal
- * @returns {Promise<{changes: Change[], next: string | null, gaps: number[]}>}
+ * @returns {Promise<{changes: Change[], next: string | null, gaps: Gap[]}>}
  */
 export async function readChanges(query, signal) {
-  const { Items, Next, NotKept, Restores } = await getPage('roost/history', query, signal, 'before');
+  const { Items, Next, NotKept, Restores, Omitted = [] } = await getPage('roost/history', query, signal, 'before');
   /** @type {number[]} */
   const restores = Restores || [];
   const marks = restores.map((Index) => ({ Index, Ordinal: 0, Time: '', Action: 'restore', PreviousIndex: 0 }));
+  /** @type {Map<number, Omitted>} */
+  const counted = new Map(Omitted.map((/** @type {Omitted} */ one) => [one.Index, one]));
+  for (const [place, item] of Items.entries()) {
+    if (item.Index !== (Items[place + 1] || {}).Index) item.omitted = counted.get(item.Index);
+  }
+  /** @type {number[]} */
+  const lost = NotKept.filter((/** @type {number} */ index) => !restores.includes(index));
   return {
     changes: [...Items, ...marks].sort((one, other) => other.Index - one.Index),
     next: Next,
-    gaps: NotKept.filter((/** @type {number} */ index) => !restores.includes(index)),
+    gaps: lost.map((Index) => counted.get(Index) || { Index }),
   };
 }
 

@@ -20,6 +20,8 @@ import { button, loaded, pager, table } from './widgets.js';
 const REQUESTS_PER_PAGE = 3;
 /** Requests in search of a burst's beginning, before its rewind. */
 const REQUESTS_PER_BURST = 100;
+/** The server only counts the further changes of an entry. */
+const CHANGES_PER_ENTRY = 200;
 const ENTRIES_PER_STEP = 25;
 /** While changes keep coming, the long pages behind the first are read at most this often. */
 const LONG_READ_MILLISECONDS = 1000;
@@ -63,8 +65,11 @@ function extentOf(tree, { entries }) {
   const changes = entries.flatMap((entry) => entry.changes);
   const paths = [...new Set(changes.map(pathOf))];
   const isPart = entries.some((entry) => entry.isPart);
-  const isAlone = paths.length === 1 && !isPart;
-  return { changes, amount: paths.length, isPart, isAlone, path: isAlone ? paths[0] : commonFolder(tree, paths) };
+  const omitted = changes.flatMap((change) => change.omitted || []);
+  const amount = omitted.reduce((sum, { Count }) => sum + Count, paths.length);
+  const isAlone = amount === 1 && !isPart;
+  const path = isAlone ? paths[0] : commonFolder(tree, [...paths, ...omitted.map(({ Folder }) => Folder)]);
+  return { changes, omitted, amount, isPart, isAlone, path };
 }
 
 /**
@@ -125,12 +130,15 @@ function actions(tree, query, row) {
  * @param {Row} row
  */
 function subject(tree, row) {
-  const { changes, amount, isPart, isAlone, path } = extentOf(tree, row);
+  const { changes, omitted, amount, isPart, isAlone, path } = extentOf(tree, row);
   const [change] = changes;
   const isMore = isPart || (row.isOpen && row.entries.length > 1);
   const href = tree.folderLink(path, { tab: tree.noun === 'znode' ? 'below' : '' });
-  const isAlike = changes.every((one) => one.Action === change.Action && !one.PreviousIndex === !change.PreviousIndex);
-  const deletions = changes.filter(({ Action }) => Action === 'delete').length;
+  const isAlike =
+    changes.every((one) => one.Action === change.Action && !one.PreviousIndex === !change.PreviousIndex) &&
+    omitted.every(({ Count, Deletions }) => Deletions === (change.Action === 'delete' ? Count : 0));
+  const listed = changes.filter(({ Action }) => Action === 'delete').length;
+  const deletions = omitted.reduce((sum, { Deletions }) => sum + Deletions, listed);
   const deleted = deletions > 0 && h('span.tag.critical', `${number(deletions)} deleted`);
   return [
     isAlone
@@ -183,7 +191,7 @@ function rowsOf(tree, burst, tools) {
  * @param {Query} selector
  */
 export function changesView(tree, selector) {
-  const [query, { before }] = [{ ...selector, values: 'false' }, currentRoute().query];
+  const [query, { before }] = [{ ...selector, values: 'false', 'per-entry': CHANGES_PER_ENTRY }, currentRoute().query];
   // The search for one client's changes may pass those of all others.
   const kind = selector.client || selector.accessor ? 'costly entries' : 'entries';
   const page = use(`${kind} ${JSON.stringify([query, before])}`, (signal) => readPage(query, before, signal));

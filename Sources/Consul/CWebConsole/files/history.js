@@ -5,7 +5,7 @@ import { get } from './api.js';
 import { readChanges } from './bursts.js';
 import { diffView } from './diff.js';
 import { h } from './dom.js';
-import { name, number, time } from './format.js';
+import { count, name, number, time } from './format.js';
 import { use, useJSON } from './live.js';
 import { accessDifference } from './preview.js';
 import { currentRoute, link, linkWith } from './route.js';
@@ -43,10 +43,14 @@ export function noChanges(next) {
   return emptyList('No changes in the history that is kept', advice);
 }
 
-/** @param {number[]} indexes */
-export function gapNotice(indexes) {
-  const text = `A change at index ${indexes.map(number).join(' and ')} was too large to be kept, and may belong here.`;
-  return indexes.length > 0 && notice('warning', text);
+/** @param {import('./bursts.js').Gap[]} gaps */
+export function gapNotice(gaps) {
+  return gaps.map((gap) => {
+    const change = `A change at index ${number(gap.Index)}`;
+    if (!('Count' in gap)) return notice('warning', `${change} was too large to be kept, and may belong here.`);
+    const what = [`${change} deleted ${count(gap.Count, 'key')}`, gap.Folder && [' in ', name(gap.Folder)]];
+    return notice('warning', what, ' (', time(gap.Time), '). It was too large to be kept: use a backup.');
+  });
 }
 
 /**

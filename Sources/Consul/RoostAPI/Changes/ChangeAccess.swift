@@ -82,6 +82,10 @@ struct ChangeAccess {
         return znodes?.reader.allows(.read, by: former.accessList) ?? false
     }
 
+    func showsAllKeys(below prefix: [UInt8]) -> Bool {
+        secret == nil || rights.allows(AccessRight(.key, .read, below: ByteString(prefix)))
+    }
+
     /// A filter would reveal what `shown` hides. Call it after `check`.
     func admit(_ filter: AuthorFilter?) throws(StreamEnd) {
         guard let filter else { return }

@@ -40,9 +40,13 @@ struct SliceCache {
     /// Those of one large entry, which a stream needs for many pieces. Small ones evict none.
     private var large: Shelf
     private let smallBytesMax: Int
+    /// Places within large entries, so that a page does not read one from its beginning again.
+    private var bookmarks = Deque<EntryBookmark>()
 
     /// So that the search for one stays short.
     private static let countMax = 64
+    /// Enough for several of the largest entries.
+    private static let bookmarksMax = 1_024
     /// A large slice outlasts so many sweeps without a use: a slow client's pieces are far apart.
     private static let idleSweepsMax = 30
 
@@ -62,7 +66,18 @@ struct SliceCache {
         slice(with: index) ?? keep(history.read(backFrom: index))
     }
 
-    mutating func removeAll() { (small.slices, large.slices) = ([], []) }
+    mutating func remember(_ bookmark: EntryBookmark) {
+        if !bookmarks.contains(bookmark) { bookmarks.append(bookmark) }
+        if bookmarks.count > Self.bookmarksMax { bookmarks.removeFirst() }
+    }
+
+    /// The nearest known place before this one in the same entry.
+    func bookmark(before place: StreamPosition) -> EntryBookmark? {
+        bookmarks.lazy.filter { $0.index == place.index && $0.ordinal < place.ordinal ?? 0 }
+            .max { $0.ordinal < $1.ordinal }
+    }
+
+    mutating func removeAll() { (small.slices, large.slices, bookmarks) = ([], [], []) }
 
     /// Keeps only large slices that are in use, and that the files still have.
     mutating func sweep(oldest: UInt64) {

@@ -86,6 +86,8 @@ struct HistoryRequest {
     let authors: AuthorFilter?
     let consistency: Consistency
     let countMax: Int
+    /// An entry's changes beyond so many are only counted; nil: all are listed.
+    let perEntry: Int?
     /// Only changes before it are wanted; nil: the newest.
     let before: StreamPosition?
 
@@ -95,6 +97,10 @@ struct HistoryRequest {
         authors = try AuthorFilter(parameters)
         consistency = try QueryRequest.decodeOptions(request, on: loop).consistency
         countMax = try ChangeSelection.itemsMax(in: parameters, limits: limits)
+        perEntry = Int(parameters.first("per-entry"))
+        guard perEntry ?? 0 > 0 || !parameters.has("per-entry") else {
+            throw Response.text(400, "invalid ?per-entry=: must be a whole number above 0")
+        }
         let text = parameters.first("before")
         let position = StreamPosition(text)
         guard position != nil || text.isEmpty else {

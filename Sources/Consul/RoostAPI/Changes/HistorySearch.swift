@@ -30,7 +30,12 @@ final class HistorySearch {
     private var itemsLeft: Int
     private var json = JSONWriter()
     /// Entries that were passed, and whose changes were too many to be recorded.
-    private var notKept: [(index: UInt64, isRestore: Bool)] = []
+    private var notKept: [SliceMatches.LostEntry] = []
+    private let perEntry: Int?
+    /// The entry of the last item, and how many items it has on this page.
+    private var listed: (index: UInt64, count: Int) = (0, 0)
+    private var tally: SliceMatches.Tally?
+    private var omitted: [OmittedChanges] = []
     /// The lowest index after which all is kept; nil until the search has got there.
     private var oldest: UInt64?
     private let applied: UInt64
@@ -44,6 +49,7 @@ final class HistorySearch {
         self.access = access
         authors = request.authors
         itemsLeft = request.countMax
+        perEntry = request.perEntry
         deadline = loop.replica.clock.monotonic() + loop.limits.historySearchMillisecondsMax
         applied = try loop.appliedIndex()
         restored = try loop.replica.read { view throws(StateError) in
@@ -83,6 +89,7 @@ final class HistorySearch {
             response.send(error.response)
             return .end
         }
+        if tally != nil, next == .turn { return next }
         // A page that ended within a pass would have the next one begin it again.
         let isLate =
             current?.isComplete != false
@@ -111,6 +118,7 @@ final class HistorySearch {
                 of: selector,
                 by: authors,
                 before: before,
+                shortcut: slices.bookmark(before: before),
                 countMax: count
             )
             return try read(matches, &slices, on: loop)
@@ -135,11 +143,12 @@ final class HistorySearch {
         do throws(RecordError) {
             if !matches.isComplete {
                 try matches.find(changeCount: loop.limits.changesMatchedPerStep)
+                if let bookmark = matches.bookmark { slices.remember(bookmark) }
             }
         } catch {
             throw .unreadable(error)
         }
-        if matches.isComplete, let oldest = matches.oldest {
+        if matches.isComplete, let oldest = matches.oldest ?? (tally == nil ? nil : before) {
             switch try access.prepare(after: oldest.completeIndex, from: &slices, on: loop) {
             case .covered: break
             case .tooOld(let oldest): return finish(oldest: oldest)
@@ -148,13 +157,20 @@ final class HistorySearch {
             }
         }
         do throws(RecordError) {
-            if matches.isComplete { isDone = try takeSome(of: &matches, on: loop) }
+            if let tally = tally.take() {
+                try count(tally, in: &matches, on: loop)
+            } else if matches.isComplete {
+                isDone = try takeSome(of: &matches, on: loop)
+            }
         } catch {
             throw .unreadable(error)
         }
         if let error = access.failure { throw .unavailable("failed to read the state: \(error)") }
         while let lost = matches.notKept.last, lost.index >= before.index {
             notKept.append(matches.notKept.removeLast())
+            if let deletions = lost.deletions, access.showsAllKeys(below: deletions.prefix) {
+                omitted.append(deletions)
+            }
         }
         if !isDone { current = matches }
         return .turn
@@ -178,10 +194,32 @@ final class HistorySearch {
             }
             guard let event else { continue }
             append(event)
+            if listed.count == perEntry {
+                tally = SliceMatches.Tally(before: match, event)
+                break
+            }
             if let index = versionBefore(event) { before = min(before, Self.following(index)) }
             if isFull(loop.limits) || json.bytes.count >= end { break }
         }
         return false
+    }
+
+    private func count(
+        _ begun: SliceMatches.Tally,
+        in matches: inout SliceMatches,
+        on loop: ConsulLoop
+    ) throws(RecordError) {
+        var counted = begun
+        // The right to see a znode takes a read of the state.
+        let limits = loop.limits
+        let step = access.dependsOnLists ? limits.historyItemsMax : limits.changesMatchedPerStep
+        let isComplete = try matches.advance(&counted, changeCount: step) {
+            (change: borrowing ChangeView) throws(RecordError) -> Bool in
+            try access.shows(change, on: loop)
+        }
+        guard isComplete else { return tally = counted }
+        before = min(before, StreamPosition(index: counted.changes.index, ordinal: 0))
+        if counted.changes.count > 0 { omitted.append(counted.changes) }
     }
 
     /// The entry of the version before, if the selector can match nothing in between.
@@ -194,6 +232,7 @@ final class HistorySearch {
 
     private func append(_ event: ChangeEvent) {
         itemsLeft -= 1
+        listed = (event.index, listed.index == event.index ? listed.count + 1 : 1)
         json.beginObject()
         json.members(of: event, showsValues: access.selection.showsValues)
         if let author = access.shown(event.author) { json.who(author) }
@@ -228,6 +267,12 @@ final class HistorySearch {
         json.beginArray()
         for lost in notKept where lost.isRestore { json.integer(lost.index) }
         json.endArray()
+        if perEntry != nil {
+            json.name("Omitted")
+            json.beginArray()
+            for changes in omitted { changes.write(by: access.shown(changes.author), to: &json) }
+            json.endArray()
+        }
         json.endObject()
         return .json(json.bytes, metadata: loop.metadata(index: applied))
     }

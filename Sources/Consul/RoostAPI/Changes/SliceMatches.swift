@@ -12,12 +12,25 @@ struct SliceMatches {
         fileprivate let bookmark: EntryBookmark
     }
 
+    /// A count in steps of the changes before a match in its entry.
+    struct Tally {
+        fileprivate(set) var changes: OmittedChanges
+        fileprivate let end: Match
+        fileprivate var bookmark: EntryBookmark?
+
+        init(before match: Match, _ event: ChangeEvent) {
+            (changes, end) = (OmittedChanges(besides: event), match)
+        }
+    }
+
+    typealias LostEntry = (index: UInt64, isRestore: Bool, deletions: OmittedChanges?)
+
     /// Whether the pass has ended.
     private(set) var isComplete = false
     /// No match from here on is missing.
     private(set) var start: StreamPosition
     /// Entries that were not kept, and may have had a match; oldest first.
-    var notKept: [(index: UInt64, isRestore: Bool)] = []
+    var notKept: [LostEntry] = []
     private var matches = Deque<Match>()
     private let records: [UInt8]
     private let selector: ChangeSelector
@@ -26,14 +39,17 @@ struct SliceMatches {
     private let countMax: Int
     /// Where the pass goes on.
     private var offset = 0
-    private var bookmark: EntryBookmark?
+    private(set) var bookmark: EntryBookmark?
+    private var shortcut: EntryBookmark?
 
     /// - Parameter before: later changes are left out.
+    /// - Parameter shortcut: a place shortly before that, where the matches may start.
     init(
         _ slice: HistorySlice,
         of selector: ChangeSelector,
         by authors: AuthorFilter?,
         before: StreamPosition,
+        shortcut: EntryBookmark?,
         countMax: Int
     ) {
         records = slice.records
@@ -41,6 +57,7 @@ struct SliceMatches {
         self.selector = selector
         self.authors = authors
         self.before = before
+        self.shortcut = shortcut
         self.countMax = countMax
     }
 
@@ -53,12 +70,18 @@ struct SliceMatches {
         while var entry = try reader.next(),
             StreamPosition(index: entry.index, ordinal: 0) < before
         {
-            if try entry.hasLostChanges(of: selector) {
-                notKept.append((entry.index, try entry.isRestore()))
-            }
-            if let bookmark = bookmark.take() { entry.resume(at: bookmark) }
             var isWanted = true
             if let authors { isWanted = authors.matches(try entry.author()) }
+            if try entry.hasLostChanges(of: selector) {
+                let deletions = isWanted ? try OmittedChanges(lostBy: entry, of: selector) : nil
+                notKept.append((entry.index, try entry.isRestore(), deletions))
+            }
+            if let bookmark = bookmark.take() { entry.resume(at: bookmark) }
+            if shortcut?.index == entry.index, let shortcut = shortcut.take() {
+                entry.resume(at: shortcut)
+                start = StreamPosition(index: entry.index, ordinal: entry.bookmark.ordinal)
+                (matches, notKept) = ([], [])
+            }
             var previous = entry
             while let change = try entry.next() {
                 let place = StreamPosition(index: change.index, ordinal: change.ordinal)
@@ -85,6 +108,28 @@ struct SliceMatches {
     var oldest: StreamPosition? { matches.first?.place }
 
     mutating func takeNewest() -> Match? { matches.popLast() }
+
+    /// Counts on for so many changes. At the end it drops the matches that it has counted.
+    /// - Returns: whether the count is complete.
+    mutating func advance(
+        _ tally: inout Tally,
+        changeCount: Int,
+        isVisible: (borrowing ChangeView) throws(RecordError) -> Bool
+    ) throws(RecordError) -> Bool {
+        let (records, end) = (self.records, tally.end)
+        var reader = RecordReader(records.rawSpan.extracting(end.entryOffset..<records.count))
+        guard var entry = try reader.next() else { return true }
+        if let bookmark = tally.bookmark { entry.resume(at: bookmark) }
+        for _ in 0..<changeCount {
+            guard let change = try entry.next(), change.ordinal != end.place.ordinal else {
+                while matches.last?.place.index == end.place.index { matches.removeLast() }
+                return true
+            }
+            if selector.matches(change), try isVisible(change) { tally.changes.add(change) }
+        }
+        tally.bookmark = entry.bookmark
+        return false
+    }
 
     /// Nil if the client may not see it.
     func event(

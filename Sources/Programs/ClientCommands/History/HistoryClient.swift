@@ -37,6 +37,40 @@ extension Version {
     }
 }
 
+/// The changes of one entry that the server has counted but not listed.
+struct Omission: Decodable {
+    var index: UInt64
+    var time: String
+    var count: UInt64
+    var deletions: UInt64
+    var folder: String
+    var who: ChangeRecord.Author?
+
+    enum CodingKeys: String, CodingKey {
+        case index = "Index"
+        case time = "Time"
+        case count = "Count"
+        case deletions = "Deletions"
+        case folder = "Folder"
+        case who = "Who"
+    }
+}
+
+private struct HistoryPage: Decodable {
+    let changes: Page<ChangeRecord>
+    let omitted: [Omission]
+
+    enum CodingKeys: String, CodingKey {
+        case omitted = "Omitted"
+    }
+
+    init(from decoder: any Decoder) throws {
+        changes = try Page(from: decoder)
+        let members = try decoder.container(keyedBy: CodingKeys.self)
+        omitted = try members.decodeIfPresent([Omission].self, forKey: .omitted) ?? []
+    }
+}
+
 /// Reads /v1/roost/history.
 struct HistoryClient {
     let client: ConsulClient
@@ -45,7 +79,9 @@ struct HistoryClient {
     var authors: [(String, String?)] = []
     /// Whether the restore of a snapshot is passed on as a change of its own.
     var listsRestores = false
-    var onPage: (Page<ChangeRecord>) -> Void = { _ in }
+    /// Servers from 0.18.0 on only count an entry's changes beyond so many.
+    var perEntry: Int?
+    var onPage: (Page<ChangeRecord>, [Omission]) -> Void = { _, _ in }
 
     /// Passes changes to `body`, newest first, until that returns false.
     /// - Returns: whether it came to the end of the history.
@@ -57,15 +93,18 @@ struct HistoryClient {
     ) async throws -> Bool {
         let what = "reading the history of \(subject)"
         var next = index.map { "\($0)" }
+        var limit = min(pageItems, CommandLimits.pageItemsMax)
         repeat {
-            var query = subject.query + [("limit", "\(min(pageItems, CommandLimits.pageItemsMax))")]
+            var query = subject.query + [("limit", "\(limit)")]
             query += authors
+            if let perEntry { query.append(("per-entry", "\(perEntry)")) }
             if let next { query.append(("before", next)) }
             let response: ConsulClient.Response
             do throws(CommandFailure) {
                 response = try await client.send(.get, "/v1/roost/history", query, what: what)
             } catch { throw ZnodeClient.advised(error.needingHistory) }
-            let page = try ConsulClient.decode(Page<ChangeRecord>.self, response, what: what)
+            let whole = try ConsulClient.decode(HistoryPage.self, response, what: what)
+            let page = whole.changes
             guard authors.isEmpty || page.isFiltered == true else {
                 throw CommandFailure.usage(
                     "--client, --accessor and --session need a server newer than 0.15.0"
@@ -74,7 +113,7 @@ struct HistoryClient {
             for index in page.notKept ?? [] where page.restores?.contains(index) != true {
                 Terminal.printError("warning: write \(index) was too large for the history")
             }
-            onPage(page)
+            onPage(page, whole.omitted)
             let restores = listsRestores ? (page.restores ?? []).map(ChangeRecord.restore) : []
             // The sort is stable, so the changes of one entry keep their order.
             for var change in (page.items + restores).sorted(by: { $0.index > $1.index }) {
@@ -83,6 +122,7 @@ struct HistoryClient {
                 guard try body(change) else { return false }
             }
             next = page.next
+            limit = min(2 * limit, CommandLimits.pageItemsMax)
         } while next != nil
         return true
     }

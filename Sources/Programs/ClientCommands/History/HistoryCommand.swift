@@ -11,7 +11,8 @@ struct HistoryCommand: AsyncParsableCommand {
         discussion: """
             Lists the changes that the server keeps, newest first. A version is named by its \
             index. WHO, --client, --accessor and --session need a token with a rule for \
-            operator read, and other tokens' accessors also acl read.
+            operator read, and other tokens' accessors also acl read. Of a large change the \
+            table has the first names and the count; --json has all names.
 
             --restore rewinds one key or znode without asking, unless somebody else writes at the \
             same moment. With --cas it also fails if the value has changed since you looked. A \
@@ -165,26 +166,32 @@ struct HistoryCommand: AsyncParsableCommand {
         var table = HistoryTable(isSingle: target.subject.isSingle)
         var count = 0
         var last: UInt64?
-        // A transaction is listed whole, so that --before can go on after it.
+        // A transaction is listed or counted whole, so that --before can go on after it.
         let pageItems = min(limit, CommandLimits.pageItemsMax) + 1
         var history = history
         var oldest: UInt64 = 0
         history.listsRestores = authors.isEmpty
         history.authors = authors
-        history.onPage = { oldest = $0.oldestIndex ?? 0 }
+        if !options.json { history.perEntry = max(HistoryTable.entryRowsMin, pageItems / 2) }
+        var omissions: [Omission] = []
+        history.onPage = { page, omitted in
+            oldest = page.oldestIndex ?? 0
+            omissions += omitted
+        }
         let isComplete = try await history.scan(before: before, pageItems: pageItems) { change in
             guard count < limit || change.index == last else { return false }
             if options.json { try Terminal.json(change) } else { table.add(change) }
             (count, last) = (count + 1, change.index)
             return true
         }
-        guard let last else {
+        guard let last = last ?? omissions.last?.index else {
             let reach = oldest == 0 ? "" : ", which begins after index \(oldest),"
             let subject = "\(target.subject)" + (authors.isEmpty ? "" : " by that client")
             throw CommandFailure.conditionNotMet(
                 "the history\(reach) has no changes of \(subject)\(otherSubjects)"
             )
         }
+        for omission in omissions where isComplete || omission.index >= last { table.add(omission) }
         if !options.json { table.print(isComplete: isComplete) }
         if !isComplete { Terminal.printError("there are older changes; use --before \(last)") }
         if case .znode = target.subject, !options.json, Terminal.isOutput {

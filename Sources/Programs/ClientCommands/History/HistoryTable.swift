@@ -1,20 +1,29 @@
 import Foundation
+import GoFormats
+import LogCommands
 import RoostClient
 
 /// Changes for people, newest first.
 struct HistoryTable {
     /// Whether all changes are of one key or znode, which then needs no column.
     private let isSingle: Bool
-    private var rows: [[String]] = []
+    private var rows: [(index: UInt64, cells: [String])] = []
     /// What the oldest change so far replaced.
     private var replaced: Version?
+    /// The index and date of the oldest change so far.
+    private var oldest: (index: UInt64, time: Int64)?
+    /// The newest change that is dated well before the one below it.
+    private var clockStep: UInt64?
+
+    /// An entry with no more changes than this is listed whole.
+    static let entryRowsMin = 10
 
     init(isSingle: Bool) { self.isSingle = isSingle }
 
     mutating func add(_ record: ChangeRecord) {
         if record == .restore(at: record.index) {
             let start = ["\(record.index)", "-", "restore"] + (isSingle ? [] : ["-"])
-            return rows.append(start + ["-", "(as in the snapshot)"])
+            return rows.append((record.index, start + ["-", "(as in the snapshot)"]))
         }
         guard let change = WatchedChange(record) else { return }
         let start = ["\(record.index)", record.time, change.action.rawValue]
@@ -22,14 +31,35 @@ struct HistoryTable {
         let end = [
             Self.text(of: record.who), details.filter { !$0.isEmpty }.joined(separator: "  "),
         ]
-        rows.append(start + (isSingle ? [] : [change.item.name]) + end)
+        rows.append((record.index, start + (isSingle ? [] : [change.item.name]) + end))
         if change.action != .acl { replaced = Version(before: record) }
+        guard let time = GoTime.milliseconds(parsing: Array(record.time.utf8)) else { return }
+        if let oldest, time - oldest.time > TimeSearch.toleranceMilliseconds {
+            clockStep = clockStep ?? oldest.index
+        }
+        oldest = (record.index, time)
+    }
+
+    /// Adds a row below the listed changes of its entry. Call it after all of those are added.
+    mutating func add(_ omission: Omission) {
+        let (index, count) = (omission.index, omission.count)
+        let listed = UInt64(rows.count { $0.index == index })
+        let text =
+            listed == 0
+            ? "(\(count) keys, too many to keep; only a backup has them)"
+            : "(\(count) more, \(count &+ listed) in all; --json lists them)"
+        let action = omission.deletions == count ? "delete" : "change"
+        let name = isSingle ? [] : ["\(omission.folder)..."]
+        let cells =
+            ["\(index)", omission.time, action] + name + [Self.text(of: omission.who), text]
+        rows.insert((index, cells), at: rows.firstIndex { $0.index < index } ?? rows.count)
+        if index == oldest?.index { replaced = nil }
     }
 
     /// - Parameter isComplete: whether there are no older changes. The value from before them can
     ///   be restored too, and gets a row.
     func print(isComplete: Bool) {
-        var rows = rows
+        var rows = rows.map(\.cells)
         if isSingle, isComplete, let replaced {
             let value = Terminal.abridged(Terminal.shown(replaced.bytes))
             rows.append(["\(replaced.index)", "earlier", "set", "-", value])
@@ -37,6 +67,11 @@ struct HistoryTable {
         Terminal.table(
             ["INDEX", "TIME", "CHANGE"] + (isSingle ? [] : ["NAME"]) + ["WHO", "VALUE"],
             rows
+        )
+        guard let clockStep else { return }
+        Terminal.printError(
+            "warning: the times go back at index \(clockStep), because a leader's clock was wrong; "
+                + "the indexes give the true order"
         )
     }
 
