@@ -15,11 +15,12 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "RoostClientTests": "",
     ],
     "Base": [
-        "Audit": "Bytes", "ByteStreams": "Platform Zlib", "Bytes": "",
+        "Audit": "Bytes", "ByteStreams": "Platform Zlib", "Bytes": "Invariants",
         "Daemon": "Bytes Logging MetricTypes Platform", "Fairness": "Bytes DequeModule IPAddresses",
         "GoFormats": "Bytes", "HCL": "Bytes", "IPAddresses": "Bytes", "JSON": "Bytes GoFormats",
         "MetricTypes": "", "Moments": "ArgumentParser GoFormats Platform",
         "Platform": "CFileSystem CSpawn", "Settings": "", "Zlib": "CZlib",
+        "Invariants": "CInvariants",
         "ProcessOutputs": "Audit Bytes Daemon Logging MetricTypes Platform Settings", "Retries": "",
         "AuditTests": "ConsulAudit HTTP", "BytesTests": "SeededRandom", "DaemonTests": "",
         "FairnessTests": "", "GoFormatsTests": "HTTP", "IPAddressesTests": "", "JSONTests": "",
@@ -27,18 +28,19 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "RetriesTests": "", "ZlibTests": "Bytes SeededRandom",
     ],
     "Consensus": [
-        "LMDB": "Bytes CLMDB", "Raft": "", "RaftTests": "SeededRandom",
-        "RaftStore": "Bytes Crypto HeapModule LMDB MetricTypes Platform Raft",
+        "LMDB": "Bytes CLMDB Invariants", "Raft": "Invariants", "RaftTests": "SeededRandom",
+        "RaftStore": "Bytes Crypto HeapModule Invariants LMDB MetricTypes Platform Raft",
         "LMDBTests": "Platform SeededRandom", "RaftStoreTests": "DiskRecorder SeededRandom",
     ],
     "State": [
-        "CatalogCosts": "Bytes LogCommands", "ChangeRecords": "Bytes IPAddresses LogCommands",
-        "ConsulACL": "Bytes", "HistoryStore": "Bytes ChangeRecords Platform Retries Settings",
-        "Excerpts": "Bytes ChangeRecords LogCommands StateMachine",
+        "CatalogCosts": "Bytes LogCommands",
+        "ChangeRecords": "Bytes IPAddresses Invariants LogCommands",
+        "ConsulACL": "Bytes", "Excerpts": "Bytes ChangeRecords LogCommands StateMachine",
+        "HistoryStore": "Bytes ChangeRecords Invariants Platform Retries Settings",
         "LogCommands": "Bytes ConsulACL Crypto IPAddresses", "Watches": "Bytes LogCommands",
         "StateMachine": """
-        Bytes CatalogCosts ChangeRecords ConsulACL Crypto Fairness GoFormats IPAddresses LMDB
-        LogCommands
+        Bytes CatalogCosts ChangeRecords ConsulACL Crypto Fairness GoFormats IPAddresses Invariants
+        LMDB LogCommands
         """,
         "ChangeRecordsTests": "SeededRandom", "ConsulACLTests": "PolicyLanguage SeededRandom",
         "HistoryStoreTests": "LogCommands SeededRandom", "LogCommandsTests": "",
@@ -64,8 +66,8 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "LoadReports": "Bytes Fairness IPAddresses JSON StateMachine",
         "LongReads": "Fairness NIOCore Replica StateMachine Workers",
         "Membership": """
-        AdminProtocol Bytes GoFormats IPAddresses LogCommands PeerProtocol Raft RaftStore Replica
-        Retries Settings StateMachine
+        AdminProtocol Bytes GoFormats IPAddresses Invariants LogCommands PeerProtocol Raft RaftStore
+        Replica Retries Settings StateMachine
         """,
         "MembershipDriver": """
         AdminProtocol Bytes GoFormats HTTP HistoryStore JSON LogCommands Logging Membership NIOCore
@@ -81,8 +83,8 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         Replica Retries TransportSecurity
         """,
         "Replica": """
-        Bytes DequeModule Fairness HeapModule HistoryStore LMDB LogCommands MetricTypes Raft
-        RaftStore Settings StateMachine Watches
+        Bytes DequeModule Fairness HeapModule HistoryStore Invariants LMDB LogCommands MetricTypes
+        Raft RaftStore Settings StateMachine Watches
         """,
         "ReplicaMetrics": """
         Bytes CoreMetrics HistoryStore LMDB LogCommands MetricTypes Platform Raft RaftStore Replica
@@ -110,9 +112,9 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "ZooKeeperConfiguration": "Bytes HCL LogCommands Settings ZooKeeperAuth",
         "ZooKeeperProtocol": "Bytes LogCommands MetricTypes",
         "ZooKeeperServer": """
-        Audit Bytes DequeModule Fairness GSSAPI LMDB Listeners LogCommands Logging LongReads
-        MetricTypes NIOCore Platform Raft Replica Settings StateMachine Watches Workers ZnodeAccess
-        ZooKeeperAuth ZooKeeperProtocol
+        Audit Bytes DequeModule Fairness GSSAPI Invariants LMDB Listeners LogCommands Logging
+        LongReads MetricTypes NIOCore Platform Raft Replica Settings StateMachine Watches Workers
+        ZnodeAccess ZooKeeperAuth ZooKeeperProtocol
         """,
         "ZooKeeperAuthTests": "GSSAPI", "ZooKeeperConfigurationTests": "",
         "ZooKeeperProtocolTests": "", "ZooKeeperServerTests": "Crypto NIOEmbedded VirtualReplica",
@@ -137,9 +139,9 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "ConsulServer": """
         AdminProtocol AgentAPI Audit Bytes CatalogCosts ClusterOverview ConsulACL ConsulAudit
         ConsulProtocol Crypto DequeModule Discovery Fairness Filters GoFormats HTTP HTTPServing
-        IPAddresses JSON Listeners LogCommands Logging LoginRules LongReads MetricTypes Multiplexing
-        NIOCore NIOHPACK NIOHTTP2 Platform PolicyLanguage Raft Replica Settings StateMachine Watches
-        WebConsole Workers
+        IPAddresses Invariants JSON Listeners LogCommands Logging LoginRules LongReads MetricTypes
+        Multiplexing NIOCore NIOHPACK NIOHTTP2 Platform PolicyLanguage Raft Replica Settings
+        StateMachine Watches WebConsole Workers
         """,
         "DNSServer": """
         Bytes ConsulACL ConsulProtocol DNSProtocol DequeModule Discovery Fairness IPAddresses
@@ -177,7 +179,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
     ],
     "Agent": [
         "AgentState": """
-        Bytes CatalogCosts ConsulProtocol GoFormats IPAddresses JSON LogCommands Retries
+        Bytes CatalogCosts ConsulProtocol GoFormats IPAddresses Invariants JSON LogCommands Retries
         """,
         "LocalAgent": """
         AgentAPI AgentState Audit Bytes ClusterOverview ConfiguredWatches ConsulACL ConsulAudit
@@ -276,7 +278,8 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         ServerMetrics Settings StateMachine TransportSecurity Watches Workers ZnodeAccess
         ZooKeeperAdmin ZooKeeperProtocol ZooKeeperServer
         """,
-        "roost": """
+        "roost": "RoostCommand",
+        "RoostCommand": """
         AgentAPI AgentState ArgumentParser Audit Backup Bytes CCrashes ClientCommands ConsulCommands
         ConsulConfiguration ConsulProtocol CoreMetrics FileCommands HTTP JSON Listeners LocalAgent
         LogCommands Logging Membership NodeRuntime Platform ProcessConfiguration ProcessOutputs
@@ -313,9 +316,9 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         ArgumentParser Backup Bytes ConsulProtocol HistoryStore JSON LMDB LogCommands Moments
         Platform Raft RaftStore StateMachine
         """,
-        "roost-sim": "ArgumentParser Platform Simulation", "SeededRandom": "",
+        "roost-sim": "ArgumentParser Invariants Platform Simulation", "SeededRandom": "",
         "ArgumentTests": """
-        ArgumentParser roost roost-bench roost-churn roost-fill roost-log roost-sim
+        ArgumentParser RoostCommand roost-bench roost-churn roost-fill roost-log roost-sim
         """,
         "FuzzReplayTests": "FuzzEntry", "InspectorTests": "SeededRandom", "SimulationTests": "",
         "TidyTests": "",
@@ -323,7 +326,7 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
 ]
 
 /// Tests that are not named after their subject.
-let testedPrograms = ["CommandLineTests": "roost", "InspectorTests": "roost-log"]
+let testedPrograms = ["CommandLineTests": "RoostCommand", "InspectorTests": "roost-log"]
 
 /// Modules that only tests and fuzz targets use.
 let otherFolders = ["VirtualReplica": "Tests/Cluster/VirtualReplica", "FuzzEntry": "Fuzz/Entry"]
@@ -355,6 +358,7 @@ let cTargets: [Target] = [
     .systemLibrary(name: "CFileSystem", path: "Sources/Base/CFileSystem"),
     // Types of the Kerberos library, which is loaded at run time.
     .systemLibrary(name: "CGSSAPI", path: "Sources/ZooKeeper/CGSSAPI"),
+    .target(name: "CInvariants", path: "Sources/Base/CInvariants"),
     // The console's files, embedded by the C compiler.
     .target(name: "CWebConsole", path: consolePath, exclude: ["files", "openapi.json"]),
     // Keeps NIO from trapping on errors of the network.
@@ -403,9 +407,6 @@ let libraries: [(repository: String, version: Version, modules: String)] = [
 ]
 
 let environment = ProcessInfo.processInfo.environment
-/// Set by Tools/test: there warnings are errors, and a compiler that warns of more than the last
-/// one breaks no newcomer's build. Export it for builds by hand, or they compile everything again.
-let isTested = environment["ROOST_TEST"] != nil
 let isScripted = environment["BUILD_BY_SCRIPT"] != nil
 
 // What other packages compile RoostClient with: no experimental feature, and no unsafe flag.
@@ -415,22 +416,16 @@ let portable: [SwiftSetting] = [
 ].map { .enableUpcomingFeature($0) }
 
 // The strictest settings the toolchain has. Releases skip the costly checks of exclusive access.
-let language: [SwiftSetting] = [
+let strict: [SwiftSetting] = [
     .enableExperimentalFeature("Lifetimes"), .strictMemorySafety(),
     .unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release)),
 ]
-
-/// Tools/develop/swift builds without debug information, but Roost's own code keeps files and
-/// lines for backtraces. `-Xfrontend`, because `-gnone` follows a target's flags.
-let lineTables = isScripted ? [SwiftSetting.unsafeFlags(["-Xfrontend", "-gline-tables-only"])] : []
 
 /// Tools/develop/swift builds without an index, but SwiftPM needs one of the test targets.
 let testIndex: [SwiftSetting] =
     environment["BUILD_TEST_INDEX"].map {
         [.unsafeFlags(["-index-store-path", $0, "-index-ignore-system-modules"])]
     } ?? []
-
-let strict = portable + language + lineTables + (isTested ? [.treatAllWarnings(as: .error)] : [])
 
 func words(_ text: String) -> [String] { text.split { $0.isWhitespace }.map(String.init) }
 
@@ -445,7 +440,7 @@ func configured(_ target: Target, path: String, imports: [String]) -> Target {
     target.path = path
     target.dependencies = imports.map(dependency)
     target.exclude = fixtures[target.name] ?? []
-    target.swiftSettings = target.isTest ? strict + testIndex : strict
+    target.swiftSettings = portable + strict + (target.isTest ? testIndex : [])
     if target.name == "RoostClient", !isScripted { target.swiftSettings = portable }
     // These programs open sockets. The library leaves the linking of its users' programs alone.
     if ["roost", "roost-bench"].contains(target.name) { target.dependencies += ["CSocketErrors"] }
@@ -476,7 +471,7 @@ let swiftTargets = groups.flatMap { group, targets in
 
 /// Tools/develop/fuzz links the fuzz targets with libFuzzer and its main; Tools/test compiles them.
 let isFuzzed = environment["ROOST_FUZZ"] != nil
-let fuzzTargets = words(isFuzzed || isTested ? fuzzers : "").map { name in
+let fuzzTargets = words(isFuzzed || isScripted ? fuzzers : "").map { name in
     let full = "Fuzz\(name)"
     let target: Target = isFuzzed ? .executableTarget(name: full) : .target(name: full)
     return configured(target, path: "Fuzz/\(name)", imports: ["FuzzEntry"])

@@ -1,4 +1,5 @@
 import ArgumentParser
+import Invariants
 import Simulation
 
 /// Runs the simulator by hand and in CI.
@@ -138,6 +139,7 @@ struct RoostSim: ParsableCommand {
     }
 
     func run() throws {
+        beginCheckingInvariants()
         if members { return try MembershipSeedRun(options: self).run() }
         if ensemble { return try EnsembleSeedRun(options: self).run() }
         if rollouts { return try RolloutSeedRun(options: self).run() }

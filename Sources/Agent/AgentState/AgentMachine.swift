@@ -1,5 +1,6 @@
 import Bytes
 import ConsulProtocol
+import Invariants
 package import LogCommands
 import Retries
 
@@ -91,7 +92,7 @@ package struct AgentMachine {
     /// - Returns: what to do, in this order.
     package mutating func handle(_ event: AgentEvent, now: Moment) -> [AgentEffect] {
         guard phase != .stopped else { return [] }
-        assert(effects.isEmpty, "an effect is returned once")
+        invariant(effects.isEmpty, "an effect is returned once")
         self.now = now
         switch event {
         case .start(let stored, let settings): start(from: stored, with: settings)
@@ -111,7 +112,7 @@ package struct AgentMachine {
     }
 
     private mutating func start(from stored: StoredState, with settings: AgentSettings) {
-        assert(phase == .created, "an agent starts once")
+        precondition(phase == .created, "an agent starts once")
         phase = .running
         for file in stored.damaged {
             let message =
@@ -267,7 +268,7 @@ package struct AgentMachine {
 
     @discardableResult
     mutating func send(_ request: CatalogRequest, for purpose: Purpose) -> RequestID {
-        assert(phase != .stopped, "a stopped agent sends nothing")
+        invariant(phase != .stopped, "a stopped agent sends nothing")
         requestCount += 1
         let id = RequestID(requestCount)
         requests[id] = (purpose, now.monotonic)

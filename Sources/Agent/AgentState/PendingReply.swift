@@ -1,3 +1,5 @@
+import Invariants
+
 /// A client's change that has taken effect, and is answered when the disk and the catalog have it.
 ///
 /// The disk must have it. The catalog is waited for while a server responds, and only for a time:
@@ -72,7 +74,7 @@ extension AgentMachine {
 
     /// The catalog has these as they were at the revision, even if they have changed again.
     mutating func delivered(_ subjects: [CatalogWrite.Subject], revision: Int) {
-        assert(revision <= state.revision, "the catalog is not ahead of the agent")
+        invariant(revision <= state.revision, "the catalog is not ahead of the agent")
         for place in replies.indices where replies[place].revision <= revision {
             replies[place].subjects.subtract(subjects)
         }

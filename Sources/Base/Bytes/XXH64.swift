@@ -1,3 +1,5 @@
+import Invariants
+
 /// The XXH64 hash (Yann Collet's specification, xxHash v0.1.1): the checksum of log records,
 /// snapshot chunks and state digests. Detects corruption, not forgery.
 public struct XXH64: Sendable {
@@ -71,7 +73,7 @@ public struct XXH64: Sendable {
         from span: RawSpan,
         at offset: Int
     ) -> Word {
-        assert(offset >= 0 && offset + MemoryLayout<Word>.size <= span.byteCount, "a whole word")
+        invariant(offset >= 0 && offset + MemoryLayout<Word>.size <= span.byteCount, "a whole word")
         let word = unsafe span.unsafeLoadUnaligned(fromUncheckedByteOffset: offset, as: Word.self)
         return Word(littleEndian: word)
     }

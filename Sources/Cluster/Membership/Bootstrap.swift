@@ -1,4 +1,5 @@
 import Bytes
+import Invariants
 import LogCommands
 package import PeerProtocol
 import Raft
@@ -242,7 +243,7 @@ package struct Bootstrap: Sendable {
         if stored != durable { actions.insert(.store(stored), at: 0) }
         durable = stored
         guard !isFinished else { return actions }
-        assert(
+        invariant(
             proposal == nil || stored.founding == nil,
             "a node that has promised proposes nothing"
         )
@@ -302,11 +303,11 @@ package struct Bootstrap: Sendable {
 
     private mutating func join(_ members: [String], now: Int64) -> Action? {
         precondition(stored.founding == nil, "a node that has promised joins no other cluster")
-        assert(proposal == nil, "a node withdraws its proposal before it joins")
+        invariant(proposal == nil, "a node withdraws its proposal before it joins")
         guard joining.asked == nil, now >= joining.due else {
             return joining.failure.map { .wait($0 + advice) }
         }
-        assert(!members.isEmpty, "there is a member to ask")
+        invariant(!members.isEmpty, "there is a member to ask")
         joining.attempts += 1
         let address = joining.leader.take() ?? members[joining.attempts % members.count]
         joining.asked = address

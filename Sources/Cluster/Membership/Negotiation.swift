@@ -1,3 +1,4 @@
+import Invariants
 import LogCommands
 import PeerProtocol
 import Raft
@@ -7,8 +8,8 @@ extension Bootstrap {
     /// No cluster was found: proposes one, or promises to take part in one.
     mutating func negotiate(now: Int64, random: inout some RandomNumberGenerator) -> Action? {
         precondition(stored.founding == nil, "a node keeps one promise at a time")
-        assert(joining.asked == nil, "a node that asks to join founds no cluster")
-        assert(stored.claimants.isEmpty, "a node that a cluster claims founds no other")
+        invariant(joining.asked == nil, "a node that asks to join founds no cluster")
+        invariant(stored.claimants.isEmpty, "a node that a cluster claims founds no other")
         let searching = isSolitary ? [] : views.filter { $0.introduction.foundingID == nil }
         let choice = VoterChoice(
             settings: settings,
@@ -52,14 +53,14 @@ extension Bootstrap {
         var founding = VoterChoice.founding(of: voters, proposedBy: own, id: proposal?.id ?? [])
         // A withdrawn proposal never returns, so that its promises may be dropped.
         if founding != proposal { founding.id = RandomID.make(using: &random) }
-        assert(!founding.id.isEmpty, "a proposal has an ID")
+        invariant(!founding.id.isEmpty, "a proposal has an ID")
         proposal = founding
         let undecided = voters.filter { !$0.server.isSame(as: own) && $0.founding != founding }
         return undecided.isEmpty ? begin(founding) : nil
     }
 
     mutating func begin(_ founding: Founding) -> Action {
-        assert(
+        invariant(
             stored.founding == nil || stored.founding == founding,
             "a node begins the cluster that it has promised"
         )

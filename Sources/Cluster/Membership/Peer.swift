@@ -1,4 +1,5 @@
 import Bytes
+import Invariants
 import PeerProtocol
 
 /// Another member: who it is, where it may be, and which of its processes this node speaks to.
@@ -49,8 +50,11 @@ struct Peer: Sendable {
             }
         }
         candidates.insert(address, at: isMissing ? 0 : candidates.count)
-        assert(candidates.count <= MembershipLimits.addressesPerMemberMax, "hints keep their limit")
-        assert(Set(candidates).count == candidates.count, "an address is tried once a round")
+        invariant(
+            candidates.count <= MembershipLimits.addressesPerMemberMax,
+            "hints keep their limit"
+        )
+        invariant(Set(candidates).count == candidates.count, "an address is tried once a round")
         return isMissing
     }
 
@@ -67,6 +71,6 @@ struct Peer: Sendable {
         for other in [recordedAddress, listedAddress] {
             if let other { hint(other, isCertain: false) }
         }
-        assert(nextAddress == address, "no hint displaces the address that works")
+        invariant(nextAddress == address, "no hint displaces the address that works")
     }
 }

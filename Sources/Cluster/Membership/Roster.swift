@@ -1,4 +1,5 @@
 import Bytes
+import Invariants
 package import LogCommands
 package import PeerProtocol
 package import Raft
@@ -169,9 +170,9 @@ package struct Roster: Sendable {
             peers[node]?.recordedAddress = entry.address
             hint(entry.address, of: node, isCertain: false)
         }
-        assert(peers[own.node] == nil, "a node is not its own peer")
-        assert(peers.allSatisfy { $0.key == $0.value.entry.node }, "a member keeps its number")
-        assert(removed.isDisjoint(with: peers.keys), "a removed member does not return")
+        invariant(peers[own.node] == nil, "a node is not its own peer")
+        invariant(peers.allSatisfy { $0.key == $0.value.entry.node }, "a member keeps its number")
+        invariant(removed.isDisjoint(with: peers.keys), "a removed member does not return")
         emit(.membersChanged)
     }
 

@@ -1,4 +1,5 @@
 import Bytes
+import Invariants
 package import LogCommands
 package import PeerProtocol
 package import Raft
@@ -139,7 +140,7 @@ extension Roster {
     /// Nodes that were away, and versions before level 3, learn addresses from the state. A leader
     /// that has welcomed this process takes it neither for a copy nor for a removed member.
     private mutating func announceChanges(to leader: NodeID) {
-        assert(exclusion == nil, "an excluded node changes no record")
+        invariant(exclusion == nil, "an excluded node changes no record")
         guard let recorded, duplicateSince.isEmpty, leader == own.node || peers[leader]?.link != nil
         else { return }
         let hasMoved = recorded.address != own.address && !peers.isEmpty
@@ -162,7 +163,7 @@ extension Roster {
     /// Nil while a member's directory is unknown, or its datacenter is not known to be this one:
     /// it would be refused from then on.
     private func recordCommand(_ configuration: [NodeID], id: [UInt8]) -> RecordCluster? {
-        assert(clusterID == nil, "a cluster gets one ID")
+        invariant(clusterID == nil, "a cluster gets one ID")
         var members = [own]
         for node in configuration where node != own.node {
             guard let peer = peers[node], peer.entry.directoryID != RandomID.unknown,

@@ -1,3 +1,4 @@
+import Invariants
 import LogCommands
 import PeerProtocol
 import Raft
@@ -38,7 +39,7 @@ struct VoterChoice {
             }
         }
         guard missing.isEmpty else { return .wait("missing \(missing.joined(separator: ","))") }
-        assert(voters.count == settings.listed.count, "every listed server votes")
+        invariant(voters.count == settings.listed.count, "every listed server votes")
         let isFirst = voters.allSatisfy { own.server.name <= $0.server.name }
         return isFirst ? .propose(voters) : .follow
     }
@@ -63,7 +64,7 @@ struct VoterChoice {
         }
         guard proposer.server.name == own.server.name else { return .follow }
         let voters = (expecting + servers.filter { $0.expected == 0 }).prefix(proposer.expected)
-        assert(voters.first?.server.name == own.server.name, "the proposer is a voter")
+        invariant(voters.first?.server.name == own.server.name, "the proposer is a voter")
         return .propose(voters.sorted { $0.server.name < $1.server.name })
     }
 

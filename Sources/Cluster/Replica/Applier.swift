@@ -1,6 +1,7 @@
 import Bytes
 import Fairness
 package import HistoryStore
+import Invariants
 package import LMDB
 import LogCommands
 package import Raft
@@ -168,9 +169,9 @@ package final class Applier {
                 )
             }
         } catch { throw .state(error) }
-        assert(announced == result.transactionID, "a batch is announced before its commit")
-        assert(result.transactionID > lastTransaction, "transactions ascend")
-        assert(result.entries.count == batch.entries.count, "each entry has an outcome")
+        precondition(announced == result.transactionID, "a batch is announced before its commit")
+        invariant(result.transactionID > lastTransaction, "transactions ascend")
+        precondition(result.entries.count == batch.entries.count, "each entry has an outcome")
         lastTransaction = result.transactionID
         if let last = batch.entries.last { applied = last.index }
         completeBarriers()
@@ -245,7 +246,7 @@ package final class Applier {
         _ result: AppliedBatch,
         startsLeases: Bool
     ) throws(ReplicaError) -> ApplyReport {
-        assert(
+        invariant(
             result.marks.allSatisfy { $0.index <= applied.rawValue },
             "digests are of applied entries"
         )

@@ -1,3 +1,4 @@
+import Invariants
 package import Raft
 import RaftStore
 
@@ -33,7 +34,7 @@ extension Consensus {
     }
 
     private mutating func compareMembers(_ effects: inout [ConsensusEffect]) {
-        assert(leadership?.role == .leader, "only a leader compares states")
+        precondition(leadership?.role == .leader, "only a leader compares states")
         let membership = node.status().membership
         let result = corruption.compare(
             members: membership.members,
@@ -63,7 +64,7 @@ extension Consensus {
     }
 
     private mutating func stopServing(_ found: Divergence, _ effects: inout [ConsensusEffect]) {
-        assert(corruption.isCorrupt, "a state that stops serving takes no more entries")
+        invariant(corruption.isCorrupt, "a state that stops serving takes no more entries")
         node.setUnfitToLead(true)
         backlog.snapshot = nil
         effects.append(.diverged(found))
@@ -97,7 +98,7 @@ extension Consensus {
         replacement = nil
         node.replaced(appliedUpTo: manifest.index)
         corruption.replacementBegan(at: manifest.index, commit: node.commit)
-        assert(!corruption.isCorrupt, "the new state takes the entries after its snapshot")
+        invariant(!corruption.isCorrupt, "the new state takes the entries after its snapshot")
         effects.append(.order(.refill(manifest)))
     }
 

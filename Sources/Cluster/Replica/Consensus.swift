@@ -1,4 +1,5 @@
 import Bytes
+import Invariants
 package import LogCommands
 package import Raft
 package import RaftStore
@@ -172,7 +173,7 @@ package struct Consensus: ~Copyable {
         _ task: LeaderTasks.Action,
         _ effects: inout [ConsensusEffect]
     ) throws(ReplicaError) {
-        assert(leadership?.role == .leader, "only a leader ends leases and cleans up")
+        precondition(leadership?.role == .leader, "only a leader ends leases and cleans up")
         switch task {
         case .reportExpired(let leases): effects.append(.expired(leases))
         case .scan(let scan): effects.append(.order(.chores(scan)))
@@ -226,7 +227,7 @@ package struct Consensus: ~Copyable {
         case .ignore: return
         case .update: break
         case .serve:
-            assert(corruption.divergence == nil, "only a healthy state serves")
+            invariant(corruption.divergence == nil, "only a healthy state serves")
             node.setUnfitToLead(false)
             effects.append(.diverged(nil))
         }
@@ -253,7 +254,7 @@ package struct Consensus: ~Copyable {
             // Must precede the messages: a read on this leader must see what another node may
             // acknowledge after receiving them.
             if node.commit != publishedCommit {
-                assert(node.commit > publishedCommit, "the commit index never decreases")
+                invariant(node.commit > publishedCommit, "the commit index never decreases")
                 publishedCommit = node.commit
                 effects.append(.committed(publishedCommit))
             }
@@ -271,7 +272,7 @@ package struct Consensus: ~Copyable {
             for loss in ready.losses { effects.append(.notice(.memberLost(loss))) }
             if let write = ready.write { return write }
         }
-        assert(leadership == node.leadership, "each change of leadership is published")
+        invariant(leadership == node.leadership, "each change of leadership is published")
         return nil
     }
 
@@ -312,7 +313,7 @@ extension Consensus {
 extension Consensus {
     private mutating func handOut(_ entries: [Entry], _ effects: inout [ConsensusEffect]) {
         guard !entries.isEmpty else { return }
-        assert(
+        invariant(
             entries[entries.count - 1].index <= publishedCommit,
             "a commit is published before it is applied"
         )
@@ -354,8 +355,8 @@ extension Consensus {
         _ change: Leadership,
         _ effects: inout [ConsensusEffect]
     ) {
-        assert(change.term >= leadership?.term ?? .zero, "terms never decrease")
-        assert(change != leadership, "a leadership is reported once")
+        precondition(change.term >= leadership?.term ?? .zero, "terms never decrease")
+        invariant(change != leadership, "a leadership is reported once")
         if leadership?.leader != change.leader { markStrays(change.leader, &effects) }
         leadership = change
         (confirmations, confirmedAt, hasHandedOver) = ([], nil, false)

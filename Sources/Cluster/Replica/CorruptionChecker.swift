@@ -1,3 +1,4 @@
+import Invariants
 package import Raft
 import StateMachine
 
@@ -192,7 +193,10 @@ struct CorruptionChecker {
             if corrupt.contains(node), let last = peer.differing.last?.index,
                 let digest = history.digest(at: last)
             {
-                assert(peer.firstDifference.rawValue <= last, "no evidence precedes the difference")
+                invariant(
+                    peer.firstDifference.rawValue <= last,
+                    "no evidence precedes the difference"
+                )
                 reply.difference = DigestReply.Difference(
                     first: peer.firstDifference,
                     evidence: StateMark(index: last, digest: digest)

@@ -1,4 +1,5 @@
 import HeapModule
+import Invariants
 
 /// Deadlines of leases: ZooKeeper sessions, Consul sessions with a TTL, and TTL checks.
 ///
@@ -82,13 +83,13 @@ package struct ExpiryClock<Lease: Hashable> {
         while let bucket = order.min, bucket * Self.bucketMilliseconds <= now {
             order.removeMin()
             let due = buckets.removeValue(forKey: bucket) ?? []
-            assert(!due.isEmpty, "a queued bucket has entries")
+            invariant(!due.isEmpty, "a queued bucket has entries")
             entryCount -= due.count
             for lease in due where timers[lease]?.bucket == bucket {
                 checkDeadline(lease, now: now, &ended)
             }
         }
-        assert(entryCount >= timers.count, "every lease is queued")
+        invariant(entryCount >= timers.count, "every lease is queued")
         return ended
     }
 
@@ -102,13 +103,13 @@ package struct ExpiryClock<Lease: Hashable> {
     }
 
     private mutating func enqueue(_ lease: Lease, until deadline: Int64) {
-        assert(timers[lease] != nil, "only a running lease is queued")
+        invariant(timers[lease] != nil, "only a running lease is queued")
         let bucket = deadline / Self.bucketMilliseconds + 1
         timers[lease]?.bucket = bucket
         if buckets[bucket] == nil { order.insert(bucket) }
         buckets[bucket, default: []].append(lease)
         entryCount += 1
-        assert(order.count == buckets.count, "each bucket is queued once")
+        invariant(order.count == buckets.count, "each bucket is queued once")
     }
 
     /// A stopped lease leaves its entry in a bucket until that is due, which may take days. Removes
@@ -123,7 +124,7 @@ package struct ExpiryClock<Lease: Hashable> {
             entryCount -= leases.count - kept.count
             buckets[bucket] = kept.isEmpty ? nil : kept
         }
-        assert(entryCount == timers.count, "each lease keeps one entry")
+        invariant(entryCount == timers.count, "each lease keeps one entry")
         order = Heap(buckets.keys)
     }
 }

@@ -1,3 +1,4 @@
+import Invariants
 package import LogCommands
 package import Raft
 
@@ -91,8 +92,8 @@ extension Consensus {
         switch result {
         case .failure(let error): return error
         case .success(let next):
-            assert(levelControl.proposed == nil, "one rise of the level at a time")
-            assert(next == levelControl.level.next, "the level rises by one")
+            invariant(levelControl.proposed == nil, "one rise of the level at a time")
+            invariant(next == levelControl.level.next, "the level rises by one")
             var payload = RaiseLevel(to: next).encode(CommandHeader())
             stamp(&payload)
             _ = try node.propose([payload])

@@ -1,3 +1,4 @@
+import Invariants
 package import LogCommands
 package import Raft
 package import RaftStore
@@ -42,7 +43,7 @@ extension Consensus {
             }
         }
         try place(accepted, from: peer, &responses)
-        assert(responses.count == requests.proposals.count, "each proposal gets one response")
+        invariant(responses.count == requests.proposals.count, "each proposal gets one response")
         effects.append(.respond(peer, responses))
     }
 
@@ -56,7 +57,7 @@ extension Consensus {
         for offset in payloads.indices { stamp(&payloads[offset]) }
         do {
             let range = try node.propose(payloads)
-            assert(
+            invariant(
                 range.last.next == range.first.advanced(by: proposals.count),
                 "each proposal has one entry"
             )

@@ -1,4 +1,5 @@
 import DequeModule
+import Invariants
 import Raft
 
 /// Requests of this node's clients without an outcome. Each is in one of three places:
@@ -58,20 +59,20 @@ struct PendingRequests {
 
     /// Visits all requests.
     private func assertInvariants() {
-        assert(
+        invariant(
             heldBytes == held.reduce(0) { $0 + $1.payload.count },
             "the held bytes are those of the held requests"
         )
-        assert(
+        invariant(
             sentBytes == sent.values.reduce(0) { $0 + $1.request.payload.count },
             "the sent bytes are those of the sent requests"
         )
-        assert(strayCount == sent.values.count(where: \.isStray), "each stray is counted once")
-        assert(
+        invariant(strayCount == sent.values.count(where: \.isStray), "each stray is counted once")
+        invariant(
             zip(held, held.dropFirst()).allSatisfy { $0.arrival < $1.arrival },
             "requests are held once, in order of arrival"
         )
-        assert(
+        invariant(
             zip(placed, placed.dropFirst()).allSatisfy { $0.index <= $1.index },
             "placed requests are in the log's order"
         )
@@ -128,7 +129,7 @@ struct PendingRequests {
     ) -> ForwardedProposal {
         lastForward = lastForward.next
         let id = (awaitsOutcome ? lastForward.marked(.continues) : lastForward).marked(.chained)
-        assert(sent[lastForward] == nil, "a forward ID names one request")
+        invariant(sent[lastForward] == nil, "a forward ID names one request")
         sentBytes += request.payload.count
         sent[lastForward] = Sent(request: numbered(request), leader: leader, deadline: deadline)
         return ForwardedProposal(id: id, payload: request.payload)
@@ -143,7 +144,7 @@ struct PendingRequests {
         guard let one = sent.removeValue(forKey: id) else { return nil }
         sentBytes -= one.request.payload.count
         if one.isStray { strayCount -= 1 }
-        assert(
+        invariant(
             !sent.isEmpty || (sentBytes == 0 && strayCount == 0),
             "no count outlives its request"
         )
@@ -201,7 +202,10 @@ struct PendingRequests {
     /// - Parameter lost: gets the requests that expected another entry here, or a term that is over.
     /// - Returns: the request that it completes.
     mutating func complete(_ entry: Entry, _ lost: inout [Origin]) -> Origin? {
-        assert(placed.first.map { $0.index > settled } ?? true, "no request waits for a past entry")
+        invariant(
+            placed.first.map { $0.index > settled } ?? true,
+            "no request waits for a past entry"
+        )
         settled = entry.index
         var completed: Origin?
         while let first = placed.first, first.index <= entry.index {

@@ -1,4 +1,5 @@
 import Bytes
+import Invariants
 import LogCommands
 import Raft
 import RaftStore
@@ -61,7 +62,10 @@ extension Consensus {
         _ proposals: inout [PendingProposal],
         _ effects: inout [ConsensusEffect]
     ) throws(ReplicaError) {
-        assert(!pending.holdsProposals && !pending.hasStrays, "no request overtakes one that waits")
+        invariant(
+            !pending.holdsProposals && !pending.hasStrays,
+            "no request overtakes one that waits"
+        )
         guard !proposals.isEmpty, let leadership else { return }
         chain.extend(in: leadership.term)
         guard leadership.role == .leader else { return forward(proposals, &effects) }
@@ -80,7 +84,7 @@ extension Consensus {
         guard !payloads.isEmpty else { return }
         do {
             let range = try node.propose(payloads)
-            assert(
+            invariant(
                 range.last.next == range.first.advanced(by: proposals.count),
                 "each request has one entry"
             )
@@ -128,7 +132,7 @@ extension Consensus {
             sent.append(pending.send(request, to: leader, until: deadline))
             bytes += payload.count
         }
-        assert(pending.sentBytes <= limits.forwardedBytesMax, "forwarded bytes keep their limit")
+        invariant(pending.sentBytes <= limits.forwardedBytesMax, "forwarded bytes keep their limit")
         if !sent.isEmpty {
             effects.append(.forward(to: leader, ForwardedRequests(proposals: sent)))
         }
@@ -177,7 +181,7 @@ extension Consensus {
         _ commands: [[UInt8]],
         _ effects: inout [ConsensusEffect]
     ) throws(ReplicaError) {
-        assert(leadership?.role == .leader, "only a leader has commands of its own")
+        precondition(leadership?.role == .leader, "only a leader has commands of its own")
         guard !commands.isEmpty else { return }
         var payloads = commands
         for offset in payloads.indices { stamp(&payloads[offset]) }
@@ -235,7 +239,7 @@ extension Consensus {
         }
         lastRead = ReadID(lastRead.rawValue + 1)
         let read = acceptingLease ? lastRead.acceptingLease : lastRead
-        assert(barriers[read] == nil, "a read ID names one batch of barriers")
+        invariant(barriers[read] == nil, "a read ID names one batch of barriers")
         do {
             try node.read(read)
             barriers[read] = requests

@@ -2,6 +2,7 @@ package import Bytes
 import DequeModule
 package import Fairness
 package import HistoryStore
+import Invariants
 package import LMDB
 package import LogCommands
 package import StateMachine
@@ -327,7 +328,7 @@ package final class ReplicaHandle {
     }
 
     private func deliverAll(isForClient: Bool) throws(LMDBError) {
-        assert(openDepth == 1, "events are delivered before any read of the snapshot")
+        invariant(openDepth == 1, "events are delivered before any read of the snapshot")
         let hasEvents = inbox.isIdle ? false : try deliverEvents()
         // The client that happens to open the snapshot does not pay for the events of all.
         let turn = hasEvents && isForClient ? turns.begin(at: deliveredAt) : nil
@@ -357,7 +358,7 @@ package final class ReplicaHandle {
     }
 
     private func deliver(_ event: LoopEvent) {
-        assert(event.transaction <= reading.id, "the snapshot shows what an event tells")
+        invariant(event.transaction <= reading.id, "the snapshot shows what an event tells")
         switch event.body {
         case .delivery(let batch, let origins): deliver(batch, origins)
         case .barrier(let index, let origins):
@@ -438,7 +439,7 @@ package final class ReplicaHandle {
             guard batch.endsSessions else { continue }
             for change in batch.changes[changes] { endSession(by: change) }
         }
-        assert(next == origins.count, "each request of the batch is completed")
+        invariant(next == origins.count, "each request of the batch is completed")
     }
 
     private func collectWakes(_ change: Change, zxid: UInt64) {
@@ -448,7 +449,7 @@ package final class ReplicaHandle {
             return
         }
         guard watches.count > 0 else { return }
-        assert(fired.isEmpty, "a watch event is delivered once")
+        invariant(fired.isEmpty, "a watch event is delivered once")
         watches.fire(znode, zxid: zxid) { slot, event in fired.append((slot, event)) }
         counts.events &+= UInt64(fired.count)
         for (slot, event) in fired { slots.client(in: slot)?.watchFired(event) }

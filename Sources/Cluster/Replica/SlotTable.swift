@@ -31,7 +31,7 @@ struct SlotTable {
 
     mutating func attach(_ client: any LoopClient) -> ClientSlot {
         if let slot = freeSlots.popLast() {
-            assert(connections[Int(slot.rawValue)].client == nil, "a free slot has no client")
+            precondition(connections[Int(slot.rawValue)].client == nil, "a free slot has no client")
             connections[Int(slot.rawValue)].client = client
             return slot
         }
@@ -46,13 +46,13 @@ struct SlotTable {
 
     /// Removes the client, and gives its slot to no other until `free`.
     mutating func vacate(_ slot: ClientSlot) {
-        assert(client(in: slot) != nil, "a slot is vacated once")
+        precondition(client(in: slot) != nil, "a slot is vacated once")
         connections[Int(slot.rawValue)].client = nil
         connections[Int(slot.rawValue)].generation &+= 1
     }
 
     mutating func free(_ slot: ClientSlot) {
-        assert(client(in: slot) == nil, "only a vacant slot is freed")
+        precondition(client(in: slot) == nil, "only a vacant slot is freed")
         freeSlots.append(slot)
     }
 
@@ -132,7 +132,7 @@ struct SlotTable {
             return nil
         }
         let slot = flushes[flushedCount]
-        assert(connections[Int(slot.rawValue)].awaitsFlush, "a flush is queued once")
+        precondition(connections[Int(slot.rawValue)].awaitsFlush, "a flush is queued once")
         flushedCount += 1
         connections[Int(slot.rawValue)].awaitsFlush = false
         return slot
@@ -155,7 +155,7 @@ struct SlotTable {
     }
 
     mutating func endTurn(of slot: ClientSlot) -> (any LoopClient)? {
-        assert(connections[Int(slot.rawValue)].awaitsTurnEnd, "a turn's end is queued once")
+        precondition(connections[Int(slot.rawValue)].awaitsTurnEnd, "a turn's end is queued once")
         connections[Int(slot.rawValue)].awaitsTurnEnd = false
         return connections[Int(slot.rawValue)].client
     }

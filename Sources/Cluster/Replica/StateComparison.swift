@@ -1,3 +1,4 @@
+import Invariants
 package import Raft
 package import StateMachine
 
@@ -125,11 +126,11 @@ struct DigestHistory {
             (all.count - 1 - offset) % max(1, stride) == 0
         }.map(\.element)
         let newest = ends[Self.place(of: first, in: ends)...].suffix(countMax)
-        assert(
+        invariant(
             chosen.count + newest.count <= ReplicaLimits.reportedMarksMax,
             "the leader takes all digests of a report"
         )
-        assert(chosen.last == all.last, "a report has the newest checkpoint")
+        invariant(chosen.last == all.last, "a report has the newest checkpoint")
         return (chosen + newest).sorted { $0.index < $1.index }
     }
 

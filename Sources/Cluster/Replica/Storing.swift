@@ -32,7 +32,10 @@ extension Consensus {
     /// then calls `finish`. Otherwise the disk is full, and the write is retried at each tick.
     /// Until that succeeds, the node does not lead, and does only what needs no disk.
     package mutating func begin(_ write: LogWrite) throws(ReplicaError) -> Bool {
-        assert(backlog.writes.last.map { $0.id < write.id } ?? true, "writes are stored in order")
+        precondition(
+            backlog.writes.last.map { $0.id < write.id } ?? true,
+            "writes are stored in order"
+        )
         precondition(writeUnderWay == nil, "one write is under way at a time")
         guard backlog.writes.isEmpty, try prepare(write) else {
             postpone(write)
@@ -94,7 +97,7 @@ extension Consensus {
 
     private mutating func retryWrites(_ effects: inout [ConsensusEffect]) throws(ReplicaError) {
         guard !backlog.writes.isEmpty else { return }
-        assert(writeUnderWay == nil, "no write overtakes another")
+        precondition(writeUnderWay == nil, "no write overtakes another")
         while let write = backlog.writes.first {
             guard try prepare(write) else { return }
             do { try log.write(write) } catch {
@@ -141,7 +144,7 @@ extension Consensus {
         _ snapshot: SnapshotDescriptor,
         _ effects: inout [ConsensusEffect]
     ) {
-        assert(snapshot.index <= node.commit, "only a committed state is installed")
+        precondition(snapshot.index <= node.commit, "only a committed state is installed")
         guard let manifest = log.manifests.last(where: { $0.descriptor == snapshot }) else {
             preconditionFailure("snapshot \(snapshot.index.rawValue) was not received")
         }

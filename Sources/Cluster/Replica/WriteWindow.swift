@@ -1,3 +1,5 @@
+import Invariants
+
 /// How much of one node's writes may be on their way through the log. A small write has the
 /// weight 1.
 ///
@@ -43,7 +45,7 @@ struct WriteWindow {
     /// - Parameter time: nil for a refusal, which says nothing of how long a write takes.
     mutating func remove(weight: Int, appliedAt time: Int64?) {
         removedWeight += weight
-        assert(removedWeight <= addedWeight, "a write is completed once")
+        invariant(removedWeight <= addedWeight, "a write is completed once")
         guard let (after, began) = probe, removedWeight > after else { return }
         probe = nil
         guard let time else { return }

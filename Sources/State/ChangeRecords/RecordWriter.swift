@@ -1,4 +1,5 @@
 public import Bytes
+import Invariants
 public import LogCommands
 
 /// Appends the records of a batch to one buffer, with no allocation for each change.
@@ -194,7 +195,7 @@ public struct RecordWriter {
         guard entry?.lost == nil else { return }
         let place = itemStart - RecordFormat.lengthBytes - 1
         let last = RecordFormat.Tag(rawValue: writer.bytes[place])
-        assert(last == .znodeSet || last == .znodeACL, "the znode was there before")
+        invariant(last == .znodeSet || last == .znodeACL, "the znode was there before")
         let tag: RecordFormat.Tag = last == .znodeSet ? .znodeSetWithFormer : .znodeACLWithFormer
         writer.bytes[place] = tag.rawValue
         writer.append(accessList)

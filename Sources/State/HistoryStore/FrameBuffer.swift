@@ -1,5 +1,6 @@
 import Bytes
 import ChangeRecords
+import Invariants
 
 /// A slice as frames, for one write. It keeps its storage for the next.
 struct FrameBuffer {
@@ -10,7 +11,7 @@ struct FrameBuffer {
     init(salt: UInt64) { self.salt = salt }
 
     mutating func fill(with slice: HistorySlice, time: Int64) throws(RecordError) {
-        assert(!slice.range.isEmpty, "a frame covers an index")
+        invariant(!slice.range.isEmpty, "a frame covers an index")
         output.bytes.removeAll(keepingCapacity: output.count <= HistoryLimits.bufferBytesMax)
         frames.removeAll(keepingCapacity: true)
         let records = slice.records.rawSpan
@@ -34,7 +35,7 @@ struct FrameBuffer {
     }
 
     private mutating func add(_ body: RawSpan, _ range: IndexRange, time: Int64) {
-        assert((frames.last?.range.through ?? range.after) == range.after, "frames have no gaps")
+        invariant((frames.last?.range.through ?? range.after) == range.after, "frames have no gaps")
         let frame = HistoryFrame(
             writing: body,
             kind: .records,

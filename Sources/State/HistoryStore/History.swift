@@ -1,4 +1,5 @@
 import Bytes
+import Invariants
 package import Platform
 
 /// A node's records of changes, in files: what history and streams of changes are read from.
@@ -125,7 +126,7 @@ package final class History: Sendable {
     }
 
     private func read(holding index: UInt64, within range: IndexRange) -> HistoryRead {
-        assert(range.after < index && index <= range.through, "the index is within the range")
+        invariant(range.after < index && index <= range.through, "the index is within the range")
         // A damaged block is dropped by its read, so the next round does not find it.
         while true {
             // In one step, since a fetch may fill the hole at any moment.

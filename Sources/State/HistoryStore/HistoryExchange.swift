@@ -1,5 +1,6 @@
 import Bytes
 import ChangeRecords
+import Invariants
 
 /// Fills a history's holes from peers, and answers their requests. It reads and writes files, so it
 /// belongs on the upkeep's thread. Messages may be lost, late or repeated.
@@ -71,7 +72,7 @@ package struct HistoryExchange {
         while slice.through < range.through, readBytes < HistoryLimits.responseBytes {
             let block = segment.block(holding: slice.through + 1)
             guard let part = history.directory.read(block, within: range) else { return nil }
-            assert(part.after == slice.through, "a response has no gaps")
+            invariant(part.after == slice.through, "a response has no gaps")
             slice.records += part.records
             slice.through = part.through
             readBytes += block.place.count

@@ -1,5 +1,6 @@
 import Bytes
 import ChangeRecords
+import Invariants
 
 /// The records of all entries in a range of indexes, oldest first. Entries that changed nothing
 /// have none.
@@ -20,7 +21,7 @@ package struct HistorySlice: Hashable, Sendable {
     /// The part in a range that overlaps this one.
     func part(within wanted: IndexRange) throws(RecordError) -> HistorySlice {
         let common = range.clamped(to: wanted)
-        assert(!common.isEmpty, "the ranges overlap")
+        invariant(!common.isEmpty, "the ranges overlap")
         if common == range { return self }
         var start = 0
         var end = 0

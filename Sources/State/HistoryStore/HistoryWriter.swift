@@ -1,5 +1,6 @@
 import Bytes
 import ChangeRecords
+import Invariants
 import Platform
 
 /// Appends the records of applied batches, each by one write to the page cache. A history has one.
@@ -22,7 +23,7 @@ package struct HistoryWriter {
     /// - Returns: an index below which versions have no record in that segment.
     package func begin(after: UInt64) -> UInt64 {
         let (first, hasClosed) = directory.update { table -> (UInt64, Bool) in
-            assert(!table.isInBatch, "one batch is written at a time")
+            invariant(!table.isInBatch, "one batch is written at a time")
             table.isInBatch = true
             let hasClosed = table.closeCurrentIfDue(directory.retention)
             guard table.takesRecords else { return (0, hasClosed) }
@@ -40,7 +41,7 @@ package struct HistoryWriter {
 
     package func end() {
         directory.update { table in
-            assert(table.isInBatch, "a batch ends once")
+            invariant(table.isInBatch, "a batch ends once")
             table.isInBatch = false
         }
     }
@@ -74,7 +75,7 @@ package struct HistoryWriter {
 
     private func lose(_ range: IndexRange) {
         directory.update { table in
-            assert(range.through >= table.last, "the writer never goes back")
+            invariant(range.through >= table.last, "the writer never goes back")
             table.current = nil
             table.last = range.through
             table.counts.lostEntries += range.through - range.after
@@ -87,7 +88,7 @@ package struct HistoryWriter {
         after expired: UInt64,
         time: Int64
     ) throws {
-        assert(expired >= slice.after, "only the batch's own records are left out")
+        invariant(expired >= slice.after, "only the batch's own records are left out")
         let spare = directory.update { table -> SegmentFile? in
             table.current = nil
             if expired > slice.after { (table.floor, table.last) = (expired, expired) }
@@ -113,7 +114,7 @@ package struct HistoryWriter {
         try file.handle.write(buffer.output.bytes.rawSpan, at: offset)
         let frames = buffer.frames
         directory.update { table in
-            assert(slice.after >= table.last, "an entry's records are written once")
+            invariant(slice.after >= table.last, "an entry's records are written once")
             if offset == 0 { (table.current, table.currentSince) = (file, table.now) }
             table.publish(frames, in: file, at: offset)
             table.last = slice.through

@@ -1,4 +1,5 @@
 import Bytes
+import Invariants
 
 /// What is known of a file of frames: its range, and where its blocks begin. A block is a run of
 /// frames that is read at once.
@@ -38,9 +39,9 @@ struct Segment: Sendable {
 
     /// Notes a frame that follows the last one.
     mutating func add(_ frame: HistoryFrame) {
-        assert(!isSealed, "a sealed segment takes no frames")
-        assert(frame.kind == .records, "a seal is in no block")
-        assert(frame.range.after == range.through, "a segment has no gaps")
+        invariant(!isSealed, "a sealed segment takes no frames")
+        invariant(frame.kind == .records, "a seal is in no block")
+        invariant(frame.range.after == range.through, "a segment has no gaps")
         let end = byteCount + frame.place.count
         if marks.last.map({ end - $0.offset > HistoryLimits.blockBytes }) ?? true {
             marks.append(Mark(after: range.through, offset: byteCount))
@@ -53,7 +54,7 @@ struct Segment: Sendable {
 
     /// - Parameter index: within the range.
     func block(holding index: UInt64) -> Block {
-        assert(range.after < index && index <= range.through, "the segment holds the index")
+        invariant(range.after < index && index <= range.through, "the segment holds the index")
         let next = marks.partitionPoint { $0.after >= index }
         let start = marks[next - 1]
         let end = next < marks.count ? marks[next] : Mark(after: range.through, offset: byteCount)
@@ -71,8 +72,11 @@ struct Segment: Sendable {
     ///
     ///     | oldest time 8 | (index before a block 8, its offset 8) * blocks | own offset 8 |
     func sealFrame(salt: UInt64) -> [UInt8] {
-        assert(!isSealed, "a segment is sealed once")
-        assert(marks.first == Mark(after: range.after, offset: 0), "the blocks cover the segment")
+        invariant(!isSealed, "a segment is sealed once")
+        invariant(
+            marks.first == Mark(after: range.after, offset: 0),
+            "the blocks cover the segment"
+        )
         var body = ByteWriter(reserving: 16 * (marks.count + 1))
         body.integer(times.lowerBound)
         for mark in marks {

@@ -1,6 +1,7 @@
 import Bytes
 import ChangeRecords
 import Glibc
+import Invariants
 import Platform
 import Synchronization
 
@@ -104,7 +105,7 @@ final class SegmentDirectory: Sendable {
                 records.append(bytes.extracting(frame.body))
             }
         }
-        assert(covered.after <= range.after, "no wanted record is left out")
+        invariant(covered.after <= range.after, "no wanted record is left out")
         return HistorySlice(after: covered.after, through: covered.through, records: records.bytes)
     }
 }

@@ -1,5 +1,6 @@
 import Bytes
 import ChangeRecords
+import Invariants
 import Platform
 
 /// Finds the segments at a start. Of a sealed one it reads only the seal; damage within it is found
@@ -28,7 +29,7 @@ struct SegmentLoader {
                 directory.delete(segment.file.path)
                 continue
             }
-            assert(segment.range.through <= applied, "loaded history is not ahead of the state")
+            invariant(segment.range.through <= applied, "loaded history is not ahead of the state")
             through = segment.range.through
             directory.update { table in
                 table.insert(segment)

@@ -1,3 +1,4 @@
+import Invariants
 import Platform
 
 /// The segments, and what follows from them: holes, and the answer to a reader that meets one. It
@@ -79,21 +80,27 @@ struct SegmentTable: Sendable {
 
     /// Visits all segments.
     func assertInvariants() {
-        assert(
+        invariant(
             zip(segments, segments.dropFirst()).allSatisfy { $0.range.through <= $1.range.after },
             "segments ascend, and do not overlap"
         )
-        assert(segments.allSatisfy { !$0.range.isEmpty }, "a segment has a frame")
-        assert(
+        invariant(segments.allSatisfy { !$0.range.isEmpty }, "a segment has a frame")
+        invariant(
             segments.allSatisfy { $0.syncedBytes <= $0.fileBytes },
             "only written bytes are synced"
         )
-        assert((segments.last?.range.through ?? 0) <= last, "records are of applied entries")
-        assert(byteCount == segments.reduce(0) { $0 + $1.fileBytes }, "the size is the segments'")
-        assert(current == nil || place(of: current) != nil, "the writer's segment is not dropped")
-        assert(current == nil || current !== filling, "fetched records have their own segment")
-        assert(place(of: spare) == nil, "the spare file is empty")
-        assert(!isDistrusted || segments.isEmpty, "a corrupt state's records are not served")
+        invariant((segments.last?.range.through ?? 0) <= last, "records are of applied entries")
+        invariant(
+            byteCount == segments.reduce(0) { $0 + $1.fileBytes },
+            "the size is the segments'"
+        )
+        invariant(
+            current == nil || place(of: current) != nil,
+            "the writer's segment is not dropped"
+        )
+        invariant(current == nil || current !== filling, "fetched records have their own segment")
+        invariant(place(of: spare) == nil, "the spare file is empty")
+        invariant(!isDistrusted || segments.isEmpty, "a corrupt state's records are not served")
     }
 
     // MARK: Reading
@@ -137,7 +144,7 @@ struct SegmentTable: Sendable {
 
     mutating func insert(_ segment: Segment) {
         let place = segments.partitionPoint { $0.range.after > segment.range.after }
-        assert(
+        invariant(
             place == 0 || segments[place - 1].range.through <= segment.range.after,
             "a segment begins after the one before it"
         )
@@ -157,7 +164,7 @@ struct SegmentTable: Sendable {
     mutating func publish(_ frames: [HistoryFrame], in file: SegmentFile, at offset: Int) {
         if offset == 0, let first = frames.first { insert(Segment(file, first: first)) }
         change(file) { segment in
-            assert(segment.byteCount == offset, "frames are written at the segment's end")
+            invariant(segment.byteCount == offset, "frames are written at the segment's end")
             for frame in frames { segment.add(frame) }
         }
         if isDistrusted { distrust() }

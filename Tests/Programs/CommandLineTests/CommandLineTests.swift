@@ -7,7 +7,7 @@ import Settings
 import Testing
 
 @testable import ClientCommands
-@testable import roost
+@testable import RoostCommand
 
 @Suite struct ConsulClientTests {
     @Test func `a key is escaped byte for byte and keeps its slashes`() {

@@ -4,7 +4,7 @@ import Testing
 
 @testable import ClientCommands
 @testable import FileCommands
-@testable import roost
+@testable import RoostCommand
 
 @Suite struct ExitCodeTests {
     /// A full disk behind standard output ended every command silently, like a closed pipe.

@@ -4,7 +4,7 @@ import Foundation
 import Testing
 
 @testable import ClientCommands
-@testable import roost
+@testable import RoostCommand
 
 /// Keys and names with escape sequences and line breaks reached terminals as they were.
 @Suite struct SafeOutputTests {

@@ -2,7 +2,7 @@ import ArgumentParser
 import Testing
 
 @testable import ClientCommands
-@testable import roost
+@testable import RoostCommand
 
 @Suite struct LoadScreenTests {
     private var report: ClusterLoad

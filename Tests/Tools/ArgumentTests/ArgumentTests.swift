@@ -1,7 +1,7 @@
 import Testing
 
 @testable import ArgumentParser
-@testable import roost
+@testable import RoostCommand
 @testable import roost_bench
 @testable import roost_churn
 @testable import roost_fill

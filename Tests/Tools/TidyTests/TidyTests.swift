@@ -71,14 +71,22 @@ import Testing
         return above.prefix { $0.hasPrefix("///") }.joined(separator: "\n")
     }
 
-    @Test func `nothing traps on purpose outside preconditions`() {
-        #expect(tree.files.lines { $0.contains("try!") || $0.contains("fatalError(") } == [])
+    @Test func `nothing traps on purpose outside assertions`() throws {
+        let assertion = try tree.file(named: "Invariant")
+        let others = tree.files.filter { $0.path != assertion.path }
+        #expect(others.lines { $0.contains("try!") || $0.contains("fatalError(") } == [])
         #expect(
             tree.files.lines { code in
                 code.contains(" as! ") || code.contains("nonisolated(unsafe)")
                     || code.contains("unowned(unsafe)")
             } == []
         )
+    }
+
+    /// The tests run the optimised build, in which Swift's own assertions do nothing.
+    @Test func `no assertion needs a debug build`() {
+        let found = tree.files.lines { $0.contains(" assert(") || $0.contains("assertionFailure(") }
+        #expect(found == [], "use precondition or invariant")
     }
 
     @Test func `an error is not thrown away`() throws {
@@ -112,8 +120,9 @@ import Testing
         #expect(imported.filter { banned.contains(where: $0.hasPrefix) } == [])
     }
 
-    @Test func `Raft imports nothing`() throws {
-        #expect(try tree.files(ofModules: ["Raft"]).flatMap(\.importedModules) == [])
+    @Test func `Raft imports nothing but its assertions`() throws {
+        let imported = try tree.files(ofModules: ["Raft"]).flatMap(\.importedModules)
+        #expect(Set(imported) == ["Invariants"])
     }
 
     @Test func `a name says what a thing is`() {

@@ -1,5 +1,6 @@
 import Bytes
 import GoFormats
+import Invariants
 import JSON
 import LogCommands
 import Retries
@@ -95,7 +96,7 @@ extension AgentMachine {
     }
 
     private mutating func beginComparison() {
-        assert(!sync.activity.awaitsResponse, "a comparison overlaps no other request")
+        invariant(!sync.activity.awaitsResponse, "a comparison overlaps no other request")
         (sync.activity, sync.isComparisonDue) = (.comparing, false)
         // The interval depends on the cluster's size, which changes slowly.
         let isCounted = sync.countedAt.map { now.monotonic - $0 < limits.countMilliseconds }
@@ -105,7 +106,7 @@ extension AgentMachine {
     /// The node's own rows are read consistently: an older state that equals the local one would
     /// hide a difference.
     private mutating func read(_ step: CatalogSync.Step) {
-        assert(sync.activity.awaitsResponse, "nothing is written between a comparison's reads")
+        invariant(sync.activity.awaitsResponse, "nothing is written between a comparison's reads")
         let name = URLEscape.escapedPath(state.node.bytes)
         var request = self.request("GET", "")
         switch step {
@@ -122,7 +123,7 @@ extension AgentMachine {
     }
 
     mutating func compared(_ step: CatalogSync.Step, response: CatalogResponse) {
-        assert(sync.activity.awaitsResponse, "a comparison is under way")
+        invariant(sync.activity.awaitsResponse, "a comparison is under way")
         guard phase == .running else { return }
         // Rows may be too many to arrive in time; the reads before them have shown a server.
         let isTooSlow = response.status == nil && step.readsRows
@@ -239,8 +240,8 @@ extension AgentMachine {
     }
 
     private mutating func offer(_ write: CatalogWrite, after batch: Int) {
-        assert(phase == .running, "no write registers a node that leaves")
-        assert(!sync.activity.awaitsResponse, "a write overlaps no other request")
+        invariant(phase == .running, "no write registers a node that leaves")
+        invariant(!sync.activity.awaitsResponse, "a write overlaps no other request")
         guard files.hasFinished(batch) || isDue(diskStallsAt) else {
             return sync.activity = .holding(write, batch: batch)
         }
@@ -260,7 +261,7 @@ extension AgentMachine {
     }
 
     mutating func written(_ write: CatalogWrite, response: CatalogResponse, after time: Int64) {
-        assert(sync.activity.awaitsResponse, "a write is under way")
+        invariant(sync.activity.awaitsResponse, "a write is under way")
         sync.activity = .ready
         // A slow one may have been repeated at a second server.
         if response.isOutage || time >= limits.silenceMilliseconds {

@@ -1,5 +1,6 @@
 import Bytes
 import GoFormats
+import Invariants
 
 /// Tells the servers that this machine is alive, three times in the TTL of its `serfHealth` check.
 struct Heartbeat {
@@ -45,8 +46,8 @@ extension AgentMachine {
     }
 
     mutating func sendHeartbeat() {
-        assert(phase == .running, "no heartbeat revives a node that leaves")
-        assert(heartbeat.dueAt != nil, "one heartbeat is on its way at a time")
+        invariant(phase == .running, "no heartbeat revives a node that leaves")
+        invariant(heartbeat.dueAt != nil, "one heartbeat is on its way at a time")
         guard tenure.refusal == nil else {
             return heartbeat.dueAt = now.monotonic + limits.heartbeatMilliseconds
         }
@@ -60,8 +61,8 @@ extension AgentMachine {
     }
 
     mutating func heartbeatAnswered(_ response: CatalogResponse) {
-        assert(phase == .running, "the leave cancels the heartbeat")
-        assert(heartbeat.dueAt == nil, "no heartbeat is due while one is on its way")
+        invariant(phase == .running, "the leave cancels the heartbeat")
+        invariant(heartbeat.dueAt == nil, "no heartbeat is due while one is on its way")
         heartbeat.dueAt = now.monotonic + limits.heartbeatMilliseconds
         switch heartbeat.received(response, at: now.monotonic, ttl: limits.livenessMilliseconds) {
         case .none: break

@@ -1,6 +1,7 @@
 import Bytes
 import ConsulProtocol
 import GoFormats
+import Invariants
 import JSON
 
 /// Removes the node from the catalog, with all that it has there.
@@ -16,7 +17,7 @@ extension AgentMachine {
     mutating func continueLeaving() {
         guard phase == .leaving else { return }
         if case .writing = sync.activity { return }
-        assert(heartbeat.dueAt == nil, "no heartbeat follows the leave")
+        invariant(heartbeat.dueAt == nil, "no heartbeat follows the leave")
         phase = .left
         if let reason = tenure.refusal { return leaveNothing(reason: reason) }
         let name = URLEscape.escapedPath(state.node.bytes)
@@ -27,7 +28,7 @@ extension AgentMachine {
 
     /// The servers show it as one that left. Older ones only know how to deregister it.
     mutating func leaveAnswered(_ response: CatalogResponse) {
-        assert(phase == .left, "only a node that leaves is deregistered")
+        invariant(phase == .left, "only a node that leaves is deregistered")
         if response.status == 200 { return finishLeaving(response) }
         if response.status == 409 { return leaveNothing(reason: response.text) }
         var json = JSONWriter()
@@ -40,7 +41,7 @@ extension AgentMachine {
     }
 
     mutating func finishLeaving(_ response: CatalogResponse) {
-        assert(phase == .left, "the leave was asked for")
+        invariant(phase == .left, "the leave was asked for")
         if response.status == 200 {
             log(.notice, "left the catalog", [:])
         } else {

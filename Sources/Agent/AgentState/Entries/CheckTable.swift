@@ -1,5 +1,6 @@
 package import Bytes
 import ConsulProtocol
+import Invariants
 import LogCommands
 
 /// The checks of this machine by their IDs, with indexes by which the work for one check does not
@@ -26,7 +27,7 @@ package struct CheckTable {
     package internal(set) subscript(id: ByteString) -> LocalCheck? {
         get { entries[id] }
         set {
-            assert((newValue?.definition.id ?? id) == id, "a check is stored under its ID")
+            invariant((newValue?.definition.id ?? id) == id, "a check is stored under its ID")
             let old = entries[id]
             entries[id] = newValue
             if let old { unlist(old) }
@@ -49,7 +50,10 @@ package struct CheckTable {
 
     private mutating func unlist(_ check: LocalCheck) {
         let id = check.definition.id
-        assert(ids(ofService: check.definition.serviceID).contains(id), "its service lists a check")
+        invariant(
+            ids(ofService: check.definition.serviceID).contains(id),
+            "its service lists a check"
+        )
         Self.remove(id, under: check.definition.serviceID, from: &byService)
         Self.remove(id, under: check.probe.aliasService, from: &aliasesByTarget)
         remoteAliasIDs.remove(id)
@@ -89,7 +93,7 @@ package struct CheckTable {
 
     mutating func renewDeadline() {
         let exact = all.values.lazy.compactMap(\.deadline).min()
-        assert((deadline ?? .max) <= (exact ?? .max), "no check was due before the deadline")
+        invariant((deadline ?? .max) <= (exact ?? .max), "no check was due before the deadline")
         deadline = exact
     }
 

@@ -1,5 +1,6 @@
 import Bytes
 import ConsulProtocol
+import Invariants
 import LogCommands
 
 /// Results of checks, and what follows from the time alone.
@@ -41,7 +42,7 @@ extension LocalState {
         now: Moment
     ) -> [FileChange] {
         guard var check = checks[id] else { return [] }
-        assert(
+        invariant(
             (check.definition.status == .critical) == (check.criticalSince != nil),
             "only a critical check counts towards deregistration"
         )

@@ -1,4 +1,5 @@
 package import Bytes
+import Invariants
 
 /// A service or check that the catalog has, or still has to get.
 package protocol LocalEntry {
@@ -21,7 +22,7 @@ package struct EntryTable<Entry: LocalEntry> {
                 spellings.remove(id)
             }
             if newValue?.isInSync == false { unsynced.insert(id) } else { unsynced.remove(id) }
-            assert(unsynced.count <= all.count, "only entries that exist are due")
+            invariant(unsynced.count <= all.count, "only entries that exist are due")
         }
     }
 

@@ -1,5 +1,6 @@
 package import Bytes
 package import ConsulProtocol
+import Invariants
 package import LogCommands
 
 /// A service of this machine.
@@ -180,7 +181,7 @@ package struct LocalState {
             owned?.checks.insert(check.definition.id)
             changes += FileChange.removed(check: check.definition.id)
         }
-        assert(checks.ids(ofService: id).isEmpty, "no check outlives its service")
+        invariant(checks.ids(ofService: id).isEmpty, "no check outlives its service")
         return changes + refreshAliases(now: now)
     }
 

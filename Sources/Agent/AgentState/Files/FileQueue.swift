@@ -1,3 +1,5 @@
+import Invariants
+
 /// The changes that the disk does not have yet. One batch is written at a time. Of those that wait,
 /// only the last for each file is kept, so a disk that hangs costs no more memory than the state.
 struct FileQueue {
@@ -32,7 +34,7 @@ struct FileQueue {
             if let older = queued[change.path] ?? failed.removeValue(forKey: change.path) {
                 change.supersede(older)
             }
-            assert(failed[change.path] == nil, "no retry overwrites a newer change")
+            invariant(failed[change.path] == nil, "no retry overwrites a newer change")
             queued[change.path] = change
             if change.role != .memory { definitionBatch = batch + 1 }
         }
@@ -47,7 +49,7 @@ struct FileQueue {
     }
 
     mutating func retryAll() {
-        assert(
+        invariant(
             failed.keys.allSatisfy { writing[$0] == nil },
             "a failed change is its file's newest"
         )
@@ -58,9 +60,9 @@ struct FileQueue {
     /// Nil if there is nothing to write, or the last batch is not finished.
     mutating func takeBatch(now: Int64) -> [FileChange]? {
         guard writingSince == nil, !queued.isEmpty else { return nil }
-        assert(writing.isEmpty, "one batch is written at a time")
+        precondition(writing.isEmpty, "one batch is written at a time")
         batch += 1
-        assert(definitionBatch <= batch, "a batch takes all waiting definitions")
+        invariant(definitionBatch <= batch, "a batch takes all waiting definitions")
         (writing, writingSince) = (queued, now)
         return takeQueued()
     }
@@ -71,7 +73,7 @@ struct FileQueue {
     }
 
     mutating func finish(failures: [String: String], retryAt time: Int64) {
-        assert(writingSince != nil, "a batch is finished once")
+        precondition(writingSince != nil, "a batch is finished once")
         for (path, change) in writing {
             guard failures[path] != nil else { continue }
             if queued[path] == nil {

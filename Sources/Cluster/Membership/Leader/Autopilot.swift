@@ -1,3 +1,4 @@
+import Invariants
 import LogCommands
 package import Raft
 package import Replica
@@ -179,7 +180,7 @@ package struct Autopilot: Sendable {
     }
 
     private func releaseStep(in view: View) -> Step? {
-        assert(view.isSettled, "members are released one change at a time")
+        invariant(view.isSettled, "members are released one change at a time")
         let membership = view.status.membership
         for node in membership.learners + membership.incoming where view.isDead(node) {
             let isVoter = membership.isVoter(node)
@@ -197,7 +198,7 @@ package struct Autopilot: Sendable {
     }
 
     private func forgetStep(in view: View) -> Step? {
-        assert(view.isSettled, "only a committed release is made final")
+        invariant(view.isSettled, "only a committed release is made final")
         let hidden = view.released.filter { node in
             view.entry(of: node).map { !$0.isListed || $0.member?.isAway == true } ?? false
         }

@@ -1,3 +1,5 @@
+import Invariants
+
 /// A node of a layer's B+tree, in a `RowArena`. Only the transaction that made it changes it.
 ///
 ///     | transaction 4 | count 4 | is leaf 8 | 30 slots of 8 |
@@ -68,7 +70,7 @@ struct RowNode {
     }
 
     private func checked(_ place: Int) -> Int {
-        assert(place >= 0 && place < count, "a slot that is in use")
+        invariant(place >= 0 && place < count, "a slot that is in use")
         return place
     }
 

@@ -1,3 +1,5 @@
+import Invariants
+
 // Roles, terms, votes and timeouts (thesis §3.4, §4.2.3, §6.2, §9.6).
 
 extension RaftNode {
@@ -118,8 +120,11 @@ extension RaftNode {
     }
 
     private mutating func requestVotes(term: Term, isPreVote: Bool, isTransfer: Bool) {
-        assert(role == (isPreVote ? .preCandidate : .candidate), "only a candidate asks for votes")
-        assert(
+        precondition(
+            role == (isPreVote ? .preCandidate : .candidate),
+            "only a candidate asks for votes"
+        )
+        invariant(
             term == (isPreVote ? self.term.next : self.term),
             "votes are for the election's term"
         )
@@ -253,7 +258,7 @@ extension RaftNode {
 
     mutating func becomeFollower(term newer: Term, leader newLeader: NodeID?) {
         precondition(newer >= term, "a node follows in no earlier term")
-        assert(newLeader != id, "a node does not follow itself")
+        invariant(newLeader != id, "a node does not follow itself")
         if newer > term { adopt(newer) }
         become(.follower)
         leader = newLeader
@@ -263,7 +268,7 @@ extension RaftNode {
 
     /// A message from the leader of this term arrived.
     mutating func recordLeaderContact() {
-        assert(role == .follower && leader != nil, "only a follower hears a leader")
+        precondition(role == .follower && leader != nil, "only a follower hears a leader")
         recordContact(at: now)
         leaderSilence = 0
         electionElapsed = 0
@@ -292,8 +297,8 @@ extension RaftNode {
     /// ones.
     private mutating func lead() {
         precondition(role == .candidate && vote == id, "only a candidate becomes leader")
-        assert(memberships.current.isQuorum { tally[$0] == true }, "a quorum elects the leader")
-        assert(tracker.peers.isEmpty, "no match index outlives its term")
+        invariant(memberships.current.isQuorum { tally[$0] == true }, "a quorum elects the leader")
+        precondition(tracker.peers.isEmpty, "no match index outlives its term")
         become(.leader)
         leader = id
         leaderSilence = 0

@@ -12,7 +12,7 @@ extension RaftNode {
         guard let transfer, let peer = tracker.progress(of: transfer.target),
             peer.match == log.last
         else { return }
-        assert(role == .leader, "only a leader transfers leadership")
+        precondition(role == .leader, "only a leader transfers leadership")
         send(to: transfer.target, .timeoutNow)
     }
 
@@ -34,7 +34,7 @@ extension RaftNode {
     /// Steps down and asks the voter with the longest matching log to start an election; of equal
     /// ones, the fittest.
     mutating func transferToBestVoter() {
-        assert(role == .leader, "only a leader names a successor")
+        precondition(role == .leader, "only a leader names a successor")
         let voters = tracker.peers.filter { memberships.current.isVoter($0.id) }
         let successor = voters.max {
             ($0.match, $0.fitnessRank, $1.id) < ($1.match, $1.fitnessRank, $0.id)

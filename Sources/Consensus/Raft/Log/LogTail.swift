@@ -31,7 +31,7 @@ struct LogTail {
     /// The end of the range that starts at `from`, ends at `to` at most, and weighs at most
     /// `bytesMax`; it has at least one entry.
     func end(from: LogIndex, to: LogIndex, bytesMax: Int) -> (index: LogIndex, bytes: Int) {
-        assert(from < to, "the range has an entry")
+        precondition(from < to, "the range has an entry")
         var bytes = 0
         var index = from
         while index < to {
@@ -64,7 +64,7 @@ struct LogTail {
         while last >= index, head < entries.count {
             weightBytes -= entries.removeLast().weightBytes
         }
-        assert(last < index, "the cut is within the tail")
+        precondition(last < index, "the cut is within the tail")
     }
 
     /// Drops entries up to `limit` while the rest weighs more than `bytesMax`.
@@ -78,7 +78,7 @@ struct LogTail {
         }
         guard head > start else { return }
         if head == entries.count {
-            assert(weightBytes == 0, "an empty tail weighs nothing")
+            precondition(weightBytes == 0, "an empty tail weighs nothing")
             entries = []
             head = 0
         } else if head > 1_024, head > entries.count / 2 {
@@ -90,7 +90,7 @@ struct LogTail {
     }
 
     private func position(of index: LogIndex) -> Int {
-        assert(index >= first && index <= last.next, "the index is within the tail")
+        precondition(index >= first && index <= last.next, "the index is within the tail")
         return head + Int(index.rawValue - first.rawValue)
     }
 }

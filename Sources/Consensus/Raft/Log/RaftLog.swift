@@ -1,3 +1,5 @@
+import Invariants
+
 /// This node's log: the stored part in `storage`, the newest entries in memory, and its indexes.
 ///
 ///     1 ........ delivered ..... commit ............ last
@@ -41,12 +43,12 @@ struct RaftLog {
 
     /// The order of the indexes, as in the diagram.
     func assertInvariants() {
-        assert(applied <= delivered, "only delivered entries are applied")
-        assert(delivered <= commit, "only committed entries are delivered")
-        assert(commit <= last, "the log has all committed entries")
-        assert(durable <= written, "only written entries are durable")
-        assert(written <= last, "the log has all written entries")
-        assert(tail.first <= written.next, "unwritten entries are in memory")
+        precondition(applied <= delivered, "only delivered entries are applied")
+        precondition(delivered <= commit, "only committed entries are delivered")
+        precondition(commit <= last, "the log has all committed entries")
+        precondition(durable <= written, "only written entries are durable")
+        precondition(written <= last, "the log has all written entries")
+        precondition(tail.first <= written.next, "unwritten entries are in memory")
     }
 
     // MARK: Reading
@@ -77,7 +79,7 @@ struct RaftLog {
         bytesMax: Int
     ) throws(LogStorageError) -> [Entry] {
         if from > through { return [] }
-        assert(through <= last, "the range is within the log")
+        precondition(through <= last, "the range is within the log")
         if from < tail.first {
             let end = min(through.next, tail.first)
             return try storage.entries(from: from, to: end, bytesMax: bytesMax)
@@ -163,8 +165,8 @@ struct RaftLog {
     }
 
     mutating func markDelivered(_ index: LogIndex) {
-        assert(index > delivered, "an entry is delivered once")
-        assert(index <= min(commit, durable), "a delivered entry is committed and durable")
+        precondition(index > delivered, "an entry is delivered once")
+        invariant(index <= min(commit, durable), "a delivered entry is committed and durable")
         delivered = index
     }
 

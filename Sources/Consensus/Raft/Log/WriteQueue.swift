@@ -45,7 +45,10 @@ struct WriteQueue {
         tick: UInt64,
         allowanceTicks: UInt64
     ) -> WriteID {
-        assert((outstanding.last?.id ?? durable) == issued, "a write is outstanding or durable")
+        precondition(
+            (outstanding.last?.id ?? durable) == issued,
+            "a write is outstanding or durable"
+        )
         issued = issued.next
         if changesTerm { issuedTerm = issued }
         outstanding.append(
@@ -66,7 +69,7 @@ struct WriteQueue {
     /// Holds a message until a write is durable.
     /// - Returns: the message if it need not wait.
     mutating func hold(_ message: Message, until barrier: WriteID) -> Message? {
-        assert(barrier <= next, "a message waits for the next write at most")
+        precondition(barrier <= next, "a message waits for the next write at most")
         guard barrier > durable else { return message }
         if let newest = held.last, newest.until == barrier, newest.message.isCovered(by: message) {
             held[held.count - 1].message = message
@@ -78,7 +81,7 @@ struct WriteQueue {
 
     /// The write has no entries, so acknowledgments of entries wait for the next one.
     mutating func postponeMatches(of id: WriteID) {
-        assert(id == issued && id > durable, "the write was just issued")
+        precondition(id == issued && id > durable, "the write was just issued")
         for position in held.indices where held[position].until == id {
             guard case .appendResponse = held[position].message.body else { continue }
             held[position].until = id.next
@@ -110,7 +113,10 @@ struct WriteQueue {
             released.installed = write.snapshot ?? released.installed
         }
         outstanding.removeFirst(doneCount)
-        assert((outstanding.first?.id ?? next) == durable.next, "writes become durable in order")
+        precondition(
+            (outstanding.first?.id ?? next) == durable.next,
+            "writes become durable in order"
+        )
         released.messages = held.lazy.filter { $0.until <= id }.map(\.message)
         held.removeAll { $0.until <= id }
         return released

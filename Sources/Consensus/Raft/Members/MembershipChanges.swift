@@ -1,3 +1,5 @@
+import Invariants
+
 // Membership changes (thesis §4). A change of voters goes through a joint membership; a change of
 // learners alone affects no majority and takes a single entry.
 
@@ -102,7 +104,7 @@ extension RaftNode {
     }
 
     private mutating func adoptMembership(_ membership: Membership, at index: LogIndex) {
-        assert(index == log.last, "a membership takes effect when it is appended")
+        invariant(index == log.last, "a membership takes effect when it is appended")
         memberships.append(MembershipRecord(index: index, membership: membership))
         guard role == .leader else { return }
         tracker.follow(membership, without: id, last: log.last, tick: now)

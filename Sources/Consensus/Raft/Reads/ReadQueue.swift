@@ -1,3 +1,5 @@
+import Invariants
+
 /// Reads on the leader; one round of heartbeats confirms many (thesis §6.4).
 ///
 ///     waiting for the term's first commit -> waiting for a round -> in a round -> confirmed
@@ -61,7 +63,7 @@ struct ReadQueue {
 
     /// Begins a round; the caller sends its heartbeats.
     mutating func beginRound(tick: UInt64) {
-        assert((rounds.last?.number ?? round) == round, "rounds are confirmed in order")
+        invariant((rounds.last?.number ?? round) == round, "rounds are confirmed in order")
         round += 1
         rounds.append(Round(number: round, tick: tick, reads: unsent))
         unsent.removeAll()
@@ -70,7 +72,7 @@ struct ReadQueue {
     /// A quorum confirmed a round, and with it all earlier ones.
     /// - Returns: the confirmed reads.
     mutating func confirm(_ number: UInt64, leaseTicks: Int?) -> [Read] {
-        assert(number <= round, "only a round that has begun is confirmed")
+        invariant(number <= round, "only a round that has begun is confirmed")
         let done = rounds.prefix { $0.number <= number }
         guard let newest = done.last else { return [] }
         if let leaseTicks, !areLeasesDisabled {
@@ -102,7 +104,7 @@ struct ForwardedReads {
     var count: Int { reads.count }
 
     mutating func add(_ id: ReadID, tick: UInt64) {
-        assert((reads.last?.tick ?? 0) <= tick, "reads are in the order of their expiry")
+        invariant((reads.last?.tick ?? 0) <= tick, "reads are in the order of their expiry")
         reads.append(Read(id: id, tick: tick))
     }
 

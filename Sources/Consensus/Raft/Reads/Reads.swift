@@ -1,10 +1,12 @@
+import Invariants
+
 // Linearizable reads from any node (thesis §6.4).
 
 extension RaftNode {
     // MARK: On the leader
 
     mutating func acceptRead(_ id: ReadID, from node: NodeID) {
-        assert(role == .leader, "only a leader accepts reads")
+        precondition(role == .leader, "only a leader accepts reads")
         let read = ReadQueue.Read(id: id, from: node, index: log.commit)
         if !isTermCommitted {
             reads.waitForTerm(read)
@@ -32,9 +34,9 @@ extension RaftNode {
     }
 
     private mutating func serve(_ read: ReadQueue.Read) {
-        assert(role == .leader, "only a leader confirms reads")
-        assert(read.index >= termStart, "a read sees the commits of earlier terms")
-        assert(read.index <= log.commit, "a read waits for committed entries only")
+        precondition(role == .leader, "only a leader confirms reads")
+        invariant(read.index >= termStart, "a read sees the commits of earlier terms")
+        invariant(read.index <= log.commit, "a read waits for committed entries only")
         if read.from == id {
             readStates.append(ReadState(id: read.id, index: read.index))
         } else {

@@ -1,3 +1,5 @@
+import Invariants
+
 // Incoming messages, and replication on a follower (thesis §3.5, §5).
 
 extension RaftNode {
@@ -66,7 +68,7 @@ extension RaftNode {
     }
 
     private mutating func receiveHeartbeat(_ heartbeat: Message.Heartbeat, from node: NodeID) {
-        assert(leader == node, "the commit index comes from the leader")
+        invariant(leader == node, "the commit index comes from the leader")
         // A log that ends in this term is a prefix of the leader's. Any other may come from an
         // older disk, with other entries than those that were acknowledged.
         if log.lastTerm == term { _ = log.commit(to: heartbeat.commit) }
@@ -139,7 +141,7 @@ extension RaftNode {
         try log.truncate(from: index)
         writes.truncate(from: index)
         _ = memberships.truncate(from: index)
-        assert(memberships.currentIndex < index, "a membership goes with its entry")
+        invariant(memberships.currentIndex < index, "a membership goes with its entry")
     }
 
     // MARK: Snapshots
@@ -156,7 +158,7 @@ extension RaftNode {
                 install(snapshot)
             }
         }
-        assert(log.commit >= snapshot.index, "a snapshot's entries are committed")
+        invariant(log.commit >= snapshot.index, "a snapshot's entries are committed")
         send(to: node, .appendResponse(.accepted(match: log.commit)))
     }
 

@@ -1,3 +1,5 @@
+import Invariants
+
 // Replication on the leader (thesis §3.5, §3.6, §10.2).
 
 extension RaftNode {
@@ -51,7 +53,7 @@ extension RaftNode {
         at position: Int,
         bytesMax: Int? = nil
     ) throws(LogStorageError) {
-        assert(role == .leader, "only a leader sends entries")
+        precondition(role == .leader, "only a leader sends entries")
         let next = tracker[position].next
         guard let previousTerm = try log.term(at: next.previous),
             var entries = try entriesToSend(from: next, bytesMax: bytesMax ?? limits.appendBytesMax)
@@ -59,7 +61,7 @@ extension RaftNode {
         if tracker[position].mayProbe(), entries.first?.weightBytes ?? 0 > limits.probeBytesMax {
             entries = []
         }
-        assert((entries.first?.index ?? next) == next, "the entries follow the previous index")
+        invariant((entries.first?.index ?? next) == next, "the entries follow the previous index")
         let append = Message.Append(
             previousIndex: next.previous,
             previousTerm: previousTerm,
@@ -100,7 +102,7 @@ extension RaftNode {
     }
 
     mutating func sendHeartbeats(beginningRound: Bool) {
-        assert(role == .leader, "only a leader sends heartbeats")
+        precondition(role == .leader, "only a leader sends heartbeats")
         heartbeatElapsed = 0
         if beginningRound { reads.beginRound(tick: now) }
         for peer in tracker.peers {
@@ -174,7 +176,7 @@ extension RaftNode {
             if node == id { return log.durable.rawValue }
             return tracker.progress(of: node)?.match.rawValue ?? 0
         }
-        assert(reached <= log.last.rawValue, "no quorum has more than the leader")
+        invariant(reached <= log.last.rawValue, "no quorum has more than the leader")
         guard reached >= termStart.rawValue, log.commit(to: LogIndex(reached)) else { return }
         reads.termCommitted(at: log.commit)
         leaveJointIfDue()

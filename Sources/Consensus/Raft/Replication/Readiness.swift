@@ -1,3 +1,5 @@
+import Invariants
+
 // Builds a `Ready` from everything since the last one, so that many proposals share one write and
 // one message per follower.
 
@@ -12,7 +14,7 @@ struct UnappliedEntries {
     private(set) var bytes = 0
 
     mutating func add(last: LogIndex, bytes: Int) {
-        assert((batches.last?.last ?? .zero) < last, "batches are delivered in order")
+        precondition((batches.last?.last ?? .zero) < last, "batches are delivered in order")
         batches.append(Batch(last: last, bytes: bytes))
         self.bytes += bytes
     }
@@ -21,7 +23,7 @@ struct UnappliedEntries {
         let done = batches.prefix { $0.last <= applied }
         bytes -= done.reduce(0) { $0 + $1.bytes }
         batches.removeFirst(done.count)
-        assert(batches.isEmpty == (bytes == 0), "the bytes are those of the batches")
+        precondition(batches.isEmpty == (bytes == 0), "the bytes are those of the batches")
     }
 
     mutating func removeAll() {
@@ -65,7 +67,10 @@ extension RaftNode {
         guard unapplied.bytes < limits.applyingBytesMax else { return [] }
         let entries = try log.nextCommitted(bytesMax: limits.committedBytesMax)
         guard let last = entries.last else { return [] }
-        assert(last.index == log.delivered.advanced(by: entries.count), "delivery has no gaps")
+        precondition(
+            last.index == log.delivered.advanced(by: entries.count),
+            "delivery has no gaps"
+        )
         let bytes = entries.reduce(0) { $0 + $1.weightBytes }
         log.markDelivered(last.index)
         unapplied.add(last: last.index, bytes: bytes)
@@ -84,8 +89,8 @@ extension RaftNode {
         let isTermFirst = isTermUnwritten && isSnapshotDue
         let snapshot = isTermFirst ? nil : pendingSnapshot
         let entries = isTermFirst ? [] : log.takeUnwritten()
-        assert(isTermFirst || log.written == log.last, "a write takes all new entries")
-        assert(
+        invariant(isTermFirst || log.written == log.last, "a write takes all new entries")
+        invariant(
             snapshot == nil || entries.isEmpty || entries[0].index == snapshot?.index.next,
             "entries continue the snapshot of their write"
         )
@@ -127,7 +132,7 @@ extension RaftNode {
         let barrier: WriteID
         if case .appendResponse(.accepted(let match)) = body, match > log.durable {
             barrier = hasUnwritten ? writes.next : writes.issued
-            assert(barrier > writes.durable, "an acknowledgment waits for its entries")
+            invariant(barrier > writes.durable, "an acknowledgment waits for its entries")
         } else {
             barrier = writes.barrierOfTerm(isTermUnwritten: isTermUnwritten)
         }

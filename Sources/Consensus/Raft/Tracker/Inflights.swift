@@ -1,3 +1,5 @@
+import Invariants
+
 /// Unacknowledged append messages to one follower: a ring buffer of their last indexes and sizes,
 /// with limits for both count and bytes (thesis §10.2.1, pipelining).
 struct Inflights {
@@ -19,7 +21,7 @@ struct Inflights {
     }
 
     mutating func add(last: LogIndex, bytes: Int) {
-        assert(
+        invariant(
             count == 0 || ring[(head + count - 1) % ring.count].last < last,
             "messages are sent in the log's order"
         )
@@ -36,7 +38,7 @@ struct Inflights {
             head = (head + 1) % ring.count
             count -= 1
         }
-        assert(count > 0 || bytes == 0, "an empty window has no bytes")
+        precondition(count > 0 || bytes == 0, "an empty window has no bytes")
     }
 
     mutating func removeAll() {

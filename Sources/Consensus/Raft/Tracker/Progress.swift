@@ -1,3 +1,5 @@
+import Invariants
+
 /// The leader's view of one other member.
 ///
 ///             +---- rejected, unreachable ----+
@@ -72,8 +74,8 @@ struct Progress {
     }
 
     mutating func sent(_ append: Message.Append, bytes: Int) {
-        assert(mayProbe() || state == .replicate, "a paused follower gets no entries")
-        assert(append.previousIndex.next == next, "an append begins at the next entry")
+        invariant(mayProbe() || state == .replicate, "a paused follower gets no entries")
+        invariant(append.previousIndex.next == next, "an append begins at the next entry")
         sentCommit = max(
             sentCommit,
             min(append.commit, append.previousIndex.advanced(by: append.entries.count))
@@ -88,8 +90,8 @@ struct Progress {
     }
 
     mutating func beginSnapshot(_ index: LogIndex) {
-        assert(mayProbe() || state == .replicate, "a follower gets one snapshot at a time")
-        assert(index >= match, "a snapshot is not behind the follower")
+        invariant(mayProbe() || state == .replicate, "a follower gets one snapshot at a time")
+        invariant(index >= match, "a snapshot is not behind the follower")
         forgetInflights()
         state = .snapshot(index)
     }
@@ -144,7 +146,7 @@ struct Progress {
     /// The follower has lost entries: none of its acknowledgments counts any more.
     /// - Parameter resume: the logs may match up to here.
     mutating func forget(resume: LogIndex) {
-        assert(resume < match, "the follower has lost an acknowledged entry")
+        invariant(resume < match, "the follower has lost an acknowledged entry")
         forgotten = acknowledged
         match = .zero
         sentCommit = .zero
@@ -186,7 +188,7 @@ struct Progress {
     }
 
     private mutating func becomeProbe(after index: LogIndex) {
-        assert(index >= match, "a probe is not below the match")
+        invariant(index >= match, "a probe is not below the match")
         forgetInflights()
         next = index.next
         state = .probe(isPaused: false)

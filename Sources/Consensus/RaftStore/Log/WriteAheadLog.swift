@@ -1,4 +1,5 @@
 internal import Bytes
+import Invariants
 package import MetricTypes
 internal import Platform
 package import Raft
@@ -116,7 +117,7 @@ package final class WriteAheadLog {
         var rest = write.entries[...]
         while let end = Self.end(of: rest, bytesMax: settings.frameBytes), end < rest.endIndex {
             part.entries = Array(rest[..<end])
-            assert(!part.entries.isEmpty, "each part of a split write has an entry")
+            precondition(!part.entries.isEmpty, "each part of a split write has an entry")
             let last = rest[end].index.previous
             part.hardState.commit = min(write.hardState.commit, last)
             let known = write.memberships?.filter { $0.index <= last } ?? []
@@ -132,8 +133,8 @@ package final class WriteAheadLog {
         }
         try append(part)
         slots.fulfil(promisedBytes: promised)
-        assert(hardState == write.hardState, "the last part has the whole hard state")
-        assert(
+        precondition(hardState == write.hardState, "the last part has the whole hard state")
+        invariant(
             write.entries.isEmpty || segments.commit.lastIndex == write.entries.last?.index,
             "the log ends with the write"
         )
@@ -189,7 +190,7 @@ package final class WriteAheadLog {
             commit.firstIndex = target.next
         }
         try append(commit, write.entries[...], write.memberships)
-        assert(!hasGarbage, "a write drops all compacted entries")
+        invariant(!hasGarbage, "a write drops all compacted entries")
     }
 
     private func append(
@@ -205,7 +206,7 @@ package final class WriteAheadLog {
         }
         try requireBlocks(byteCount: frame.byteCount, in: segments.newest.slot)
         segments.requireNext(frame)
-        assert(slots.isUsed(key: segments.newest.slot.key), "no frame goes to a free slot")
+        precondition(slots.isUsed(key: segments.newest.slot.key), "no frame goes to a free slot")
         precondition(writer.bytes.count == frame.byteCount, "the checked frame is the one written")
         try writeFrame(at: segments.newest.slot.place + frame.offset)
         slots.release(segments.append(frame))
@@ -295,8 +296,8 @@ package final class WriteAheadLog {
         let slot = try waitingForDisk { () throws(StoreError) in
             try slots.take(frame.byteCount + byteCount)
         }
-        assert(slot.byteCount >= frame.byteCount + byteCount, "the slot holds both frames")
-        assert(
+        precondition(slot.byteCount >= frame.byteCount + byteCount, "the slot holds both frames")
+        invariant(
             segments.all.allSatisfy { $0.slot.key != slot.key },
             "a new segment overwrites none that recovery needs"
         )
@@ -344,7 +345,7 @@ package final class WriteAheadLog {
             records.set(old.key, nil)
         }
         try store(records)
-        assert(manifests.count <= count, "older snapshots leave the record")
+        invariant(manifests.count <= count, "older snapshots leave the record")
     }
 
     /// Records a durable, verified snapshot, and drops all other records, which belong to a corrupt
@@ -354,7 +355,7 @@ package final class WriteAheadLog {
         for old in records.tagged(StoreKey.manifestTag) { records.set(old.key, nil) }
         try records.seal(manifest.body, under: manifest.key)
         try store(records)
-        assert(
+        invariant(
             manifests.allSatisfy { $0.index == manifest.index },
             "no other snapshot is on record"
         )
@@ -455,7 +456,7 @@ package final class WriteAheadLog {
         from: LogIndex,
         _ body: (LogIndex, Term, Entry.Kind, RawSpan) -> Bool
     ) throws(LogStorageError) {
-        assert(from >= segments.commit.firstIndex, "compacted entries are not read")
+        invariant(from >= segments.commit.firstIndex, "compacted entries are not read")
         do throws(StoreError) {
             try segments.forEachEntryBesideWrites(from: from, in: file, body)
         } catch {
@@ -503,9 +504,9 @@ extension WriteAheadLog: LogStorage {
             )
             return index.next < to && bytes < bytesMax
         }
-        assert(found.first?.index == from, "a read begins with the entry asked for")
-        assert(found.last?.index.next == from.advanced(by: found.count), "a read has no gaps")
-        assert(found.count <= to.count(after: from), "a read ends within its range")
+        invariant(found.first?.index == from, "a read begins with the entry asked for")
+        invariant(found.last?.index.next == from.advanced(by: found.count), "a read has no gaps")
+        invariant(found.count <= to.count(after: from), "a read ends within its range")
         return found
     }
 

@@ -1,3 +1,4 @@
+import Invariants
 internal import Raft
 
 /// The segments in use, and what the log holds after its last frame. The same steps follow a frame
@@ -85,7 +86,7 @@ struct SegmentList {
             frame.first == commit.lastIndex.next && frame.commit.firstIndex == commit.firstIndex
         let freed = follow(frame)
         if !isPlain { Self.require(flaw) }
-        assert(!freed.contains(newest.slot), "the newest segment keeps its slot")
+        invariant(!freed.contains(newest.slot), "the newest segment keeps its slot")
         return freed
     }
 
@@ -174,7 +175,7 @@ struct SegmentList {
             guard let part = all[place].part(from: next) else {
                 throw .damaged(path: file.path, [Damage(.gap, index: next, "entry is missing")])
             }
-            assert(part.last >= next, "the part holds the entry")
+            invariant(part.last >= next, "the part holds the entry")
             let first = next
             var goesOn = true
             var walk = try file.frames(all[place], part.offsets)

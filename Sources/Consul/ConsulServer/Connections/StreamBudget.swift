@@ -1,5 +1,6 @@
 import ConsulProtocol
 import HTTPServing
+import Invariants
 import Listeners
 import NIOCore
 
@@ -71,7 +72,7 @@ struct StreamBudget {
     }
 
     mutating func remove(request bytes: Int, from share: inout Share) {
-        assert(bytes <= share.request, "a stream gives back only what it has added")
+        invariant(bytes <= share.request, "a stream gives back only what it has added")
         _ = add(request: -bytes, to: &share)
     }
 

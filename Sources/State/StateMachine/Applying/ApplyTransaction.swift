@@ -1,5 +1,6 @@
 internal import Bytes
 internal import ChangeRecords
+import Invariants
 internal import LMDB
 internal import LogCommands
 
@@ -83,17 +84,17 @@ struct ApplyTransaction: ~Copyable {
             outcome = try dispatch(committed.payload.rawSpan)
             try endRecord()
         }
-        assert(undo == nil, "an entry keeps its operations or rolls them back")
-        assert(!outcome.isRefusal || changes.count == changeCount, "a refusal wakes no watch")
-        assert(summary.level >= level, "the level never falls")
-        assert(summary.restores.indexOffset >= indexOffset, "clients' indexes never go back")
+        invariant(undo == nil, "an entry keeps its operations or rolls them back")
+        invariant(!outcome.isRefusal || changes.count == changeCount, "a refusal wakes no watch")
+        invariant(summary.level >= level, "the level never falls")
+        invariant(summary.restores.indexOffset >= indexOffset, "clients' indexes never go back")
         if Scrubber.isDue(at: committed.index) {
             try sweepAccessLists()
             try scrub()
         }
         summary.appliedIndex = committed.index
         summary.appliedTerm = committed.term
-        assert(summary.clientIndex == entry.index, "rows have the index that clients see")
+        invariant(summary.clientIndex == entry.index, "rows have the index that clients see")
         digest(committed)
         if summary.level != level { beginDigest() }
         return outcome
@@ -145,7 +146,7 @@ struct ApplyTransaction: ~Copyable {
     }
 
     mutating func deleteAll(in table: Table) throws(StateError) {
-        assert(undo == nil, "emptying a table cannot be rolled back")
+        invariant(undo == nil, "emptying a table cannot be rolled back")
         do throws(LMDBError) { try transaction.removeAll(in: table) } catch {
             throw .storage(error)
         }
@@ -202,18 +203,18 @@ struct ApplyTransaction: ~Copyable {
     }
 
     mutating func keepOperations() {
-        assert(undo != nil, "operations end once")
+        invariant(undo != nil, "operations end once")
         undo = nil
     }
 
     mutating func rollBack(to savepoint: Savepoint) throws(StateError) {
-        assert(undo != nil, "operations end once")
-        assert(
+        invariant(undo != nil, "operations end once")
+        invariant(
             savepoint.summary.appliedIndex == summary.appliedIndex,
             "a rollback stays in its entry"
         )
-        assert(savepoint.summary.level == summary.level, "no operation changes the level")
-        assert(
+        invariant(savepoint.summary.level == summary.level, "no operation changes the level")
+        invariant(
             savepoint.summary.zooKeeperSessionCount == summary.zooKeeperSessionCount,
             "the cache of sessions needs no rollback"
         )

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import ChangeRecords
+import Invariants
 public import LMDB
 public import LogCommands
 
@@ -57,7 +58,7 @@ public final class Machine {
         _ entries: [CommittedEntry],
         _ willCommit: (AppliedBatch) -> Void
     ) throws(StateError) -> AppliedBatch {
-        assert(
+        invariant(
             caches.sessions.count == ApplyCaches.slotCount,
             "the last batch gave the caches back"
         )
@@ -106,13 +107,16 @@ public final class Machine {
         )
         let end = try batch.finish { willCommit(result) }
         (summary, caches) = end
-        assert(summary.level <= levelMax, "this version can apply the state's level")
-        assert(
+        invariant(summary.level <= levelMax, "this version can apply the state's level")
+        invariant(
             entries.isEmpty || summary.appliedIndex == entries.last?.index,
             "a batch is applied whole"
         )
-        assert(entries.isEmpty || result.marks.last == summary.mark, "a batch ends with a digest")
-        assert(
+        invariant(
+            entries.isEmpty || result.marks.last == summary.mark,
+            "a batch ends with a digest"
+        )
+        invariant(
             (result.entries.last?.changes.upperBound ?? 0) == result.changes.count,
             "each change belongs to an entry"
         )
@@ -213,7 +217,7 @@ struct ApplyCaches {
     }
 
     func connection(of id: SessionID) -> UInt64? {
-        assert(id != .none, "an empty slot is no session")
+        invariant(id != .none, "an empty slot is no session")
         let slot = sessions[Self.slot(of: id)]
         return slot.id == id ? slot.connection : nil
     }

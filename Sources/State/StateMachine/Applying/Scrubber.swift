@@ -1,4 +1,5 @@
 internal import Bytes
+import Invariants
 internal import LMDB
 
 /// Rereads the state's records, a few at a time, and adds them to the digest.
@@ -28,7 +29,10 @@ enum Scrubber {
 extension ApplyTransaction {
     /// Rereads the next records and stores the new position.
     mutating func scrub() throws(StateError) {
-        assert(Scrubber.isDue(at: summary.appliedIndex + 1), "all nodes scrub at the same entries")
+        invariant(
+            Scrubber.isDue(at: summary.appliedIndex + 1),
+            "all nodes scrub at the same entries"
+        )
         var walk = ScrubberWalk(digest: summary.counted)
         try walk.restore(from: view, tables)
         let all = tables.all

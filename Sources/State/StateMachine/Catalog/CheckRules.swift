@@ -1,4 +1,5 @@
 public import Bytes
+import Invariants
 public import LogCommands
 
 /// Rules for health checks (Consul's ensureCheckTxn, deleteCheckTxn).
@@ -30,7 +31,7 @@ extension ApplyTransaction {
     }
 
     private mutating func writeCheck(_ check: CheckDefinition) throws(StateError) {
-        assert(!check.status.text.bytes.isEmpty, "a stored check has a status")
+        invariant(!check.status.text.bytes.isEmpty, "a stored check has a status")
         let old = try view.check(node: check.node, id: check.id)
         var record = CheckRecord(
             definition: check,

@@ -1,4 +1,5 @@
 internal import Bytes
+import Invariants
 internal import LMDB
 internal import LogCommands
 
@@ -11,7 +12,7 @@ extension ApplyTransaction {
 
     /// Indexes the rows that exist. From then on `reindex` follows each change.
     mutating func buildCatalogIndexes() throws(StateError) {
-        assert(summary.level < .three, "rows are counted once, on the way to level 3")
+        invariant(summary.level < .three, "rows are counted once, on the way to level 3")
         let marker = CatalogKey(CatalogKey.total)
         try put(marker.span, RawSpan(), in: tables.catalog)
         try indexRows(NodeRecord.self, tag: CatalogKey.node)
@@ -52,7 +53,7 @@ extension ApplyTransaction {
 
     /// Writes the entries in which two versions of a row differ. nil: the row does not exist.
     mutating func reindex<Row: IndexedRow>(from old: Row?, to new: Row?) throws(StateError) {
-        assert(old != nil || new != nil, "a change has a row")
+        invariant(old != nil || new != nil, "a change has a row")
         guard try view.isCatalogIndexed else { return }
         let (before, after) = (old?.indexEntries ?? [], new?.indexEntries ?? [])
         let kept = before.isEmpty || after.isEmpty ? [] : Set(before).intersection(after)
@@ -77,7 +78,7 @@ extension ApplyTransaction {
     }
 
     private mutating func store(_ tally: Tally, at key: ByteString) throws(StateError) {
-        assert(tally.count > 0, "an empty tally is deleted")
+        invariant(tally.count > 0, "an empty tally is deleted")
         var writer = takeWriter()
         tally.encode(into: &writer)
         try put(key.bytes.rawSpan, writer.bytes.rawSpan, in: tables.catalog)

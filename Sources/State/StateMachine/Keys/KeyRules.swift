@@ -1,4 +1,5 @@
 internal import Bytes
+import Invariants
 internal import LogCommands
 
 /// Consul's rules for writes to the KV store (agent/consul/state/kvs.go).
@@ -146,7 +147,7 @@ extension ApplyTransaction {
         _ span: RawSpan,
         equalTo value: RawSpan
     ) throws(StateError) -> Bool {
-        assert(row.valueBytes == value.byteCount, "only values of one length are compared")
+        invariant(row.valueBytes == value.byteCount, "only values of one length are compared")
         var offset = 0
         var isSame = true
         try view.forEachPiece(of: row.blob, in: span, from: row.keyBytes) {
@@ -168,11 +169,11 @@ extension ApplyTransaction {
         holder: ByteString,
         lockIndex: UInt64
     ) throws(StateError) {
-        assert(
+        invariant(
             holder.bytes.isEmpty || (old?.holder ?? "").bytes.isEmpty || old?.holder == holder,
             "a lock is released before another session takes it"
         )
-        assert(
+        invariant(
             holder.bytes.isEmpty || old?.holder == holder
                 || lockIndex == (old?.row.lockIndex ?? 0) &+ 1,
             "a new holder gets the next lock index"
@@ -208,7 +209,7 @@ extension ApplyTransaction {
                 keyBytes: stored.byteCount + holder.bytes.count + optional.count
             )
         )
-        assert(row.valueBytes == value.byteCount, "the row has the whole value")
+        invariant(row.valueBytes == value.byteCount, "the row has the whole value")
         var writer = takeWriter()
         row.encodeFields(holder: holder.bytes.rawSpan, optional, into: &writer)
         if case .inline = row.blob {

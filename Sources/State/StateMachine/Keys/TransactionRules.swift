@@ -1,5 +1,6 @@
 internal import Bytes
 internal import CatalogCosts
+import Invariants
 internal import LogCommands
 
 /// The result of one operation of a transaction.
@@ -68,7 +69,7 @@ extension ApplyTransaction {
         for (position, operation) in command.operations.enumerated() {
             outcome.add(try run(operation, &room), position)
         }
-        assert(
+        invariant(
             !entry.hasCheckedDelays || !outcome.failures.contains { $0.error.isLockDelay },
             "a transaction does not delay its own locks"
         )
@@ -82,7 +83,7 @@ extension ApplyTransaction {
     private func delayedLocks(
         _ command: Transaction
     ) throws(StateError) -> [TransactionFailure] {
-        assert(!entry.hasCheckedDelays, "the lock-delays still count")
+        invariant(!entry.hasCheckedDelays, "the lock-delays still count")
         var failures: [TransactionFailure] = []
         for (position, operation) in command.operations.enumerated() {
             guard case .key(let operation) = operation, operation.verb == .lock else { continue }

@@ -1,3 +1,4 @@
+import Invariants
 internal import LogCommands
 
 /// The cluster's level, which `Replica/LevelControl` raises.
@@ -13,7 +14,7 @@ extension ApplyTransaction {
 
     /// Adds to the state what the new level needs. A lower level changes nothing.
     mutating func raiseLevel(to level: ClusterLevel) throws(StateError) {
-        assert(level <= levelMax, "this version can apply the level")
+        invariant(level <= levelMax, "this version can apply the level")
         if summary.level < .three, level >= .three { try buildCatalogIndexes() }
         if summary.level < .four, level >= .four { try countQuotas() }
         summary.level = max(summary.level, level)

@@ -1,19 +1,20 @@
 internal import Bytes
 internal import ChangeRecords
+import Invariants
 internal import LMDB
 internal import LogCommands
 
 /// The last step of a restore, which puts the staged rows in the place of the live ones.
 extension ApplyTransaction {
     mutating func replaceRows(by staging: Staging) throws(StateError) {
-        assert(staging.snapshot.level == summary.level, "the rows are of the state's level")
+        invariant(staging.snapshot.level == summary.level, "the rows are of the state's level")
         let scope = staging.scope
         let living = scope.hasConsulData ? try view.livingNodes() : []
         let wasBootstrapped = try view.tokenTable.bootstrapIndex > 0
         let (recording, changeCount) = (recorder, changes.count)
         recorder = nil
         markRestore(staging)
-        assert(
+        invariant(
             entry.index > staging.snapshot.clientIndex,
             "later rows are newer than restored ones"
         )

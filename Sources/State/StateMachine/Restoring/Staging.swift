@@ -1,4 +1,5 @@
 internal import Bytes
+import Invariants
 internal import LMDB
 internal import LogCommands
 
@@ -102,7 +103,7 @@ extension ApplyTransaction {
         _ scope: RestoreScope,
         snapshot bytes: [UInt8]
     ) throws(StateError) -> RestoreOutcome {
-        assert(id != summary.restores.id, "a finished restore does not begin again")
+        invariant(id != summary.restores.id, "a finished restore does not begin again")
         guard let snapshot = try? StateSummary(decoding: bytes.rawSpan),
             snapshot.level == summary.level
         else { return .invalid("the snapshot is not at the cluster's level") }
@@ -129,7 +130,7 @@ extension ApplyTransaction {
         guard let position = old.position(after: piece) else {
             return .invalid("piece \(number) has rows that no state has")
         }
-        assert(position >= old.position, "staged rows ascend")
+        invariant(position >= old.position, "staged rows ascend")
         let prefix = Staging.prefix(ofPiece: number)
         let starts = stride(from: 0, to: piece.count, by: RestoreLimits.chunkBytes)
         for (chunk, start) in starts.enumerated() {
@@ -149,8 +150,8 @@ extension ApplyTransaction {
     }
 
     private mutating func store(_ staging: Staging) throws(StateError) {
-        assert(summary.level >= .four, "older levels have no restores")
-        assert(staging.id != 0, "a restore has an ID")
+        invariant(summary.level >= .four, "older levels have no restores")
+        invariant(staging.id != 0, "a restore has an ID")
         var writer = takeWriter()
         staging.encode(into: &writer)
         let key = Staging.key

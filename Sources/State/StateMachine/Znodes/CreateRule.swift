@@ -1,5 +1,6 @@
 internal import Bytes
 internal import ChangeRecords
+import Invariants
 internal import LogCommands
 
 /// create, create2, createContainer and createTTL.
@@ -153,7 +154,7 @@ extension ApplyTransaction {
         )
         (record.version, record.cversion) = (mode.version, mode.sequence)
         try write(&record, path: path, data: value, key: key)
-        assert(record.dataBytes == value.byteCount, "the record has the whole data")
+        invariant(record.dataBytes == value.byteCount, "the record has the whole data")
         if mode.owner != 0 { try recordOwned(record, path: path) }
         summary.znodeCount &+= 1
         summary.znodeBytes &+= UInt64(path.byteCount + value.byteCount)
@@ -162,7 +163,7 @@ extension ApplyTransaction {
     }
 
     private mutating func count(child parent: ZnodeRecord, key: RawSpan) throws(StateError) {
-        assert(!parent.isEphemeral, "an ephemeral znode has no children")
+        invariant(!parent.isEphemeral, "an ephemeral znode has no children")
         var parent = parent
         parent.childCount &+= 1
         parent.cversion &+= 1

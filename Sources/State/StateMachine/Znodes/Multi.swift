@@ -1,4 +1,5 @@
 internal import Bytes
+import Invariants
 internal import LogCommands
 
 /// ZooKeeper's multi: all operations in order, or none of them.
@@ -22,7 +23,7 @@ extension ApplyTransaction {
             failed = outcome.error != nil
         }
         guard failed else {
-            assert(outcomes.count == count, "a multi that succeeds runs all operations")
+            invariant(outcomes.count == count, "a multi that succeeds runs all operations")
             keepOperations()
             return .multi(outcomes)
         }
@@ -35,7 +36,7 @@ extension ApplyTransaction {
 
     /// Code 0 before the operation that failed, its own error, and -2 after it.
     private static func failure(_ outcomes: [ZnodeOutcome], count: Int) -> [ZnodeOutcome] {
-        assert(
+        invariant(
             outcomes.firstIndex { $0.error != nil } == outcomes.count - 1,
             "a multi stops at its first error"
         )

@@ -1,4 +1,5 @@
 internal import Bytes
+import Invariants
 public import LogCommands
 
 /// The row in table `ephemerals` that every znode with an owner has.
@@ -40,7 +41,7 @@ enum OwnedRow {
 
 extension ApplyTransaction {
     mutating func recordOwned(_ record: ZnodeRecord, path: RawSpan) throws(StateError) {
-        assert(record.owner != 0, "only a znode with an owner has a row")
+        invariant(record.owner != 0, "only a znode with an owner has a row")
         var key = KeyBuffer()
         OwnedRow.appendKey(of: record, path: path, to: &key)
         let isShortened = NameKey.isShortened(key: key.span)
@@ -49,7 +50,7 @@ extension ApplyTransaction {
 
     /// - Parameter record: with the owner and mtime that it had at `recordOwned`.
     mutating func forgetOwned(_ record: ZnodeRecord, path: RawSpan) throws(StateError) {
-        assert(record.owner != 0, "only a znode with an owner has a row")
+        invariant(record.owner != 0, "only a znode with an owner has a row")
         var key = KeyBuffer()
         OwnedRow.appendKey(of: record, path: path, to: &key)
         try delete(key.span, in: tables.ephemerals)

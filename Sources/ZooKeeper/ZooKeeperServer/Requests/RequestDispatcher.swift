@@ -1,5 +1,6 @@
 import Bytes
 import Fairness
+import Invariants
 import LogCommands
 import Replica
 import ZnodeAccess
@@ -162,7 +163,7 @@ final class RequestDispatcher {
             case .sasl: return proofs.sasl(xid, body, &out)
             case .auth: return proofs.authenticate(xid, body, &out)
             default:
-                assert(opcode?.row.work ?? .unserved == .unserved, "a served row has a handler")
+                invariant(opcode?.row.work ?? .unserved == .unserved, "a served row has a handler")
                 return unknown(xid, &out)
             }
         } catch {

@@ -13,7 +13,6 @@ import Platform
 /// Map: `Running` starts a server or agent, checks its settings and logs its crash. `Invocation`
 /// finds the command in the words. All other commands are in the modules ClientCommands and
 /// FileCommands, and the program under the name `consul` is in ConsulCommands.
-@main
 struct Roost: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "roost",
@@ -67,7 +66,7 @@ struct Roost: AsyncParsableCommand {
               6   wrong kind of file, or newer format
               64  wrong usage
             """,
-        version: "0.17.2",
+        version: "0.18.0",
         subcommands: running + ClientCommandList.data(rewind: FileCommandList.rewind)
             + ClientCommandList.cluster + FileCommandList.all + configuring
     )
@@ -98,3 +97,6 @@ struct Roost: AsyncParsableCommand {
         await main(ConsulSpelling.translated(ValueSource.shielded(invocation.words)))
     }
 }
+
+/// Runs the command that the arguments of the process name.
+public func runRoostCommand() async { await Roost.main() }
