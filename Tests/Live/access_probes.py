@@ -188,7 +188,7 @@ def of_dns(connect, _):
         query = struct.pack(">6H", 1, 0, 1, 0, 0, 0) + name + struct.pack(">2H", 255, 1)
         with connect() as connection, connection.makefile("rb") as answer:
             connection.sendall(struct.pack(">H", len(query)) + query)
-            text += answer.read(int.from_bytes(answer.read(2)))
+            text += answer.read(int.from_bytes(answer.read(2), "big"))
     return marks_in(text), set()
 
 

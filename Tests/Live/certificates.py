@@ -36,7 +36,7 @@ class Authority:
         return self.root.certificate
 
     def _make(self, *words: str, out: Path | None = None) -> Paper:
-        binary = os.environ.get("ROOST_BIN", str(REPOSITORY / ".build/debug/roost"))
+        binary = os.environ.get("ROOST_BIN", str(REPOSITORY / ".build/release/roost"))
         done = subprocess.run([binary, "tls", *words, "--json", "--out-dir", out or self.directory],
                               capture_output=True, text=True, timeout=30)
         assert done.returncode == 0, done.stderr

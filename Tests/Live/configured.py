@@ -13,7 +13,7 @@ PRODUCTS = ("consul", "roost")
 def binary_of(product: str) -> str:
     if product == "consul":
         return os.environ.get("CONSUL_BIN", str(PEERS_HOME / "consul/usr/bin/consul"))
-    return os.environ.get("ROOST_BIN", str(REPOSITORY / ".build/debug/roost"))
+    return os.environ.get("ROOST_BIN", str(REPOSITORY / ".build/release/roost"))
 
 
 def acl_settings(default_policy: str, management_token: str) -> dict:

@@ -13,6 +13,7 @@ import pytest
 import servers
 from cluster import Cluster
 from jute import Session
+from privileges import require_mounts
 from scheduling import FileScheduling, check_file_table, longest_first
 
 
@@ -22,6 +23,7 @@ def pytest_addoption(parser):
     parser.addoption("--record", action="store_true", help="rewrite the golden answers (with --server peers)")
     parser.addoption("--rounds", type=int, default=0, help="rounds of the kill -9 loop")
     parser.addoption("--seed", type=int, default=0, help="repeat a random test")
+    parser.addoption("--listed-skips", action="store_true", help="a skip fails unless skips.txt has its reason")
 
 
 def pytest_configure(config):
@@ -29,6 +31,7 @@ def pytest_configure(config):
     config.addinivalue_line("markers", "roost_only: says something of Roost that no peer promises")
     config.addinivalue_line("markers", "timed: measures time, so Tools/test runs it apart from heavy work")
     check_file_table()
+    os.environ.setdefault("CHECK_ROOST_INVARIANTS", "1")
     hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
     # Under nohup, or in a shell's background, servers would be born deaf to what is sent to them here.
@@ -49,6 +52,22 @@ def pytest_collection_modifyitems(config, items):
             item.add_marker(pytest.mark.skip(reason="needs --long"))
         if item.get_closest_marker("roost_only") and config.getoption("--server") != "roost":
             item.add_marker(pytest.mark.skip(reason="a promise of Roost alone"))
+
+
+def is_listed_skip(reason):
+    lines = (Path(__file__).parent / "skips.txt").read_text().splitlines()
+    return any(re.match(line, reason) for line in lines if line and line[0] != "#")
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(item):
+    report = yield
+    if report.skipped and item.config.getoption("--listed-skips") and isinstance(report.longrepr, tuple):
+        reason = report.longrepr[2].removeprefix("Skipped: ")
+        if not is_listed_skip(reason):
+            report.outcome = "failed"
+            report.longrepr = f"skipped for a reason that Tests/Live/skips.txt does not list: {reason}"
+    return report
 
 
 @pytest.fixture(autouse=True)
@@ -137,8 +156,7 @@ def memory_disk(tmp_path):
     made = []
 
     def make(mebibytes):
-        if os.geteuid() != 0:
-            pytest.skip("needs root to mount")
+        require_mounts()
         place = tmp_path / f"disk{len(made)}"
         place.mkdir()
         subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={mebibytes}m", "tmpfs", place], check=True)

@@ -55,7 +55,7 @@ class Multiplexed:
         start = self.input.read(9)
         assert len(start) == 9, "the connection is closed"
         kind, flags, stream = struct.unpack(">BBI", start[3:])
-        payload = self.input.read(int.from_bytes(start[:3]))
+        payload = self.input.read(int.from_bytes(start[:3], "big"))
         # NO_ERROR follows a whole response that has not waited for the request's body (RFC 9113, 8.1).
         assert kind != RESET or (payload == bytes(4) and stream in self.answered), f"stream {stream} was reset"
         if kind == SETTINGS and not flags:

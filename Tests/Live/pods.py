@@ -24,7 +24,7 @@ from servers import REPOSITORY, SHARE, http_get
 
 MANUAL = REPOSITORY / "Sources/Documentation/Containers.md"
 CONTAINERFILE = REPOSITORY / "Tools/container/Containerfile"
-BINARY = os.environ.get("ROOST_BIN", str(REPOSITORY / ".build/debug/roost"))
+BINARY = os.environ.get("ROOST_BIN", str(REPOSITORY / ".build/release/roost"))
 NAMESPACES = ["--net", "--mount", "--uts", "--pid"]
 CLONE_NEWNET = 0x40000000
 NETWORK = "10.88.0"

@@ -230,7 +230,7 @@ class Roost(Server):
 
     @property
     def binary(self):
-        return os.environ.get("ROOST_BIN", str(REPOSITORY / ".build/debug/roost"))
+        return os.environ.get("ROOST_BIN", str(REPOSITORY / ".build/release/roost"))
 
     def command(self):
         ports = [f"--{k}-port={p}" for k, p in self.ports.items()]

@@ -24,7 +24,7 @@ import pytest
 from servers import REPOSITORY
 
 MANUAL = REPOSITORY / "Sources/Documentation"
-BINARY = Path(os.environ.get("ROOST_BIN", REPOSITORY / ".build/debug/roost")).resolve()
+BINARY = Path(os.environ.get("ROOST_BIN", REPOSITORY / ".build/release/roost")).resolve()
 ISOLATED = ["unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
 SILENCE_SECONDS_MAX = 100
 TIMESTAMP = re.compile(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?Z?")

@@ -116,8 +116,8 @@ def recursor():
 
     class Stream(socketserver.StreamRequestHandler):
         def handle(self):
-            message = answer(self.rfile.read(int.from_bytes(self.rfile.read(2))))
-            self.wfile.write(len(message).to_bytes(2) + message)
+            message = answer(self.rfile.read(int.from_bytes(self.rfile.read(2), "big")))
+            self.wfile.write(len(message).to_bytes(2, "big") + message)
 
     address = ("127.0.0.1", free_port())
     with socketserver.UDPServer(address, Datagram) as udp, socketserver.TCPServer(address, Stream) as tcp:

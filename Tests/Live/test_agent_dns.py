@@ -20,7 +20,7 @@ from waiting import eventually
 pytestmark = pytest.mark.roost_only
 
 GOLDEN = Path(__file__).parent / "Golden"
-ROOST = os.environ.get("ROOST_BIN", str(REPOSITORY / ".build/debug/roost"))
+ROOST = os.environ.get("ROOST_BIN", str(REPOSITORY / ".build/release/roost"))
 MANAGEMENT = "5b0c7f9e-3c1d-4e55-9a27-0d6f1b8c2e41"
 DENYING = ["--acl-enabled=true", "--acl-default-policy=deny"]
 

@@ -36,7 +36,7 @@ from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 
-BINARY = os.environ.get("ROOST_BIN", str(REPOSITORY / ".build/debug/roost"))
+BINARY = os.environ.get("ROOST_BIN", str(REPOSITORY / ".build/release/roost"))
 NOWHERE = Places(1, 1, "")
 WORDS = re.findall(r"(?m)^    case (\w{4})$", source("ZooKeeperProtocol/FourLetterWord.swift"))
 # In a service and a key that no client without a token may see.
@@ -367,7 +367,7 @@ def test_the_usual_bodies_are_accepted(deployment):
 
 
 def test_a_sample_of_requests_ends_no_process(deployment, seeded):
-    """Without the longest ones, which a debug build takes seconds to read back."""
+    """Without the longest ones, which take long to read back."""
     inputs = [one for group in GROUPS for one in seeded.sample(deployment.inputs(group), 25)
               if len(getattr(one[2], "body", one[2])) < 10_000]
     deployment.endure(seeded.sample(inputs, len(inputs)))

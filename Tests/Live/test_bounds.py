@@ -187,7 +187,7 @@ def test_what_would_be_without_effect_or_wrong_is_refused_at_the_start(tmp_path,
 
 def test_the_search_for_dear_inputs_reaches_its_targets(monkeypatch):
     """A request that is refused before it has grown would make Tools/measure/dearest-inputs measure nothing."""
-    monkeypatch.setenv("ROOST_BIN", os.environ.get("ROOST_BIN", str(REPOSITORY / ".build/debug/roost")))
+    monkeypatch.setenv("ROOST_BIN", os.environ.get("ROOST_BIN", str(REPOSITORY / ".build/release/roost")))
     monkeypatch.syspath_prepend(REPOSITORY / "Tools/measure")
     from dear_inputs import TARGETS, send, serving
 

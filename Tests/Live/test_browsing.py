@@ -3,10 +3,10 @@
 import base64
 import http.client
 from concurrent.futures import ThreadPoolExecutor
-from datetime import datetime
 
 import certificates
 import pytest
+from dateutil.parser import isoparse
 import requests
 from cluster import Node
 from kazoo.client import KazooClient
@@ -129,7 +129,7 @@ def test_a_page_of_keys_describes_them_and_blocks(plain):
 
 
 def as_kazoo(stat):
-    times = [round(datetime.fromisoformat(stat[name]).timestamp() * 1000) for name in ("CreateTime", "ModifyTime")]
+    times = [round(isoparse(stat[name]).timestamp() * 1000) for name in ("CreateTime", "ModifyTime")]
     return (stat["CreateIndex"], stat["ModifyIndex"], *times, stat["Version"], stat["ChildrenVersion"],
             stat["ACLVersion"], int(stat["EphemeralOwner"] or "0", 16), stat["Size"], stat["Children"],
             stat["ChildrenIndex"])
@@ -476,7 +476,8 @@ def test_a_proven_agent_passes_on_its_clients_address(tmp_path, request):
 def test_any_position_gives_a_page(plain, kazoo, seeded):
     client, session = kazoo(plain), new_session(plain)
     client.create("/any", ephemeral=True)
-    stems = [b"", b"\0", b"i", b"\xff" * 8, b"\x80" + bytes(7), session.encode(), client.client_id[0].to_bytes(8)]
+    stems = [b"", b"\0", b"i", b"\xff" * 8, b"\x80" + bytes(7), session.encode(),
+             client.client_id[0].to_bytes(8, "big")]
     for route, protocol in [("keys", ""), ("znode/children", ""), *(
             (route, protocol) for route in ("sessions", "sessions/held", "locks") for protocol in ("", "zookeeper"))]:
         query = {"id": session_of(client) if protocol else session} if route == "sessions/held" else {}

@@ -29,7 +29,7 @@ from shell_examples import examples, open_shell
 from waiting import eventually, throughout
 
 TRANSCRIPT = REPOSITORY / "Tests/Live/Transcripts/command_line.txt"
-BINARY = os.environ.get("ROOST_BIN", str(REPOSITORY / ".build/debug/roost"))
+BINARY = os.environ.get("ROOST_BIN", str(REPOSITORY / ".build/release/roost"))
 CONSUL = Path("/usr/bin/consul"), PEERS_HOME / "consul/usr/bin/consul"
 ESCAPES = re.compile(r"\x1b\[[?0-9;]*[A-Za-z]")
 

@@ -10,7 +10,7 @@ import pytest
 from servers import REPOSITORY
 
 pytestmark = pytest.mark.roost_only
-BINARY = os.environ.get("ROOST_BIN", str(REPOSITORY / ".build/debug/roost"))
+BINARY = os.environ.get("ROOST_BIN", str(REPOSITORY / ".build/release/roost"))
 
 
 def config(*words: str, **variables: str) -> subprocess.CompletedProcess[str]:

@@ -2,9 +2,10 @@
 
 import json
 import re
-from datetime import datetime, timedelta
+from datetime import timedelta
 
 import pytest
+from dateutil.parser import isoparse
 from console import PHONE
 from console_scene import MANAGEMENT, MARKUP, fill_access, put_key, register, request
 from playwright.sync_api import expect
@@ -41,7 +42,7 @@ def test_down_comes_before_degraded_and_one_cause_is_one_row(launch, reader):  #
     expect(page.locator("tbody a")).to_have_text(["fraud", "billing", "cart", "api", "consul"])
     expect(page.locator("tbody .status")).to_have_text(["down", *["degraded"] * 3, "passing"])
     moment = page.locator(".since").first
-    tokyo = datetime.fromisoformat(moment.locator("time").get_attribute("datetime")) + timedelta(hours=9)
+    tokyo = isoparse(moment.locator("time").get_attribute("datetime")) + timedelta(hours=9)
     expect(moment).to_have_text(re.compile(f"^Failing since .*{tokyo:%H:%M}$"))
     assert RULE not in page.inner_text("main")
     reader.button("+1 tag: api").click()
@@ -136,7 +137,7 @@ def test_a_new_token_has_identities_and_expires(guarded, reader):  # noqa: F811
     token = json.loads(request(guarded, "GET", "acl/token/self", token=secret))
     assert token["ServiceIdentities"] == [{"ServiceName": "api"}]
     assert token["NodeIdentities"] == [{"NodeName": "app-1", "Datacenter": "dc1"}]
-    life = datetime.fromisoformat(token["ExpirationTime"]) - datetime.fromisoformat(token["CreateTime"])
+    life = isoparse(token["ExpirationTime"]) - isoparse(token["CreateTime"])
     assert abs(life - timedelta(days=30)) < timedelta(minutes=5)
 
 

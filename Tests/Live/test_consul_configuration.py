@@ -15,7 +15,7 @@ from servers import PEERS_HOME, REPOSITORY, Server, consul_serves, free_port, ht
 from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
-BINARY = os.environ.get("ROOST_BIN", str(REPOSITORY / ".build/debug/roost"))
+BINARY = os.environ.get("ROOST_BIN", str(REPOSITORY / ".build/release/roost"))
 CONSUL = PEERS_HOME / "consul/usr/bin/consul"
 
 

@@ -15,6 +15,7 @@ from kazoo.client import KazooClient
 
 from jute import Reader, Session, create_body, delete_body, path_watch
 from load import consul_connection, get_raw, put
+from privileges import require_mounts
 from servers import Roost, http_get
 from test_roost_log import roost_log
 from waiting import eventually
@@ -35,8 +36,7 @@ def disk(memory_disk, tmp_path):
         def make(kind, mebibytes):
             if kind == "tmpfs":
                 return memory_disk(mebibytes)
-            if os.geteuid() != 0:
-                pytest.skip("needs root to mount")
+            require_mounts()
             if kind not in Path("/proc/filesystems").read_text().split():
                 pytest.skip(f"this kernel has no {kind}")
             place, image = tmp_path / "disk", tmp_path / "image"

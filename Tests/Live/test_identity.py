@@ -85,8 +85,6 @@ def test_a_first_node_that_lost_its_volume_waits_for_its_removal(cluster):
     holder = Session(second.zookeeper, timeout=40000)
     holder.create("/lock", flags=EPHEMERAL)
     first.wipe()
-    # As a server that other machines reach. One on loopback waits only 0.25 s, which a busy machine can miss.
-    first.arguments += ["--bind=0.0.0.0", "--advertise=127.0.0.1"]
     since = len(first.log())
     first.spawn()
     first.wait_for_log("run roost raft remove n1", since)

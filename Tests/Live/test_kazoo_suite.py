@@ -32,7 +32,7 @@ def run(suite, tmp_path, nodes, chosen, files, variables=None):
     (tmp_path / "java").symlink_to(HERE / "stand_in_java.py")
     (tmp_path / "kazoo_sasl_order.py").symlink_to(HERE / "kazoo_sasl_order.py")
     environment = {name: value for name, value in os.environ.items() if not name.startswith("ROOST_")}
-    binary = os.environ.get("ROOST_BIN", str(REPOSITORY / ".build/debug/roost"))
+    binary = os.environ.get("ROOST_BIN", str(REPOSITORY / ".build/release/roost"))
     environment |= (variables or {}) | {
         "PATH": f"{tmp_path}:{BUILD / 'venv/bin'}:{environment['PATH']}", "ROOST_BIN": binary,
         "PYTHONPATH": f"{suite}:{tmp_path}", "PYTEST_PLUGINS": "kazoo_sasl_order",

@@ -13,8 +13,8 @@ from waiting import eventually
 
 pytestmark = pytest.mark.roost_only
 
-#: A debug build takes seconds to delete these.
-EPHEMERALS = 200_000
+#: Deleting these takes about a second.
+EPHEMERALS = 400_000
 BATCH = 500
 
 
@@ -72,6 +72,4 @@ def test_the_log_does_not_wait_while_a_session_with_many_ephemerals_ends(three):
         other.close()
     print(f"{EPHEMERALS} ephemerals ended in {took:.1f} s; {questions.count} answers, the slowest after {questions.slowest:.3f} s")
     assert elections(three) == before
-    if took < 1:
-        pytest.skip("too quick to show anything")
     assert questions.count > 1 and questions.slowest < took / 2

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from load import Load
+from privileges import require_mounts
 from servers import Roost
 from test_roost_log import roost_log
 from test_state_damage import write_until
@@ -66,8 +67,7 @@ class Volume:
 
 @pytest.fixture(params=MAKE)
 def volume(request, tmp_path):
-    if os.geteuid() != 0:
-        pytest.skip("needs root to mount")
+    require_mounts()
     if request.param not in Path("/proc/filesystems").read_text().split():
         pytest.skip(f"this kernel has no {request.param}")
     with contextlib.ExitStack() as stack:

@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 
 from load import consul_connection, get_raw, put
+from privileges import may_mount
 from servers import Roost, http_get
 from test_agent import Agent
 from waiting import eventually
@@ -122,7 +123,7 @@ def test_sigint_stops_it_although_it_was_ignored(start, role):
 
 
 @both
-@pytest.mark.skipif(os.geteuid() != 0, reason="needs root for a namespace of processes")
+@pytest.mark.skipif(not may_mount(), reason="needs root for a namespace of processes")
 def test_as_process_1_it_reaps_orphans(start, role, tmp_path):
     process = start(role, ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc"], ["--enable-script-checks"])
     (first,) = children(process.process.pid)

@@ -14,7 +14,7 @@ COMMAND = "Tools/develop/references"
 
 
 def references(root, *arguments):
-    binary = os.environ.get("ROOST_BIN", str(REPOSITORY / ".build/debug/roost"))
+    binary = os.environ.get("ROOST_BIN", str(REPOSITORY / ".build/release/roost"))
     return subprocess.run([sys.executable, root / COMMAND, *arguments], capture_output=True, text=True,
                           env={**os.environ, "ROOST_BIN": binary})
 

@@ -47,5 +47,5 @@ def test_a_restart_with_many_keys_serves_without_rebuilding_the_state(launch, is
     assert session.get(f"/d{last}/k0999")[0] == b"v" * 100
     if server.kind == "roost":
         assert server.log().count("state intact after a crash") == len(took)
-        # A debug build beside other tests would time the machine.
+        # Beside other tests this would time the machine.
         assert min(took) < 1 or not is_long

@@ -20,7 +20,7 @@ pytestmark = pytest.mark.roost_only
 
 
 def run_tool(*arguments, code=0, tool="roost-log", environment=None):
-    beside = Path(os.environ.get("ROOST_BIN", REPOSITORY / ".build/debug/roost"))
+    beside = Path(os.environ.get("ROOST_BIN", REPOSITORY / ".build/release/roost"))
     done = subprocess.run([beside.with_name(tool), *map(str, arguments)],
                           capture_output=True, text=True, timeout=120, check=False, env=environment)
     assert done.returncode == code, (done.returncode, done.stdout[-2000:], done.stderr[-2000:])

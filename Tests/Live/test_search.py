@@ -1,10 +1,10 @@
 """/v1/roost/search, and what the catalog's pages say of failures: order, causes and times."""
 
 import base64
-from datetime import datetime
 from urllib.parse import quote
 
 import pytest
+from dateutil.parser import isoparse
 import requests
 from console_scene import MANAGEMENT, guarded_server
 from kazoo.client import KazooClient
@@ -190,5 +190,5 @@ def test_what_is_down_comes_first_and_failures_are_grouped_by_cause(launch):
     check = {"CheckID": "disk", "Name": "disk", "Status": "critical", "Output": "100 %"}
     assert ask(at, "PUT", "catalog/register", {"Node": "a", "SkipNodeUpdate": True, "Check": check}).ok
     assert read(at, "roost/services?search=lone")["Items"][0]["Since"] == disk["Since"] == began
-    assert datetime.fromisoformat(zeta["Since"]) <= datetime.fromisoformat(began)
+    assert isoparse(zeta["Since"]) <= isoparse(began)
     assert rows[-1]["Since"] is None

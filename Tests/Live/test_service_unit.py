@@ -11,6 +11,7 @@ import socket
 import pytest
 
 from cluster import Cluster, expecting
+from privileges import may_mount
 from servers import Roost, http_get
 from test_agent import Agent
 from waiting import eventually
@@ -151,10 +152,11 @@ class Confined(Roost):
         return ["unshare", "-m", "sh", "-c", " && ".join(steps)]
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="needs root to mount")
-def test_a_full_log_disk_and_a_syslog_that_does_not_read_stop_nothing(run, tmp_path):
+@pytest.mark.skipif(not may_mount(), reason="needs root to mount")
+def test_a_full_log_disk_and_a_syslog_that_does_not_read_stop_nothing(run, tmp_path, monkeypatch):
     server = Confined(tmp_path, arguments=["--enable-syslog=true", "--syslog-facility=local3", "--log-file=disk/"])
-    with contextlib.chdir(tmp_path), receiver("syslog") as syslog, socket.socket(socket.AF_UNIX, syslog.type) as other:
+    monkeypatch.chdir(tmp_path)
+    with receiver("syslog") as syslog, socket.socket(socket.AF_UNIX, syslog.type) as other:
         run(server).wait_until_serving()
         while b"serving" not in (message := syslog.recv(9000)):
             pass

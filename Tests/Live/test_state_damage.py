@@ -10,6 +10,7 @@ import subprocess
 import pytest
 
 from load import consul_connection, get_raw, put
+from privileges import require_mounts
 from releases import Held, newest_before
 from servers import http_get
 from state_files import overwrite, places, replace_value, state_file, zero_pages_of
@@ -308,8 +309,7 @@ def test_a_snapshot_alone_is_recovered(launch, tmp_path):
 
 def test_through_a_read_only_mount_roost_log_is_right_or_refuses(launch, tmp_path, request):
     """LMDB takes no lock there, so a running server would reuse the pages that are read."""
-    if os.geteuid() != 0:
-        pytest.skip("needs root to mount")
+    require_mounts()
     server, view = write(launch()), tmp_path / "view"
     view.mkdir()
     subprocess.run(["mount", "--bind", "-o", "ro", server.data, view], check=True)

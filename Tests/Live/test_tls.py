@@ -21,7 +21,7 @@ from servers import JAVA, REPOSITORY, Roost, free_port, http_get, open_files
 from waiting import eventually, throughout
 
 pytestmark = pytest.mark.roost_only
-BINARY = os.environ.get("ROOST_BIN", str(REPOSITORY / ".build/debug/roost"))
+BINARY = os.environ.get("ROOST_BIN", str(REPOSITORY / ".build/release/roost"))
 NOT_HTTPS = b"Client sent an HTTP request to an HTTPS server."
 
 

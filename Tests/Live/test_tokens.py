@@ -194,7 +194,7 @@ def test_tokens_are_the_same_on_every_node(cluster):
 
 
 def roost(server, *words, code=0, **environment):
-    binary = os.environ.get("ROOST_BIN", str(servers.REPOSITORY / ".build/debug/roost"))
+    binary = os.environ.get("ROOST_BIN", str(servers.REPOSITORY / ".build/release/roost"))
     done = subprocess.run([binary, *words], capture_output=True, text=True, check=False, timeout=60,
                           env=dict(os.environ, ROOST_HTTP_ADDR=server.http, **environment))
     assert done.returncode == code, (words, done)

@@ -24,7 +24,7 @@ from servers import REPOSITORY
 EPILOG = """examples:
   Tools/develop/rollouts                        the whole table
   Tools/develop/rollouts rebuild /leader        rows with one of these words
-  ROOST_BIN=.build/debug/roost Tools/develop/rollouts --roost-only --json
+  ROOST_BIN=.build/release/roost Tools/develop/rollouts --roost-only --json
 
 Takes $ROOST_BIN, or else builds a release. Upgrades begin at each path in $ROOST_OLD_BIN, or else at
 ../shared/releases/roost-*.xz. Needs root, for network namespaces.

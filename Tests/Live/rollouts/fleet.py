@@ -4,7 +4,7 @@ import contextlib
 import subprocess
 import time
 from collections.abc import Callable, Iterable
-from datetime import UTC, datetime
+from datetime import datetime, timezone
 from typing import TypeVar
 
 from jute import Session
@@ -24,7 +24,7 @@ class Stuck(Exception):
 
 
 def note(step: str) -> None:
-    print(datetime.now(UTC).isoformat(timespec="milliseconds"), step, flush=True)
+    print(datetime.now(timezone.utc).isoformat(timespec="milliseconds"), step, flush=True)
 
 
 class Fleet:

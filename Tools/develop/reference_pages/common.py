@@ -10,7 +10,7 @@ from pathlib import Path
 REPOSITORY = Path(__file__).resolve().parents[3]
 MANUAL = REPOSITORY / "Sources/Documentation"
 TEMPLATES = Path(__file__).with_name("templates")
-BINARY = Path(os.environ.get("ROOST_BIN", REPOSITORY / ".build/debug/roost")).absolute()
+BINARY = Path(os.environ.get("ROOST_BIN", REPOSITORY / ".build/release/roost")).absolute()
 # The caller's own settings must not reach the pages.
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("ROOST_", "CONSUL_"))}
 
