@@ -49,6 +49,7 @@ extension ApplyTransaction {
                 try removeReference(old.definition)
                 try touch(old.definition)
             }
+            if old.definition.serviceID != check.serviceID { try touchOwner(of: old.definition) }
         }
         try put(record, CatalogKey(CatalogKey.check, check.node, check.id), in: tables.catalog)
         // Most updates change the output alone.
@@ -89,6 +90,18 @@ extension ApplyTransaction {
         if !check.serviceName.bytes.isEmpty { try touchService(check.serviceName) }
     }
 
+    /// Updates the indexes of the services that showed a check which has left them. The check does
+    /// not name them if it was its node's, or if its instance was renamed after it was written.
+    private mutating func touchOwner(of check: CheckDefinition) throws(StateError) {
+        guard summary.level >= .nine else { return }
+        if check.serviceID.bytes.isEmpty { return try touchServices(ofNode: check.node) }
+        guard let name = try view.service(node: check.node, id: check.serviceID)?.definition.name,
+            !name.equalsIgnoringCase(check.serviceName)
+        else { return }
+        try touchService(name)
+        changes.append(.service(name: name, node: check.node))
+    }
+
     private mutating func removeReference(_ check: CheckDefinition) throws(StateError) {
         if check.serviceName.bytes.isEmpty { return }
         let reference = CatalogKey(
@@ -108,6 +121,7 @@ extension ApplyTransaction {
         try reindex(from: check, to: nil)
         try removeReference(check.definition)
         try touch(check.definition, isRemoved: true)
+        try touchOwner(of: check.definition)
         for session in try view.consulSessions(node: node, check: id) { try endSession(session) }
     }
 
