@@ -103,8 +103,7 @@ def test_pages_have_failing_rows_first_and_each_row_once(launch, more):
         assert ask(at, "GET", f"roost/services?{query}").status_code == 400, query
 
 
-@pytest.mark.parametrize("path", ["roost/services?search=queue", "internal/ui/node/b?pretty",
-                                  "catalog/services?filter=" + quote('ServiceName == "queue"')])
+@pytest.mark.parametrize("path", ["roost/services?search=queue", "internal/ui/node/b?pretty"])
 def test_a_blocking_read_of_a_large_catalog_waits_for_its_own_change(launch, path):
     at = launch()
     fill(at, LARGE)

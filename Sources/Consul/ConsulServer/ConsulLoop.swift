@@ -23,6 +23,8 @@ package final class ConsulLoop {
     /// Random numbers for identifiers and jitter.
     let random: () -> UInt64
     let queries: BlockingQueries
+    let leaseBarrier = QueryBarrier(acceptsLease: true)
+    let quorumBarrier = QueryBarrier(acceptsLease: false)
     let apiExtension: APIExtension
     let routes: RouteTable
     package private(set) var rights: RightsCache
@@ -116,8 +118,8 @@ package final class ConsulLoop {
     /// A change of the mode wakes all queries. They end as at a restart, and are decided anew when
     /// their clients ask again.
     private func wake(_ woken: [BlockingQueryID]) {
-        queries.wake(woken, on: self)
-        if exchange(&hasModeChanged, with: false) { queries.respondToAll(on: self) }
+        wakeQueries(woken)
+        if exchange(&hasModeChanged, with: false) { endQueries() }
     }
 
     /// Starts closing connections that make no progress, once per `ConsulLimits.sweepMilliseconds`.
@@ -125,6 +127,7 @@ package final class ConsulLoop {
         let interval = TimeAmount.milliseconds(ConsulLimits.sweepMilliseconds)
         sweep = eventLoop.assumeIsolated().scheduleTask(in: interval) { [weak self] in
             self?.dropStalled()
+            self?.checkLeaderContact()
             if let self { apiExtension.sweep(self) }
             if let self { services.outputs.writeDue(on: self) }
             self?.start()
@@ -132,12 +135,12 @@ package final class ConsulLoop {
     }
 
     /// Drains the connections before the node stops: each closes after its pending responses.
-    /// Blocking queries end with the current result.
+    /// Blocking queries end as at their timeouts.
     package func retire() {
         isRetiring = true
         services.outputs.writeDue(on: self)
         for handler in connections.handlers { handler.retire() }
-        queries.respondToAll(on: self)
+        endQueries()
         for connection in connections.all { connection.retire() }
     }
 
@@ -147,6 +150,8 @@ package final class ConsulLoop {
         sweep?.cancel()
         sweep = nil
         queries.stop()
+        leaseBarrier.stop()
+        quorumBarrier.stop()
         for handler in connections.handlers { handler.abort() }
         for connection in connections.all { connection.abort() }
     }
@@ -276,9 +281,15 @@ package final class ConsulLoop {
 
     private func dropStalled() {
         let now = replica.clock.monotonic()
+        if settings.contact.isLost {
+            let limit = now - LeaderContact.lostHoldMilliseconds
+            for connection in connections.all where connection.phase.holdsQuery(since: limit) {
+                connection.end(with: lostContactResponse)
+            }
+        }
         guard pause.isOver(now: now, interval: ConsulLimits.sweepMilliseconds) else { return }
         // No change reaches a node that was removed, so its blocking queries end with the reason.
-        if replica.status.notServingReason != nil { queries.respondToAll(on: self) }
+        if replica.status.notServingReason != nil { endQueries() }
         for handler in connections.handlers { handler.checkProgress(now: now) }
         for connection in connections.all { connection.checkProgress(now: now) }
     }

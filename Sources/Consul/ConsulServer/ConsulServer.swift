@@ -57,6 +57,7 @@ package struct ConsulSettings: Sendable {
     /// False for `disable_coordinates`.
     package var hasCoordinates = true
     let events = ServerEvents()
+    package var contact = LeaderContact()
     /// Whether clients may register checks that run commands on this machine.
     package var allowsScripts = false
 

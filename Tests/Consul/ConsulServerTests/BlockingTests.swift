@@ -110,7 +110,7 @@ struct BlockingTests {
         _ = try writer.ask("PUT", "/v1/catalog/deregister", #"{"Node":"a"}"#)
         try node.replica.advance(milliseconds: 90)
         #expect(TestAnswer(try late.received()).body == #"{"consul":[]}"#)
-        #expect(try early.received() == "")
+        #expect(TestAnswer(try early.received()).body == #"{"consul":[]}"#)
     }
 
     @Test("a deletion wakes the key and its prefixes")
@@ -203,7 +203,8 @@ struct BlockingTests {
         #expect(TestAnswer(try client.received()).body.contains("\"Service\":\"web\""))
     }
 
-    @Test("a query for some instances is not woken by others")
+    /// Gateways wait on the list of services, and never learnt of a second instance.
+    @Test("a query returns when an instance changes that its body does not show")
     func unchanged() throws {
         func register(_ id: Int, _ tag: String, port: Int) throws {
             let body =
@@ -213,17 +214,36 @@ struct BlockingTests {
         try register(1, "a", port: 80)
         let paths = [
             "/v1/catalog/service/web?tag=a", "/v1/health/service/web?tag=a",
-            "/v1/health/service/web?filter=%22a%22%20in%20Service.Tags",
+            "/v1/health/service/web?filter=%22a%22%20in%20Service.Tags", "/v1/catalog/services",
         ]
-        let clients = try paths.map { try block($0) }
-        try register(2, "b", port: 81)
-        for (client, _) in clients { #expect(try client.received() == "") }
-        try register(1, "a", port: 82)
-        for (client, index) in clients {
-            let response = TestAnswer(try client.received())
-            #expect(response.index > index)
-            #expect(response.body.contains("82") && !response.body.contains("81"))
+        for port in [81, 82] {
+            let clients = try paths.map { try block($0) }
+            try register(2, "b", port: port)
+            for (client, index) in clients {
+                #expect(TestAnswer(try client.received()).index > index)
+            }
         }
+    }
+
+    /// The check keeps the old name, and only that name's index rose.
+    @Test("a renamed instance's service wakes when a check leaves it", arguments: [false, true])
+    func renamed(isMoved: Bool) throws {
+        try node.raiseLevel()
+        func write(_ verb: String, _ fields: String) throws {
+            let body = #"{"Node":"a","Address":"10.0.0.9",\#(fields)}"#
+            #expect(try writer.ask("PUT", "/v1/catalog/\(verb)", body).status == 200)
+        }
+        try register("db")
+        try write("register", #""Service":{"ID":"one","Service":"db"}"#)
+        try write("register", #""Check":{"Name":"c","ServiceID":"one"}"#)
+        try write("register", #""Service":{"ID":"one","Service":"web"}"#)
+        let (client, index) = try block("/v1/health/service/web?passing")
+        if isMoved {
+            try write("register", #""Check":{"Name":"c","ServiceID":"db"}"#)
+        } else {
+            try write("deregister", #""CheckID":"c""#)
+        }
+        #expect(TestAnswer(try client.received()).index > index)
     }
 
     /// The queries did not wake, and their index did not change.

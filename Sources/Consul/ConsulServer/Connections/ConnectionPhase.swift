@@ -59,6 +59,11 @@ struct ConnectionPhase {
     @inline(__always)
     var hasPassed: Bool { if case .passed = state { true } else { false } }
 
+    /// Whether a query has waited for its barrier since that time (milliseconds), or longer.
+    func holdsQuery(since time: Int64) -> Bool {
+        if case .barrier(.query, _, let since) = state { since <= time } else { false }
+    }
+
     // MARK: Receiving
 
     var incoming: IncomingRequest? {

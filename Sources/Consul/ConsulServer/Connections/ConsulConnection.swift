@@ -507,7 +507,7 @@ final class ConsulConnection: LoopClient, RequestReceiver {
         case .close: return drop(.notSending)
         case .leaderTimedOut:
             record.timing = RequestTiming()
-            return end(with: .text(500, "rpc error: leader timed out"))
+            return end(with: .leaderTimedOut)
         }
         if case .stream(let source) = work, source.awaitsEvents { return }
         let limit = loop.limits.requestMillisecondsMax

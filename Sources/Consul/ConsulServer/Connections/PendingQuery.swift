@@ -8,8 +8,8 @@ struct PendingQuery {
 
     /// A snapshot must be open.
     func start(on connection: ConsulConnection) {
-        if options.index == 0 { return respondWithoutBlocking(on: connection) }
         let loop = connection.loop
+        if options.index == 0 || loop.isRetiring { return respondWithoutBlocking(on: connection) }
         let result = loop.queries.evaluateUnlessThrottled(query, on: loop)
         if let result, result.index > options.index || result.response.head.status >= 500 {
             return respond(result.response, on: connection)

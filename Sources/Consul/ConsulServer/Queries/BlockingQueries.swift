@@ -13,8 +13,11 @@ import Watches
 /// A client waits until the result's index exceeds its own, or until its timeout. A change wakes
 /// the queries that it concerns. Each is evaluated once, and encoded once for all clients that
 /// accept the plain form. As in Consul since 1.12, a query keeps waiting while it still finds
-/// nothing; a query of the catalog also while its result is the same. One that takes long is
-/// evaluated less often; see `Evaluator.pause`.
+/// nothing, and some while their result is the same (`StateQuery.isComparedByBody`). One that takes
+/// long is evaluated less often; see `Evaluator.pause`.
+///
+/// Before each evaluation a query waits for the barrier that a new read would wait for. This class
+/// calls no connection and opens no snapshot: its events return `QueryDelivery`s.
 ///
 /// A query includes the rights that filter its rows. A client's token is looked up again when it,
 /// a policy or a role changes, when it expires, and before the client gets a result. If the query
@@ -22,11 +25,19 @@ import Watches
 final class BlockingQueries {
     typealias Ticket = QueryWaiters.Ticket
 
+    /// What waits for a barrier. IDs and tickets are reused, so each wait has a serial number.
+    enum Unconfirmed {
+        case evaluation(BlockingQueryID, serial: Int)
+        case end([Ticket], serial: Int)
+    }
+
     private enum State {
         /// Nothing has changed since the last evaluation.
         case current
         /// It is evaluated at this time (monotonic milliseconds).
         case paused(until: Int64)
+        /// It is evaluated after a barrier.
+        case confirming(serial: Int)
         /// It is evaluated in a turn of its share.
         case queued
         /// A worker evaluates it. If a change or a client has come since, that is repeated.
@@ -58,9 +69,17 @@ final class BlockingQueries {
     private var evaluator: Evaluator?
     private var timer: Scheduled<Void>?
     private var nextDeadline = Int64.max
+    private var lastSerial = 0
+    /// The number of entries that are not stale.
+    private var freshCount = 0
+    /// What the current event has decided so far.
+    private var deliveries: [QueryDelivery] = []
 
+    var hasFreshQueries: Bool { freshCount > 0 }
     var count: Int { byQuery.count }
     var waitingCount: Int { waiters.count }
+
+    private func takeDeliveries() -> [QueryDelivery] { exchange(&deliveries, with: []) }
 
     // MARK: Evaluating
 
@@ -77,9 +96,11 @@ final class BlockingQueries {
         guard !asked.isOfOneKey, let query = try? asked.authorized(on: loop) else {
             return evaluator.attempt(asked, on: loop)
         }
-        guard evaluator.pauseEnd(of: query, on: loop) == nil,
-            case .current = byQuery[query].flatMap({ entries[$0.place]?.state }) ?? .current
-        else { return nil }
+        guard evaluator.pauseEnd(of: query, on: loop) == nil else { return nil }
+        switch byQuery[query].flatMap({ entries[$0.place]?.state }) {
+        case .paused, .queued, .running: return nil
+        case .current, .confirming, nil: break
+        }
         let began = clock.microseconds()
         guard let result = evaluator.attempt(query, on: loop) else { return nil }
         let steps = Int(clock.microseconds() - began) * FairnessLimits.stepsPerMicrosecond
@@ -107,14 +128,15 @@ final class BlockingQueries {
         let now = loop.replica.clock.monotonic()
         let untilExpired = asked.client?.expiresAt.map { $0 - loop.replica.clock.wall() + 1 }
         let deadline = now + min(milliseconds, untilExpired ?? .max)
-        var isLate = false
+        var (isLate, hasKnownResult) = (false, false)
         switch entries[id.place]?.state {
         case .current where latest == nil:
             pause(id, until: loop.evaluator.pauseEnd(of: query, on: loop) ?? now, on: loop)
         case .running(let evaluation, _):
             entries[id.place]?.state = .running(evaluation, isOutdated: true)
             isLate = true
-        case .current, .paused, .queued, nil: break
+        case .current: hasKnownResult = latest?.index == minIndex
+        case .paused, .confirming, .queued, nil: break
         }
         let waiter = QueryWaiters.Waiter(
             connection: connection,
@@ -122,7 +144,7 @@ final class BlockingQueries {
             client: asked.client,
             position: entries[id.place]?.waiters.count ?? 0,
             minIndex: minIndex,
-            isEvaluated: latest != nil,
+            hasKnownResult: hasKnownResult,
             isLate: isLate
         )
         let ticket = waiters.insert(waiter, deadline: deadline)
@@ -160,6 +182,7 @@ final class BlockingQueries {
         if id.place == entries.count { entries.append(nil) }
         entries[id.place] = Entry(query: query, share: share, known: latest?.content)
         byQuery[query] = id
+        if query.consistency != .stale { freshCount += 1 }
         for topic in query.topics { loop.replica.topics.subscribe(id, to: topic) }
         return id
     }
@@ -188,6 +211,7 @@ final class BlockingQueries {
         guard let entry = entries[id.place].take() else { return }
         for topic in entry.query.topics { loop.replica.topics.unsubscribe(id, from: topic) }
         byQuery[entry.query] = nil
+        if entry.query.consistency != .stale { freshCount -= 1 }
         filtersBytes -= entry.query.filter?.byteCount ?? 0
         if case .paused = entry.state { paused.remove(id) }
         free.append(id)
@@ -195,36 +219,62 @@ final class BlockingQueries {
 
     // MARK: Waking
 
-    /// Evaluates the queries that a change concerns, and responds to their clients. The replica
-    /// handle calls it once per batch, with an open snapshot.
-    func wake(_ woken: [BlockingQueryID], on loop: ConsulLoop) {
-        loop.refreshStatus()
-        var ofTokens = tokens.clients(of: woken)
-        respond(to: takeWithChangedRights(from: &ofTokens, on: loop), on: loop)
-        for id in woken where id.place < entries.count { wake(id, on: loop) }
+    /// A change concerns the query. This and the other events need an open snapshot.
+    func wake(_ id: BlockingQueryID, on loop: ConsulLoop) -> [QueryDelivery] {
+        if id.place < entries.count { refresh(id, on: loop) }
+        return takeDeliveries()
     }
 
-    private func wake(_ id: BlockingQueryID, on loop: ConsulLoop) {
+    private func refresh(_ id: BlockingQueryID, on loop: ConsulLoop) {
         switch entries[id.place]?.state {
         case .current:
-            guard loop.replica.turns.isSaturated, entries[id.place]?.query.isOfOneKey == false,
-                let share = entries[id.place]?.share
-            else { return evaluate(id, on: loop) }
-            entries[id.place]?.state = .queued
-            backlog.append(id, to: share, on: loop)
+            let wait = barrier(of: id, on: loop)
+            if wait == .nothing { return evaluateInTurn(id, on: loop) }
+            lastSerial += 1
+            entries[id.place]?.state = .confirming(serial: lastSerial)
+            deliveries.append(.confirm(.evaluation(id, serial: lastSerial), by: wait))
         case .running(let evaluation, _):
             entries[id.place]?.state = .running(evaluation, isOutdated: true)
-        case .paused, .queued, nil: break
+        case .paused, .confirming, .queued, nil: break
         }
+    }
+
+    /// A server that does not serve needs no barrier to say so.
+    private func barrier(of id: BlockingQueryID, on loop: ConsulLoop) -> ConsulLoop.Wait {
+        guard loop.standing.notServingReason == nil else { return .nothing }
+        return loop.wait(for: entries[id.place]?.query.consistency ?? .stale)
+    }
+
+    /// Continues what has passed its barrier.
+    func resume(_ item: Unconfirmed, on loop: ConsulLoop) -> [QueryDelivery] {
+        switch item {
+        case .evaluation(let id, let serial):
+            guard case .confirming(serial)? = entries[id.place]?.state else { break }
+            entries[id.place]?.state = .current
+            evaluateInTurn(id, on: loop)
+        case .end(let tickets, let serial):
+            respond(to: tickets.filter { waiters[$0]?.endSerial == serial }, on: loop)
+        }
+        return takeDeliveries()
+    }
+
+    private func evaluateInTurn(_ id: BlockingQueryID, on loop: ConsulLoop) {
+        guard loop.replica.turns.isSaturated, entries[id.place]?.query.isOfOneKey == false,
+            let share = entries[id.place]?.share
+        else { return evaluate(id, on: loop) }
+        entries[id.place]?.state = .queued
+        backlog.append(id, to: share, on: loop)
     }
 
     /// Evaluates a query of the backlog, unless it has left that share's lane.
-    func takeTurn(_ id: BlockingQueryID, of share: ShareID, on loop: ConsulLoop) {
+    func takeTurn(_ id: BlockingQueryID, of share: ShareID, on loop: ConsulLoop) -> [QueryDelivery]
+    {
         guard case .queued = entries[id.place]?.state, entries[id.place]?.share == share else {
-            return
+            return []
         }
         entries[id.place]?.state = .current
         evaluate(id, on: loop)
+        return takeDeliveries()
     }
 
     private func evaluate(_ id: BlockingQueryID, on loop: ConsulLoop) {
@@ -242,7 +292,7 @@ final class BlockingQueries {
             if result != nil { loop.evaluator.pause(query, afterSteps: steps, on: loop) }
         }
         loop.counts.evaluations += 1
-        guard let result else { return start(id, on: loop) }
+        guard let result else { return start(id) }
         deliver(result, to: id, at: loop.replica.deliveredAt, on: loop)
     }
 
@@ -263,27 +313,31 @@ final class BlockingQueries {
         guard let tickets = entries[id.place]?.waiters else { return }
         let count = min(tickets.count, ConsulLimits.chargedWaitersMax)
         for number in chargeCount..<chargeCount + count {
-            waiters[tickets[number % tickets.count]]?.connection.charge(steps: steps / count)
+            guard let client = waiters[tickets[number % tickets.count]]?.connection else {
+                continue
+            }
+            deliveries.append(.charge(steps: steps / count, to: client))
         }
         chargeCount += count
     }
 
-    private func start(_ id: BlockingQueryID, on loop: ConsulLoop) {
+    private func start(_ id: BlockingQueryID) {
         guard let entry = entries[id.place] else { return }
         let evaluation = LongEvaluation(of: entry.query, for: entry.share) { outcome, loop in
-            loop.queries.finish(id, with: outcome, on: loop)
+            loop.perform(loop.queries.finish(id, with: outcome, on: loop))
+            loop.beginQueryBarriers()
         }
         entries[id.place]?.state = .running(evaluation, isOutdated: false)
-        evaluation.start(on: loop)
+        deliveries.append(.start(evaluation))
     }
 
     private func finish(
         _ id: BlockingQueryID,
         with outcome: LongEvaluation.Outcome,
         on loop: ConsulLoop
-    ) {
+    ) -> [QueryDelivery] {
         guard let entry = entries[id.place], case .running(_, let isOutdated) = entry.state else {
-            return
+            return []
         }
         let clock = loop.replica.clock
         entries[id.place]?.state = .current
@@ -291,12 +345,14 @@ final class BlockingQueries {
         if outcome.result.response.head.status == 429 {
             for ticket in entry.waiters { waiters[ticket]?.isLate = false }
             let end = clock.monotonic() + loop.limits.throttleMillisecondsMax
-            return pause(id, until: end, on: loop)
+            pause(id, until: end, on: loop)
+            return takeDeliveries()
         }
         // By its steps, since its time includes the wait for a worker.
         loop.evaluator.pause(entry.query, afterSteps: outcome.steps, onWorker: true, on: loop)
         deliver(outcome.result, to: id, at: clock.microseconds(), on: loop)
-        if isOutdated, outcome.result.response.head.status < 500 { wake(id, on: loop) }
+        if isOutdated, outcome.result.response.head.status < 500 { refresh(id, on: loop) }
+        return takeDeliveries()
     }
 
     /// Responds to the clients to whom a result is new. Only a 500 needs no open snapshot.
@@ -320,15 +376,20 @@ final class BlockingQueries {
             // The snapshot may be ahead of the changes that were delivered.
             changed = takeWithChangedRights(from: &ready, on: loop)
         }
-        // All leave before the first response, after which a ticket may be another client's.
         let connections = ready.compactMap { remove($0, on: loop) }
-        respond(to: changed, on: loop)
-        let shared = SharedResponse(result, loop)
+        end(changed, on: loop)
         loop.replica.counts.answeredQueries &+= UInt64(connections.count)
-        for connection in connections { connection.unblock(shared, at: time) }
+        deliveries.append(.response(SharedResponse(result, loop), to: connections, at: time))
     }
 
     // MARK: Rights
+
+    /// Ends the waits of clients whose rights a batch of changes has altered.
+    func checkRights(after woken: [BlockingQueryID], on loop: ConsulLoop) -> [QueryDelivery] {
+        var ofTokens = tokens.clients(of: woken)
+        end(takeWithChangedRights(from: &ofTokens, on: loop), on: loop)
+        return takeDeliveries()
+    }
 
     /// Takes out the clients whose rights no longer lead to the query that they wait for.
     private func takeWithChangedRights(from tickets: inout [Ticket], on loop: ConsulLoop)
@@ -373,25 +434,24 @@ final class BlockingQueries {
         nextDeadline = deadline
         let delay = max(0, deadline - loop.replica.clock.monotonic())
         let eventLoop = loop.eventLoop.assumeIsolated()
-        timer = eventLoop.scheduleTask(in: .milliseconds(delay)) { [weak self, weak loop] in
-            guard let self, let loop else { return }
-            timeOut(on: loop)
+        timer = eventLoop.scheduleTask(in: .milliseconds(delay)) { [weak loop] in
+            loop?.timeOutQueries()
         }
     }
 
-    /// Responds to clients whose timeout has passed, with the current result, and evaluates the
-    /// queries whose pause is over.
-    private func timeOut(on loop: ConsulLoop) {
-        timer = nil
-        nextDeadline = .max
-        // Opening the snapshot may answer clients, and add others.
-        let isReadable = loop.beginReading()
+    /// The timer has fired, but the state is not readable.
+    func postponeTimeouts(on loop: ConsulLoop) {
+        (timer, nextDeadline) = (nil, .max)
+        schedule(loop.replica.clock.monotonic() + ConsulLimits.sweepMilliseconds, on: loop)
+    }
+
+    /// Ends the waits whose timeout has passed, and evaluates the queries whose pause is over.
+    func timeOut(on loop: ConsulLoop) -> [QueryDelivery] {
+        (timer, nextDeadline) = (nil, .max)
         let now = loop.replica.clock.monotonic()
         let due = waiters.due(at: now)
         schedule(due.next, on: loop)
-        guard isReadable else { return }
-        defer { loop.replica.end() }
-        respond(to: due.tickets, on: loop)
+        end(due.tickets, on: loop)
         for id in paused.sorted() {
             guard case .paused(let end) = entries[id.place]?.state else { continue }
             if end > now {
@@ -399,16 +459,44 @@ final class BlockingQueries {
             } else {
                 paused.remove(id)
                 entries[id.place]?.state = .current
-                wake(id, on: loop)
+                refresh(id, on: loop)
             }
         }
+        return takeDeliveries()
     }
 
-    /// Responds to all clients with the current result.
-    func respondToAll(on loop: ConsulLoop) {
-        guard waitingCount > 0, loop.beginReading() else { return }
-        defer { loop.replica.end() }
-        respond(to: waiters.all, on: loop)
+    // MARK: Ending
+
+    func endAll(on loop: ConsulLoop) -> [QueryDelivery] {
+        end(waiters.all, on: loop)
+        return takeDeliveries()
+    }
+
+    /// Gives an error to all clients that did not ask for stale data. It needs no snapshot.
+    func failFreshQueries(with error: Response, on loop: ConsulLoop) -> [QueryDelivery] {
+        let tickets = entries.flatMap { $0?.query.consistency == .stale ? [] : $0?.waiters ?? [] }
+        let clients = tickets.compactMap { remove($0, on: loop) }
+        let shared = SharedResponse(QueryResult(refusal: error), loop)
+        return [.response(shared, to: clients, at: loop.replica.clock.microseconds())]
+    }
+
+    /// Gives the clients what a new read would get, whatever its index.
+    private func end(_ tickets: [Ticket], on loop: ConsulLoop) {
+        if tickets.isEmpty { return }
+        lastSerial += 1
+        var groups: [ConsulLoop.Wait: [Ticket]] = [:]
+        for ticket in tickets {
+            guard let id = waiters[ticket]?.query else { continue }
+            let wait = barrier(of: id, on: loop)
+            guard wait == .nothing || waiters[ticket]?.endSerial == 0 else { continue }
+            waiters[ticket]?.endSerial = lastSerial
+            groups[wait, default: []].append(ticket)
+        }
+        for wait in [ConsulLoop.Wait.leaseBarrier, .barrier] {
+            guard let group = groups[wait] else { continue }
+            deliveries.append(.confirm(.end(group, serial: lastSerial), by: wait))
+        }
+        respond(to: groups[.nothing] ?? [], on: loop)
     }
 
     /// Responds with the results of the open snapshot.
@@ -428,12 +516,12 @@ final class BlockingQueries {
             var response = shared[query]
             if response == nil, places[asked] == nil {
                 let (result, steps) = measuredAttempt(query, on: loop)
-                waiter.charge(steps: steps)
+                deliveries.append(.charge(steps: steps, to: waiter))
                 response = result.map { SharedResponse($0, loop) }
                 shared[query] = response
             }
             if let response {
-                waiter.unblock(response, at: time)
+                deliveries.append(.response(response, to: [waiter], at: time))
             } else if let place = places[asked] {
                 long[place].clients.append(waiter)
             } else {
@@ -441,11 +529,7 @@ final class BlockingQueries {
                 long.append((asked, [waiter]))
             }
         }
-        for (asked, clients) in long {
-            loop.evaluator.evaluateLater(asked, for: clients, on: loop) { response, client in
-                client.unblock(response, at: client.loop.replica.clock.microseconds())
-            }
-        }
+        for (asked, clients) in long { deliveries.append(.longResponse(asked, to: clients)) }
     }
 
     func stop() {
@@ -461,26 +545,4 @@ extension BlockingQueryID {
 
 extension ConsulLoop {
     var evaluator: Evaluator { queries.evaluator(on: self) }
-}
-
-/// A response for many clients, encoded once for those that accept the plain form.
-final class SharedResponse {
-    let response: Response
-    let file: BodyFile?
-    private let loop: ConsulLoop
-    private var encoded: ByteBuffer?
-
-    init(_ result: QueryResult, _ loop: ConsulLoop) {
-        (response, file) = (result.response, result.file)
-        self.loop = loop
-    }
-
-    /// Head and body for HTTP/1.1, keep-alive, not compressed.
-    var plain: ByteBuffer {
-        if let encoded { return encoded }
-        var buffer = ByteBuffer()
-        ResponseEncoder.encode(response, on: loop, into: &buffer)
-        encoded = buffer
-        return buffer
-    }
 }

@@ -169,7 +169,7 @@ final class Evaluator {
         on loop: ConsulLoop
     ) {
         evaluation.index = max(1, evaluation.index, loop.replica.restores.index)
-        evaluation.isComparedByBody = query.subject.isComparedByBody
+        evaluation.isComparedByBody = query.isComparedByBody
         evaluation.response.head.isFiltered = evaluation.hasHiddenRows && query.reportsFiltering
         let bytes = evaluation.response.body.count
         if bytes > loop.limits.responseBytesMax {

@@ -28,8 +28,9 @@ final class QueryBacklog {
         let turns = loop.replica.turns
         var turn = turns.begin(at: turns.now)
         while turns.allowsByClock(&turn, of: lane), let id = queues[share]?.queries.popFirst() {
-            loop.queries.takeTurn(id, of: share, on: loop)
+            loop.perform(loop.queries.takeTurn(id, of: share, on: loop))
         }
+        loop.beginQueryBarriers()
         if queues[share]?.queries.isEmpty == false {
             wait(in: lane, on: loop)
         } else {

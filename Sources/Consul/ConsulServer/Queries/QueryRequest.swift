@@ -15,6 +15,7 @@ package struct QueryRequest {
     package func action(for request: Request) -> HandlerAction {
         var query = query
         query.setClient(of: request)
+        query.consistency = options.consistency
         return .ask(query, options)
     }
 

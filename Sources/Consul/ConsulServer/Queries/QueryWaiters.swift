@@ -14,10 +14,13 @@ struct QueryWaiters {
         /// Its place among the waiters of its query.
         var position: Int
         var minIndex: UInt64
-        /// Whether the query was evaluated since the client asked.
-        var isEvaluated: Bool
+        /// Whether the client has the result of the query's last evaluation. One that brings a
+        /// higher index from another server may have any other.
+        var hasKnownResult: Bool
         /// It came after the running evaluation began, whose snapshot may be too old for it.
         var isLate: Bool
+        /// Names the barrier after which its wait ends; 0 while there is none.
+        var endSerial = 0
 
         /// Whether the client gets the result with this index. Otherwise that counts as seen.
         /// - Parameters:
@@ -25,8 +28,9 @@ struct QueryWaiters {
         ///   - restored: the index of the last restore, which ends every wait, as in Consul.
         mutating func takes(index: UInt64, isSame: Bool, restored: UInt64) -> Bool {
             if exchange(&isLate, with: false) { return false }
-            if minIndex < restored || index > minIndex && !(isSame && isEvaluated) { return true }
-            (minIndex, isEvaluated) = (max(minIndex, index), true)
+            let isKnown = isSame && hasKnownResult
+            if minIndex < restored || index > minIndex && !isKnown { return true }
+            (minIndex, hasKnownResult) = (max(minIndex, index), isKnown || index == minIndex)
             return false
         }
     }

@@ -69,6 +69,8 @@ package struct StateQuery: Hashable, Sendable {
     var filter: QueryFilter?
     /// Consistency named in the response headers; nil for KV and sessions, which name none.
     var effective: Consistency?
+    /// Decides which barrier a blocking query passes before each evaluation.
+    var consistency = Consistency.stale
     var isCached = false
     /// Who asks; `authorized(on:)` replaces it by `rights` and `reportsFiltering`.
     var client: QueryClient?
@@ -181,24 +183,29 @@ extension StateQuery.Subject {
         default: false
         }
     }
+}
 
-    /// Whether its index also changes when its result does not: a service's with other instances
-    /// and checks than those asked for, a filtered list's with every row.
+extension StateQuery {
+    /// Whether a blocking query keeps waiting while its body stays the same.
+    ///
+    /// That must suppress no wake that Consul gives: gateways wait on one list, and read others
+    /// when it returns. So of Consul's catalog only those queries are compared whose body shows
+    /// every row that Consul watches for them, while their topics here are wider.
     var isComparedByBody: Bool {
-        switch self {
-        case .nodes, .services, .serviceInstances, .node, .nodeServices, .nodeHealth,
-            .serviceChecks, .serviceHealth, .state, .agentService, .address:
-            true
-        case .keyPage, .survey: true
+        switch subject {
+        case .services, .serviceInstances, .serviceHealth, .survey(.serviceSummaries): false
+        case .nodes, .node, .nodeServices, .nodeHealth, .survey: filter == nil
+        case .serviceChecks(_, let selection): filter == nil && selection.nodeMetadata.isEmpty
+        case .state(let state, let selection):
+            state != "any" && filter == nil && selection.nodeMetadata.isEmpty
+        case .agentService, .address, .keyPage: true
         case .key, .tree, .keys, .session, .nodeSessions, .sessions, .usage: false
         case .events, .transaction: false
         case .acl(let query): query.isComparedByBody
         case .discovery(let query): query.isComparedByBody
         }
     }
-}
 
-extension StateQuery {
     /// Sorts the rows by their distance from the `near` node.
     func sorted<Row>(_ rows: [Row], by node: (Row) -> ByteString) -> [Row] {
         near?.sorted(rows, by: node) ?? rows

@@ -39,7 +39,8 @@ enum SurveyRoutes {
         return read
     }
 
-    /// Without a leader the read is stale, as in Consul, so that its page shows something.
+    /// Without a leader the read is stale, as in Consul, so that its page shows something. A
+    /// blocking one is not: it would stay stale for its whole wait.
     private static func list(
         _ survey: Survey,
         _ request: Request,
@@ -53,7 +54,7 @@ enum SurveyRoutes {
             filter: filter,
             namesConsistency: false
         )
-        if !loop.status.knowsLeader, read.options.consistency == .leader {
+        if !loop.status.knowsLeader, read.options.consistency == .leader, read.options.index == 0 {
             read.options.consistency = .stale
         }
         return read

@@ -1,0 +1,70 @@
+import Replica
+import Synchronization
+import Watches
+
+/// The barriers of one kind that all blocking queries of an event loop share.
+final class QueryBarrier: LoopClient {
+    var rounds = ConfirmationRounds<BlockingQueries.Unconfirmed>()
+    private let acceptsLease: Bool
+    private weak var loop: ConsulLoop?
+    private var slot: ClientSlot?
+
+    init(acceptsLease: Bool) { self.acceptsLease = acceptsLease }
+
+    func beginRound(on loop: ConsulLoop) {
+        let slot = self.slot ?? loop.replica.attach(self)
+        (self.slot, self.loop) = (slot, loop)
+        if acceptsLease {
+            loop.replica.leaseBarrier(from: slot, tag: rounds.begin())
+        } else {
+            loop.replica.barrier(from: slot, tag: rounds.begin())
+        }
+    }
+
+    func stop() {
+        if let slot = slot.take() { loop?.replica.detach(slot) }
+    }
+
+    /// A barrier that was refused is repeated at the next sweep.
+    func completed(tag: UInt32, _ completion: Completion) {
+        guard case .barrier = completion, let loop, let slot else { return }
+        rounds.confirm(tag: tag)
+        if loop.settings.contact.isLost { loop.settings.contact.isLost = false }
+        loop.replica.wantsFlush(slot)
+    }
+
+    func flush() {
+        guard let loop, loop.beginReading() else { return }
+        defer { loop.replica.end() }
+        while let item = rounds.takeConfirmed() {
+            loop.perform(loop.queries.resume(item, on: loop))
+        }
+        loop.beginQueryBarriers()
+    }
+
+    func watchFired(_ event: ZnodeWatchEvent) {}
+
+    func sessionEnded(_ reason: SessionEnd) {}
+}
+
+/// Whether this server has given up its blocking queries, and no leader has confirmed its state
+/// since. All event loops share it, because a client may try again on another connection.
+package final class LeaderContact: Sendable {
+    /// How many sweeps a confirmation may take while the server stops.
+    static let retiringSweepsMax = 1
+    /// How long a query waits for its barrier while contact is lost. Go's lock tries several more
+    /// reads before it tells its holder, and the usual wait for each would outlast the lock-delay.
+    static let lostHoldMilliseconds: Int64 = 500
+
+    /// How many sweeps a confirmation may take: longer than an election, and shorter than the
+    /// least TTL of a session.
+    let sweepsMax: Int
+    private let lost = Atomic(false)
+
+    package init(sweepsMax: Int = 5) { self.sweepsMax = sweepsMax }
+
+    var isLost: Bool {
+        get { lost.load(ordering: .relaxed) }
+        set { lost.store(newValue, ordering: .relaxed) }
+    }
+}

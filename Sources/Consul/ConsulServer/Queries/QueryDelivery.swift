@@ -1,0 +1,116 @@
+import ConsulProtocol
+import HTTP
+import HTTPServing
+import NIOCore
+import Replica
+import Watches
+
+/// What `BlockingQueries` has decided, for its event loop to do.
+enum QueryDelivery {
+    /// `at`: when the result was there, in microseconds.
+    case response(SharedResponse, to: [ConsulConnection], at: Int64)
+    /// The clients get the result that a worker finds, whatever its index.
+    case longResponse(StateQuery, to: [ConsulConnection])
+    case charge(steps: Int, to: ConsulConnection)
+    case start(LongEvaluation)
+    /// It goes to `BlockingQueries.resume` after the barrier.
+    case confirm(BlockingQueries.Unconfirmed, by: ConsulLoop.Wait)
+}
+
+/// Opens snapshots for `BlockingQueries`, and performs its deliveries. Both can make clients ask
+/// again, so neither happens while one of its methods runs.
+extension ConsulLoop {
+    /// Call `beginQueryBarriers` after the last deliveries of an event.
+    func perform(_ deliveries: [QueryDelivery]) {
+        for delivery in deliveries {
+            switch delivery {
+            case .response(let shared, let clients, let time):
+                for client in clients { client.unblock(shared, at: time) }
+            case .longResponse(let query, let clients):
+                evaluator.evaluateLater(query, for: clients, on: self) { response, client in
+                    client.unblock(response, at: client.loop.replica.clock.microseconds())
+                }
+            case .charge(let steps, let client): client.charge(steps: steps)
+            case .start(let evaluation): evaluation.start(on: self)
+            case .confirm(let item, let wait):
+                (wait == .leaseBarrier ? leaseBarrier : quorumBarrier).rounds.add(item)
+            }
+        }
+    }
+
+    func beginQueryBarriers() {
+        if leaseBarrier.rounds.needsRound { leaseBarrier.beginRound(on: self) }
+        if quorumBarrier.rounds.needsRound { quorumBarrier.beginRound(on: self) }
+    }
+
+    /// Serves the queries that a batch of changes concerns. A snapshot must be open.
+    func wakeQueries(_ woken: [BlockingQueryID]) {
+        refreshStatus()
+        perform(queries.checkRights(after: woken, on: self))
+        for id in woken { perform(queries.wake(id, on: self)) }
+        beginQueryBarriers()
+    }
+
+    func timeOutQueries() {
+        guard beginReading() else { return queries.postponeTimeouts(on: self) }
+        defer { replica.end() }
+        perform(queries.timeOut(on: self))
+        beginQueryBarriers()
+    }
+
+    /// Ends all waits as their timeouts would.
+    func endQueries() {
+        guard queries.waitingCount > 0, beginReading() else { return }
+        defer { replica.end() }
+        perform(queries.endAll(on: self))
+        beginQueryBarriers()
+    }
+
+    /// A server that is cut off hears of no change. So while queries wait that are not stale, each
+    /// sweep makes sure that a new read would succeed, and they fail if that takes too long.
+    func checkLeaderContact() {
+        let barriers = [leaseBarrier, quorumBarrier]
+        guard queries.hasFreshQueries || barriers.contains(where: \.rounds.isUnconfirmed) else {
+            return
+        }
+        refreshStatus()
+        let probe = queries.hasFreshQueries && !status.isAlone ? wait(for: .leader) : .nothing
+        let sweepsMax = isRetiring ? LeaderContact.retiringSweepsMax : settings.contact.sweepsMax
+        for (barrier, kind) in zip(barriers, [Wait.leaseBarrier, .barrier]) {
+            if probe == kind || barrier.rounds.isUnconfirmed { barrier.beginRound(on: self) }
+            guard barrier.rounds.sweep(sweepsMax: sweepsMax) else { continue }
+            settings.contact.isLost = true
+            perform(queries.failFreshQueries(with: lostContactResponse, on: self))
+        }
+    }
+
+    var lostContactResponse: Response {
+        replica.status.knowsLeader ? .leaderTimedOut : OutcomeResponse.respond(.noLeader)
+    }
+}
+
+extension Response {
+    static var leaderTimedOut: Response { .text(500, "rpc error: leader timed out") }
+}
+
+/// A response for many clients, encoded once for those that accept the plain form.
+final class SharedResponse {
+    let response: Response
+    let file: BodyFile?
+    private let loop: ConsulLoop
+    private var encoded: ByteBuffer?
+
+    init(_ result: QueryResult, _ loop: ConsulLoop) {
+        (response, file) = (result.response, result.file)
+        self.loop = loop
+    }
+
+    /// Head and body for HTTP/1.1, keep-alive, not compressed.
+    var plain: ByteBuffer {
+        if let encoded { return encoded }
+        var buffer = ByteBuffer()
+        ResponseEncoder.encode(response, on: loop, into: &buffer)
+        encoded = buffer
+        return buffer
+    }
+}
