@@ -31,6 +31,8 @@ final class ServerExchange {
 
     /// A cluster's tag changes twice at most: when it is learned, and when the cluster gets its ID.
     private static let resendsMax = 2
+    /// No server waits so long for a leader, so one that fails a query later had been serving it.
+    private static let servedMillisecondsMin: Int64 = 20_000
 
     private(set) var request: ServerRequest
     private let pool: ServerPool
@@ -270,6 +272,11 @@ final class ServerExchange {
     }
 
     private func isSetAside(_ head: RelayedHead) -> Bool {
+        if head.status >= 500, request.wait != nil, case .sent(let time) = progress,
+            pool.now - time >= Self.servedMillisecondsMin
+        {
+            forgetEarlierServers()
+        }
         let isLacking = request.needsRoute && [404, 410, 501].contains(head.status)
         guard !isFinal, request.server == nil, isLacking || rule.allows(afterStatus: head.status)
         else { return false }
@@ -301,15 +308,17 @@ final class ServerExchange {
         switch progress {
         case .responding: finish(.failed(error, isBegun: true))
         case .sent(let time) where rule.allowsAfterLoss:
-            // A query that waits for minutes may outlast the failures of all servers in turn.
-            if pool.now - time >= pool.limits.failureMilliseconds {
-                tried = Array(tried.suffix(1))
-                (isFinal, resendsLeft) = (false, Self.resendsMax)
-            }
+            if pool.now - time >= pool.limits.failureMilliseconds { forgetEarlierServers() }
             if !isFinal { lastResort = lastResort ?? tried.last }
             tryNext(after: error)
         case .sent, .unsent: finish(.failed(error, isBegun: false))
         }
+    }
+
+    /// A query that waits for minutes may outlast the failures of all servers in turn.
+    private func forgetEarlierServers() {
+        tried = Array(tried.suffix(1))
+        (isFinal, resendsLeft) = (false, Self.resendsMax)
     }
 
     private func timedOut() {
