@@ -171,8 +171,8 @@ let groups: KeyValuePairs<String, KeyValuePairs<String, String>> = [
         "WebConsole": "Bytes CWebConsole HTTP IPAddresses JSON", "WebConsoleTests": "",
         "ConsulConfigurationTests": "SeededRandom", "ConsulProtocolTests": "",
         "ConsulServerTests": """
-        ChangeRecords Excerpts HistoryStore NIOEmbedded RoostAPI SeededRandom VirtualReplica
-        ZnodeAccess
+        ChangeRecords Excerpts HistoryStore NIOEmbedded RoostAPI SeededRandom Simulation
+        VirtualReplica ZnodeAccess
         """,
         "DNSProtocolTests": "", "DNSServerTests": "JSON NIOEmbedded VirtualReplica",
         "FiltersTests": "SeededRandom", "HealthChecksTests": "Crypto SeededRandom SwiftASN1 X509",

@@ -26,6 +26,7 @@ struct RoostSim: ParsableCommand {
               roost-sim --agents --seeds 200   agents that crash, are replaced and are cut off
               roost-sim --restores --seeds 200 snapshots that are restored under faults
               roost-sim --protection           servers that gain and lose their ACL settings
+              roost-sim --watches --seeds 30   blocking queries of every route under faults
 
             EXIT CODES
               0  success                    1  a guarantee was violated, or a mutant not found
@@ -93,6 +94,9 @@ struct RoostSim: ParsableCommand {
     @Flag(help: "Simulate servers that gain and lose their ACL settings.")
     var protection = false
 
+    @Flag(help: "Simulate blocking queries of every route.")
+    var watches = false
+
     @Flag(help: "Print the summary as one JSON line.")
     var json = false
 
@@ -109,6 +113,7 @@ struct RoostSim: ParsableCommand {
         let modes = [
             ("--members", members), ("--ensemble", ensemble), ("--agents", agents),
             ("--rollouts", rollouts), ("--protection", protection), ("--links", links),
+            ("--watches", watches),
         ].filter(\.1).map(\.0)
         if !rollouts, steps != nil || plan != nil {
             throw ValidationError("--steps and --plan need --rollouts")
@@ -127,6 +132,7 @@ struct RoostSim: ParsableCommand {
         if rollouts { known = RolloutMutant.allCases.map(\.rawValue) }
         if links { known = LinkMutant.allCases.map(\.rawValue) }
         if agents { known = AgentMutant.allCases.map(\.rawValue) }
+        if watches { known = WatchMutant.allCases.map(\.rawValue) }
         if protection { known = ProtectionMutant.allCases.map(\.rawValue) }
         if let mutant, !known.contains(mutant) {
             throw ValidationError(
@@ -146,6 +152,7 @@ struct RoostSim: ParsableCommand {
         if links { return try LinkSeedRun(options: self).run() }
         if agents { return try AgentSeedRun(options: self).run() }
         if restores { return try RestoreSeedRun(options: self).run() }
+        if watches { return try WatchSeedRun(options: self).run() }
         if protection { return try ProtectionSeedRun(options: self).run() }
         var campaign = SeedSweep(nodes: nodes, directory: directory)
         campaign.mutant = mutant.flatMap { Mutant(rawValue: $0) }

@@ -1,5 +1,7 @@
 import ConsulServer
+import LogCommands
 import SeededRandom
+import Simulation
 import Testing
 import VirtualReplica
 
@@ -14,10 +16,24 @@ import VirtualReplica
             $0.tokens.initialManagement = "root"
         }
         try node.raiseLevel()
-        var writes = try RandomWrites(on: node, random: SeededGenerator(suite: "QueryIndexTests"))
+        let client = try node.connect()
+        var random = SeededGenerator(suite: "QueryIndexTests")
+        var writes = RandomWrites(random: SeededGenerator(seed: random.next())) { path in
+            let answer = try client.ask("GET", RandomWrites.target(path, token: "root"))
+            return (answer.body, answer.index)
+        }
         let watchers = try area.queries.map { try Watcher(of: $0, on: node) }
         for step in 1...150 {
-            let write = try writes.performOne(in: area)
+            let write = try writes.next(in: area)
+            switch write {
+            case .request(let method, let path, let body):
+                let answer = try client.ask(method, RandomWrites.target(path, token: "root"), body)
+                try #require(![0, 400, 405].contains(answer.status), "\(write): \(answer.text)")
+            case .reaping:
+                let index = UInt64.random(in: 0...node.replica.index, using: &random)
+                let command = ReapTombstones(throughIndex: index)
+                try node.replica.leaderProposes(command.encode(CommandHeader()))
+            }
             // Queries that exceed one pass of the loop are evaluated in the next ones.
             try node.replica.advance(milliseconds: 1)
             for watcher in watchers { try watcher.check(after: write, step: step) }
@@ -37,7 +53,7 @@ private final class Watcher {
     private var highestIndex: UInt64
 
     init(of query: String, on node: TestNode) throws {
-        target = RandomWrites.target(query)
+        target = RandomWrites.target(query, token: "root")
         (reader, waiter) = (try node.connect(), try node.connect())
         last = try reader.ask("GET", target)
         highestIndex = last.index

@@ -3,6 +3,8 @@ struct HTTPExchange {
     struct Response {
         var status: Int
         var body: String
+        /// The value of X-Consul-Index; 0 if there is none.
+        var index: UInt64 = 0
 
         /// The number after `name` in the body.
         func number(after name: String) -> Int64? {
@@ -37,23 +39,26 @@ struct HTTPExchange {
     /// The next complete response; nil until it has arrived.
     mutating func next() -> Response? {
         var (start, status, length) = (0, 0, 0)
+        var index: UInt64 = 0
         while let end = buffer[start...].firstIndex(of: UInt8(ascii: "\n")) {
             let line = buffer[start..<end].dropLast()
             if start == 0 { status = Self.secondWord(of: line) }
             if line.starts(with: "Content-Length:".utf8) { length = Self.secondWord(of: line) }
+            if line.starts(with: "X-Consul-Index:".utf8) { index = Self.secondWord(of: line) }
             start = end + 1
             guard line.isEmpty else { continue }
             guard buffer.count >= start + length else { return nil }
             let body = String(decoding: buffer[start..<(start + length)], as: UTF8.self)
             buffer.removeFirst(start + length)
-            return Response(status: status, body: body)
+            return Response(status: status, body: body, index: index)
         }
         return nil
     }
 
     /// The line's second word as a number; 0 if it is none.
-    private static func secondWord(of line: ArraySlice<UInt8>) -> Int {
+    private static func secondWord<Number: FixedWidthInteger>(of line: ArraySlice<UInt8>) -> Number
+    {
         let word = line.split(separator: UInt8(ascii: " ")).dropFirst().first
-        return word.flatMap { Int(String(decoding: $0, as: UTF8.self)) } ?? 0
+        return word.flatMap { Number(String(decoding: $0, as: UTF8.self)) } ?? 0
     }
 }

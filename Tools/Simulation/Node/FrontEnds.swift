@@ -111,6 +111,7 @@ final class FrontEnds {
             peerPort: 8300,
             httpPort: 8500
         )
+        if let sweeps = run.contactSweepsMax { settings.contact = LeaderContact(sweepsMax: sweeps) }
         if let modes = run.aclModes {
             settings.tokens.mode = modes[host.id] ?? .off
         } else if run.settings.hasTokens {
@@ -132,6 +133,9 @@ final class FrontEnds {
         defer { port.end() }
         return try port.read(body)
     }
+
+    /// Begins to drain the HTTP connections, as before a shutdown.
+    func retire() { consul.retire() }
 
     func close() {
         for link in links { link.lost() }

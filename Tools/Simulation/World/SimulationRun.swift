@@ -40,6 +40,8 @@ package final class SimulationRun {
     var aclModes: [NodeID: ACLMode]?
     /// Whether a process serves only once it has learnt the cluster's protection.
     var awaitsProtection = false
+    /// Replaces `LeaderContact.sweepsMax`, for a `WatchMutant`.
+    var contactSweepsMax: Int?
 
     /// - Parameters:
     ///   - nodes: the number of voters; nil: the seed decides.

@@ -1,17 +1,14 @@
 import Foundation
-import LogCommands
-import SeededRandom
-import Testing
-import VirtualReplica
+package import SeededRandom
 
 /// Random writes to a few names, so that they meet, and the queries that can show them.
-struct RandomWrites {
-    enum Area: CaseIterable {
+package struct RandomWrites {
+    package enum Area: CaseIterable, Sendable {
         case keys
         case catalog
         case objects
 
-        var queries: [String] {
+        package var queries: [String] {
             switch self {
             case .keys: RandomWrites.keyQueries
             case .catalog: RandomWrites.catalogQueries
@@ -20,43 +17,36 @@ struct RandomWrites {
         }
     }
 
-    enum Write: Equatable {
+    package enum Write: Equatable {
         case request(method: String, path: String, body: String)
         case reaping
     }
 
-    private let node: TestNode
-    private let client: TestClient
+    /// Reads a path below /v1/ with all rights.
+    package typealias Reader = (String) throws -> (body: String, index: UInt64)
+
+    /// An object of this name is neither changed nor deleted.
+    static let keptName = "kept"
+
+    private let read: Reader
     private var random: SeededGenerator
 
-    init(on node: TestNode, random: SeededGenerator) throws {
-        self.node = node
+    package init(random: SeededGenerator, read: @escaping Reader) {
         self.random = random
-        client = try node.connect()
+        self.read = read
     }
 
-    static func target(_ path: String) -> String {
-        "/v1/\(path)\(path.contains("?") ? "&" : "?")token=root"
+    package static func target(_ path: String, token: String) -> String {
+        "/v1/\(path)\(path.contains("?") ? "&" : "?")token=\(token)"
     }
 
-    mutating func performOne(in area: Area) throws -> Write {
-        let write =
-            switch area {
-            case .keys: try keyWrite()
-            case .catalog: try catalogWrite()
-            case .objects: try objectWrite()
-            }
-        switch write {
-        case .request(let method, let path, let body):
-            let answer = try client.ask(method, Self.target(path), body)
-            // The state may refuse a write, but each is well-formed.
-            try #require(![0, 400, 405].contains(answer.status), "\(write): \(answer.text)")
-        case .reaping:
-            let index = UInt64.random(in: 0...node.replica.index, using: &random)
-            let command = ReapTombstones(throughIndex: index)
-            try node.replica.leaderProposes(command.encode(CommandHeader()))
+    /// The state may refuse a write, but each is well-formed.
+    package mutating func next(in area: Area) throws -> Write {
+        switch area {
+        case .keys: try keyWrite()
+        case .catalog: try catalogWrite()
+        case .objects: try objectWrite()
         }
-        return write
     }
 
     private mutating func number(below end: Int) -> Int { Int.random(in: 0..<end, using: &random) }
@@ -66,11 +56,13 @@ struct RandomWrites {
     }
 
     /// The ID of a random row of a list; an unknown one if there is none.
-    private mutating func pickID(from path: String) throws -> String {
-        let body = try client.ask("GET", Self.target(path)).body
+    mutating func pickID(from path: String) throws -> String {
+        let body = try read(path).body
+        guard body.hasPrefix("[") else { return Self.uuid(9) }
         let rows = try JSONSerialization.jsonObject(with: Data(body.utf8)) as? [[String: Any]]
         // The built-in policies cannot be deleted.
-        let ids = (rows ?? []).compactMap { $0["ID"] as? String }
+        let ids = (rows ?? []).filter { $0["Name"] as? String != Self.keptName }
+            .compactMap { $0["ID"] as? String }
             .filter { !$0.hasPrefix("00000000-") }
         return ids.isEmpty ? Self.uuid(9) : pick(ids)
     }
@@ -118,7 +110,7 @@ struct RandomWrites {
     }
 
     private mutating func casIndex(of key: String) throws -> UInt64 {
-        number(below: 3) == 0 ? 0 : try client.ask("GET", Self.target("kv/\(key)")).index
+        number(below: 3) == 0 ? 0 : try read("kv/\(key)").index
     }
 
     /// `get` of a missing key rolls the transaction back.
@@ -168,7 +160,7 @@ struct RandomWrites {
         case 10, 11:
             let part = pick([
                 "", #","ServiceID":"web""#, #","ServiceID":"db""#, #","ServiceID":"renamed""#,
-                #","CheckID":"c1""#, #","CheckID":"c2""#,
+                #","CheckID":"c1""#, #","CheckID":"c2""#, #","CheckID":"c3""#,
             ])
             return Self.put("catalog/deregister", "{\(node)\(part)}")
         case 12:
@@ -197,11 +189,10 @@ struct RandomWrites {
         return #"{"ID":"\#(id)","Service":"\#(name)",\#(fields)}"#
     }
 
-    /// Checks move between the node and its services, but that of the renamed instance stays. As in
-    /// Consul it keeps the old name until it is written, and its removal raises only that index.
+    /// Checks move between the node and its services.
     private mutating func check(on node: String) -> String {
         let service = pick(["", "web", "db", "renamed"])
-        let id = service == "renamed" ? "c3" : pick(["c1", "c2"])
+        let id = pick(service == "renamed" ? ["c2", "c3"] : ["c1", "c2"])
         let status = pick(["passing", "passing", "warning", "critical"])
         let fields = #""Name":"c","ServiceID":"\#(service)","Status":"\#(status)""#
         return #"{"Node":"\#(node)","CheckID":"\#(id)",\#(fields)}"#
@@ -225,7 +216,7 @@ struct RandomWrites {
     private mutating func objectWrite() throws -> Write {
         let (name, text) = (pick(["one", "two"]), #""Description":"\#(number(below: 3))""#)
         let (policies, roles) = (link("Policies"), link("Roles"))
-        switch number(below: 8) {
+        switch number(below: 10) {
         case 0, 1:
             return try change("acl/policy", of: "acl/policies", #""Name":"\#(name)",\#(text)"#)
         case 2: return try change("acl/role", of: "acl/roles", #""Name":"\#(name)",\#(policies)"#)
@@ -246,6 +237,11 @@ struct RandomWrites {
         case 6:
             let fields = #""Name":"\#(name)","Service":{"Service":"\#(pick(["web", "db"]))"}"#
             return try change("query", of: "query", fields, createdBy: "POST")
+        case 7: return Self.put("event/fire/\(name)")
+        case 8:
+            let service = #"{"ID":"own","Service":"\#(name)","Port":\#(number(below: 3))}"#
+            let node = #""Node":"n1","Address":"10.0.0.1","SkipNodeUpdate":true"#
+            return Self.put("catalog/register", #"{\#(node),"Service":\#(service)}"#)
         default:
             if number(below: 3) == 0 { return Self.delete("config/service-defaults/\(name)") }
             let fields = #""Name":"\#(name)","Protocol":"\#(pick(["tcp", "http"]))""#
