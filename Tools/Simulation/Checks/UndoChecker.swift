@@ -56,7 +56,7 @@ final class UndoChecker {
         newest = entry.index
         dates.committed(entry)
         let payload = entry.payload
-        guard payload.firstRange(of: "undo".utf8) != nil else { return }
+        guard payload.firstPlace(of: "undo") != nil else { return }
         recentChanges = recentChanges.suffix(5) + [entry.index]
         let kind = CommandKind(of: payload.rawSpan)
         if kind == .transaction || kind == .multi { reversalEntries.insert(entry.index) }

@@ -17,11 +17,8 @@ struct HTTPExchange {
         }
 
         private func rest(after name: String) -> Substring? {
-            let (bytes, wanted) = (Array(body.utf8), Array(name.utf8))
-            let start = bytes.indices.first {
-                bytes[$0] == wanted[0] && bytes[$0...].starts(with: wanted)
-            }
-            return start.map { Substring(body.utf8.dropFirst($0 + wanted.count)) }
+            let start = Array(body.utf8).firstPlace(of: name)
+            return start.map { Substring(body.utf8.dropFirst($0 + name.utf8.count)) }
         }
     }
 
@@ -60,5 +57,13 @@ struct HTTPExchange {
     {
         let word = line.split(separator: UInt8(ascii: " ")).dropFirst().first
         return word.flatMap { Number(String(decoding: $0, as: UTF8.self)) } ?? 0
+    }
+}
+
+extension [UInt8] {
+    /// Where the text begins. `firstRange` is not specialised, and many times slower.
+    func firstPlace(of text: String) -> Int? {
+        let wanted = Array(text.utf8)
+        return indices.first { self[$0] == wanted[0] && self[$0...].starts(with: wanted) }
     }
 }
