@@ -19,6 +19,9 @@
 /// in place of the clients, `RestoreRun` operators who restore snapshots, `ProtectionRun` one who
 /// changes the servers' ACL settings. A `Fleet` has no clients, but the leader's driver and a
 /// network with bandwidth; `EnsembleRun`, `RolloutRun` and `LinkRun` use it.
+///
+/// `SeededBug` lists the mutants of all these runs. A `Scenario` scripts the faults for one that
+/// random faults seldom show.
 package enum SimulationFormat {
     /// Changes when the same seed gives another run than before.
     package static let version = 4

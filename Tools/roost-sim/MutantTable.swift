@@ -2,55 +2,39 @@ import ArgumentParser
 import Platform
 import Simulation
 
-/// Runs every mutant until it is found. A mutant that survives shows a check that does not work.
+/// Runs the mutants of all modes until they are found, and each finding seed without its mutant.
+/// A mutant that survives shows a check that does not work.
 struct MutantTable {
-    let campaign: SeedSweep
+    let options: RoostSim
 
     func run() throws {
-        try say("mutant                 bound  found in seed  as")
-        var missed = 0
-        for mutant in Mutant.allCases {
-            var found = try seek(mutant)
-            if let seed = found?.seed, let violation = try violationWithout(mutant, seed) {
-                found?.violation = "NOT CAUSED BY THE BUG: \(violation)"
-                missed += 1
-            }
-            if found == nil { missed += 1 }
-            let seed = found.map { "\($0.seed)" } ?? "-"
-            try say(
-                pad(mutant.name, 23) + pad("\(mutant.seedsMax)", 7) + pad(seed, 15)
-                    + (found?.violation ?? "NOT FOUND").prefix(160)
-            )
-        }
+        try say("mode", "mutant", "seed", "found as")
+        let missed = try SeededBug.all.count { try !isFound($0) }
         if missed > 0 { throw ExitCode(1) }
     }
 
-    private func seek(_ mutant: Mutant) throws -> TrialResult? {
-        var campaign = self.campaign
-        campaign.mutant = mutant
+    private func isFound(_ bug: SeededBug) throws -> Bool {
         // If a run traps, the line ends with its seed.
-        let nodes = campaign.nodes.map { " --nodes \($0)" } ?? ""
-        note("repeat: Tools/develop/simulate\(nodes) --mutant \(mutant.name) --seed N; N =")
-        defer { note("\n") }
-        for seed in 1...mutant.seedsMax {
-            note(" \(seed)")
-            let result = try campaign.run(seed: seed)
-            if result.violation != nil { return result }
+        note("repeat: Tools/develop/simulate \(bug) --seed N; N =")
+        let found = try bug.search(from: options.firstSeed, directory: options.directory) {
+            note(" \($0)")
         }
-        return nil
+        note("\n")
+        guard let found else {
+            try say(bug.mode, bug.name, "-", "NOT FOUND in \(bug.seedsMax) seeds")
+            return false
+        }
+        let other = try bug.violationWithout(seed: found.seed, directory: options.directory)
+        let text = other.map { "NOT CAUSED BY THE BUG: \($0)" } ?? found.violation
+        try say(bug.mode, bug.name, "\(found.seed)", text)
+        return other == nil
     }
 
-    /// The violation in the same run without the bug. There must be none, or finding the mutant
-    /// proves nothing.
-    private func violationWithout(_ mutant: Mutant, _ seed: UInt64) throws -> String? {
-        var campaign = self.campaign
-        campaign.mutant = mutant
-        campaign.isMutantIdle = true
-        return try campaign.run(seed: seed).violation
+    /// Unbuffered, since the next line may take long.
+    private func say(_ mode: String?, _ name: String, _ seed: String, _ text: String) throws {
+        let columns = pad(mode ?? "", 14) + pad(name, 26) + pad(seed, 11)
+        try StandardStream.output.write("\(columns)\(text.prefix(160))\n")
     }
-
-    /// Unbuffered, since the next line may take minutes.
-    private func say(_ line: String) throws { try StandardStream.output.write("\(line)\n") }
 
     private func note(_ text: String) { try? StandardStream.error.write(text) }
 

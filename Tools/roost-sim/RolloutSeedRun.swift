@@ -14,7 +14,8 @@ struct RolloutSeedRun {
         let first = options.firstSeed
         var seed = first
         while options.isDue(seed, first: first, since: start) {
-            let plan = options.plan.flatMap(RolloutPlan.init) ?? RolloutPlan(seed: seed)
+            let plan =
+                options.plan.flatMap(RolloutPlan.init) ?? mutant?.plan ?? RolloutPlan(seed: seed)
             try options.announce(seed, mode: mode(of: plan))
             let run = RolloutRun(plan, seed: seed, mutant: mutant)
             if options.trace { run.tracer = { print($0) } }

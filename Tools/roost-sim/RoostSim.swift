@@ -64,7 +64,7 @@ struct RoostSim: ParsableCommand {
     @Option(help: ArgumentHelp("Run with this deliberate bug.", valueName: "name"))
     var mutant: String?
 
-    @Flag(help: "Run with each deliberate bug and print the seed that finds it.")
+    @Flag(help: "Run with each deliberate bug of every mode and print the seed that finds it.")
     var mutants = false
 
     @Flag(help: "Simulate membership: bootstrap, new addresses, wiped and copied directories.")
@@ -126,19 +126,13 @@ struct RoostSim: ParsableCommand {
         if restores, !modes.isEmpty || mutants || mutant != nil || nodes != nil {
             throw ValidationError("--restores takes no other mode, no mutant and no --nodes")
         }
-        var known = Mutant.allCases.map(\.name)
-        if members { known = MembershipMutant.allCases.map(\.rawValue) }
-        if ensemble { known = EnsembleMutant.allCases.map(\.rawValue) }
-        if rollouts { known = RolloutMutant.allCases.map(\.rawValue) }
-        if links { known = LinkMutant.allCases.map(\.rawValue) }
-        if agents { known = AgentMutant.allCases.map(\.rawValue) }
-        if watches { known = WatchMutant.allCases.map(\.rawValue) }
-        if protection { known = ProtectionMutant.allCases.map(\.rawValue) }
+        let known = SeededBug.all.filter { $0.mode == modes.first }.map(\.name)
         if let mutant, !known.contains(mutant) {
             throw ValidationError(
                 "unknown --mutant \(mutant); use \(known.joined(separator: ", "))"
             )
         }
+        if mutants, nodes != nil { throw ValidationError("--mutants takes no --nodes") }
         if let mode = modes.first, mutants || nodes != nil {
             throw ValidationError("\(mode) takes no --mutants or --nodes; use --mutant NAME")
         }
@@ -157,7 +151,7 @@ struct RoostSim: ParsableCommand {
         var campaign = SeedSweep(nodes: nodes, directory: directory)
         campaign.mutant = mutant.flatMap { Mutant(rawValue: $0) }
         if mutants {
-            try MutantTable(campaign: campaign).run()
+            try MutantTable(options: self).run()
         } else {
             try SeedRun(options: self, campaign: campaign).run()
         }

@@ -20,13 +20,4 @@ import Testing
         #expect(runs[0].run() == runs[1].run())
         #expect(runs[0].digest == runs[1].digest)
     }
-
-    @Test(arguments: AgentMutant.allCases)
-    func `a bug of an agent is found`(_ mutant: AgentMutant) throws {
-        let found = try (1...AgentMutant.seedsMax).first { seed in
-            try AgentRun(seed: seed, mutant: mutant, directory: directory).run() != nil
-        }
-        let seed = try #require(found)
-        #expect(try AgentRun(seed: seed, directory: directory).run() == nil)
-    }
 }

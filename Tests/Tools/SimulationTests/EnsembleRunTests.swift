@@ -11,11 +11,4 @@ import Testing
         }
         #expect(met == Set(EnsembleEvent.allCases))
     }
-
-    @Test(arguments: EnsembleMutant.allCases)
-    func `a bug of autopilot is found`(_ mutant: EnsembleMutant) throws {
-        let seeds = 1...EnsembleMutant.seedsMax
-        let seed = try #require(seeds.first { EnsembleRun(seed: $0, mutant: mutant).run() != nil })
-        #expect(EnsembleRun(seed: seed).run() == nil)
-    }
 }

@@ -11,13 +11,4 @@ import Testing
         }
         #expect(met == Set(OperatorFault.allCases))
     }
-
-    @Test(arguments: MembershipMutant.allCases)
-    func `a bug of membership is found`(_ mutant: MembershipMutant) throws {
-        let seeds = 1...MembershipMutant.seedsMax
-        let seed = try #require(
-            seeds.first { MembershipRun(seed: $0, mutant: mutant).run() != nil }
-        )
-        #expect(MembershipRun(seed: seed).run() == nil)
-    }
 }

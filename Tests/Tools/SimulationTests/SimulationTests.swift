@@ -15,21 +15,6 @@ import Testing
         #expect(first.tally.events == second.tally.events)
     }
 
-    @Test(
-        arguments: [
-            Mutant.losesTail, .appliesDifferently, .commitsTooMuch, .doublesEvents,
-            .expiresReturned, .retriesFailedFlush, .dropsDamagedTail, .acknowledgesWaiting,
-            .losesOldRows, .losesMovedRows, .checkpointsBeforeHistory, .losesRuns, .losesMergedRow,
-            .keepsDeletedRow,
-        ]
-    )
-    func `a deliberate bug is found`(_ mutant: Mutant) throws {
-        let directory = FileManager.default.temporaryDirectory.path
-        let campaign = SeedSweep(mutant: mutant, directory: directory)
-        let found = try (1...10).first { try campaign.run(seed: $0).violation != nil }
-        #expect(found != nil, "\(mutant.name) does harm that no check sees")
-    }
-
     /// Only the nodes' own comparison can find these.
     @Test(arguments: [Mutant.altersEntry, .rotsRecord])
     func `a node whose state goes wrong is found by the nodes`(_ mutant: Mutant) throws {

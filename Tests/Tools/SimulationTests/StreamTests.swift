@@ -13,7 +13,7 @@ import Testing
     func `a stream that loses changes is found`(_ mutant: Mutant, _ mark: String) throws {
         let sweep = SeedSweep(mutant: mutant, directory: directory)
         var violation: String?
-        for seed in 1...UInt64(10) where violation == nil {
+        for seed in 1...UInt64(40) where violation == nil {
             violation = try sweep.run(seed: seed).violation
         }
         #expect(violation?.contains(mark) == true, "\(violation ?? "nothing")")

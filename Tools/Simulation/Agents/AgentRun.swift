@@ -14,6 +14,7 @@ package final class AgentRun {
     /// The time between comparisons. A long one hides no fault of a change's own write.
     let syncMilliseconds: Int64
     private let possibleFaults: [AgentFault]
+    private let faultyMicroseconds: Int64
     /// Also those that are gone for good.
     private(set) var machines: [SimulatedMachine] = []
     private(set) var isCalm = false
@@ -23,8 +24,15 @@ package final class AgentRun {
     private static let second: Int64 = 1_000_000
     private static let machinesMax = 8
 
-    /// - Parameter directory: where the servers' states are stored; best in memory.
-    package init(seed: UInt64, mutant: AgentMutant? = nil, directory: String) throws {
+    /// - Parameters:
+    ///   - isMutantIdle: sets the run up for the mutant without the bug.
+    ///   - directory: where the servers' states are stored; best in memory.
+    package init(
+        seed: UInt64,
+        mutant: AgentMutant? = nil,
+        isMutantIdle: Bool = false,
+        directory: String
+    ) throws {
         cluster = try SimulationRun(
             seed: seed,
             nodes: 3,
@@ -33,11 +41,15 @@ package final class AgentRun {
             directory: directory,
             hasAgents: true
         )
-        self.mutant = mutant
+        self.mutant = isMutantIdle ? nil : mutant
         syncMilliseconds = cluster.dice.pick([8_000, 60_000])
+        // With that mutant the copies take the node from each other, so each costs many writes.
+        faultyMicroseconds =
+            mutant == .omitsNodeID ? 5 * Self.second : cluster.settings.faultyMicroseconds
         // In some runs the machines stay, so that what they leave behind is still there at the end.
         let passing: [AgentFault] = [.cutOff, .cutOff, .lateRequests, .powerCut, .reload]
-        possibleFaults = cluster.dice.chance(400) ? passing : AgentFault.allCases
+        possibleFaults =
+            mutant?.faults ?? (cluster.dice.chance(400) ? passing : AgentFault.allCases)
     }
 
     package var tracer: ((String) -> Void)? {
@@ -68,7 +80,7 @@ package final class AgentRun {
         cluster.injector.begin()
         planFault()
         planInspection()
-        pass(cluster.settings.faultyMicroseconds)
+        pass(faultyMicroseconds)
         calmDown()
         judge()
         for machine in machines { machine.kill() }
@@ -241,6 +253,14 @@ package enum AgentMutant: String, CaseIterable, Sendable {
     /// Clients are answered before the catalog has their change.
     case repliesEarly
 
-    /// Seeds within which it is found.
-    package static let seedsMax: UInt64 = 100
+    /// The faults that show it, beside crashes.
+    var faults: [AgentFault] {
+        switch self {
+        case .omitsNodeID: [.copy]
+        case .skipsSync: [.powerCut]
+        case .hidesDiskErrors: [.failingDisk]
+        case .forgetsRemovals: [.cutOff]
+        case .renewsDeadlines, .repliesEarly: [.crash]
+        }
+    }
 }

@@ -61,7 +61,8 @@ final class DiskRollback {
         }
     }
 
-    private func rollBack(_ host: Host, to copy: DiskCopy, _ kind: FaultKind, isNeeded: Bool) {
+    /// - Parameter isNeeded: whether the leader commits by the acknowledgments of this node.
+    func rollBack(_ host: Host, to copy: DiskCopy, _ kind: FaultKind, isNeeded: Bool) {
         guard !run.isCalm, !host.isLost, run.isMember(host), run.replacements.canSpareVoter,
             let term = host.process?.status.term,
             run.hosts.contains(where: { $0.isLeader && $0.process?.status.term == term })
@@ -72,6 +73,7 @@ final class DiskRollback {
         let promised = max(host.logEnd, LogPosition(term: term, index: .zero))
         victim = Victim(host: host, promised: promised, wasNeeded: isNeeded)
         rolledBack.insert(host.id)
+        run.votes.rolledBack(host)
         markers[host.id] = nil
         if kind == .lostTail { host.restoreLog(copy) } else { host.restore(copy) }
         // A leader that needs it steps down unless it is back within an election timeout.

@@ -183,43 +183,29 @@ package enum Mutant: String, CaseIterable, Sendable {
         }
     }
 
-    /// The number of seeds within which it must be found.
-    package var seedsMax: UInt64 {
-        switch self {
-        // Two events must coincide.
-        case .forgetsVote, .trustsOldLeader, .countsOldTerms: 600
-        default: 200
-        }
-    }
-
     /// Changes the settings so that the bug can take effect.
     func adjust(_ settings: inout TrialSettings) {
+        if let scenario { return scenario.adjust(&settings) }
         settings.faultMicroseconds = 400_000
         settings.thinkMicroseconds = 120_000
         if concernsOrder { return adjustForOrder(&settings) }
         if concernsCheckpoints { settings.rowScale = 2_000 }
         switch self {
-        case .compactsTooFar, .installsNothing:
+        case .compactsTooFar:
             settings.entriesPerSnapshot = 40
             settings.replica.trailingEntries = 0
             settings.faults = [.processCrash, .fullPartition, .fullPartition]
-        case .forgetsVote, .forgetsTerm, .tearsWrites, .countsRefusals:
+        case .tearsWrites:
             settings.raft.isPreVoteEnabled = false
             settings.faults = [.processCrash, .processCrash, .fullPartition, .slowWires]
-        case .skipsSync, .losesTail, .keepsConflicts, .forgetsMembership, .losesRuns:
+        case .skipsSync, .losesTail, .forgetsMembership, .losesRuns:
             settings.faults = [.processCrash, .powerCut, .fullPartition, .membershipChange]
-        case .ignoresLogs, .skipsLogCheck, .obeysOldTerms, .acknowledgesTooMuch,
-            .commitsTooMuch, .skipsReadIndex:
+        case .obeysOldTerms, .acknowledgesTooMuch, .commitsTooMuch:
             settings.faults = [.fullPartition, .split, .loss, .reordering, .pause, .processCrash]
-        case .trustsOldWord:
-            // While the paused leader's thread waits for its disk, its event loop runs. A client
-            // that writes would wait too, and reads must come after the election. With relief the
-            // leader would hear of its successor and step down.
-            settings.reliefPermille = 0
-            settings.nodeCount = 3
-            settings.faultyMicroseconds = 90_000_000
-            settings.thinkMicroseconds = 1_000_000
-            settings.faults = [.diskStall, .pause, .fullPartition]
+        case .answersEarly, .forwardsTwice:
+            // Histories are judged only at the end.
+            settings.faultyMicroseconds = 3_000_000
+            settings.faults = [.slowDisk]
         case .altersEntry, .rotsRecord:
             // A snapshot must not copy the corrupt state to another node.
             settings.nodeCount = 3
@@ -227,33 +213,12 @@ package enum Mutant: String, CaseIterable, Sendable {
             settings.replica.trailingEntries = 2_000
             settings.faultyMicroseconds = 90_000_000
             settings.faults = [.slowWires, .brokenConnections, .leadershipTransfer, .clockDrift]
-        case .raisesTooEarly, .appliesOwnLevel, .comparesAcrossLevels:
-            settings.outdatedCount = 2
-            settings.ownerCount = 6
-            settings.faults = [.processCrash, .fullPartition, .leadershipTransfer]
-        case .sendsNewerSnapshots:
-            settings.outdatedCount = 1
-            settings.entriesPerSnapshot = 40
-            settings.replica.trailingEntries = 0
-            settings.faultyMicroseconds = 90_000_000
-            settings.faults = [.diskLoss, .diskLoss, .leadershipTransfer]
         case .expiresReturned:
             // The leader must decide before it has applied the whole log.
             settings.ownerCount = 6
             settings.faults = [.slowDisk, .slowDisk, .slowWires]
-        case .trustsOldLeader:
-            // The paused leader must be cut off when it wakes: it steps down when it hears of its
-            // successor, and reads from before the election prove nothing.
-            settings.nodeCount = 3
-            settings.faultyMicroseconds = 90_000_000
-            settings.thinkMicroseconds = 400_000
-            settings.faults = [.pause, .fullPartition]
-        case .countsOldTerms:
-            // Entries of older terms must be sent before the leader's own.
-            settings.nodeCount = 3
-            settings.raft.appendBytesMax = 1
-            settings.faults = [.processCrash, .fullPartition, .slowWires]
         case .acknowledgesWaiting: settings.faults = [.slowDisk, .slowDisk, .powerCut]
+        case .losesMovedRows: settings.faults = []
         case .losesOldRows: settings.entriesPerSnapshot = 40
         case .ignoresPermits: Self.adjustForRevocations(&settings)
         case .resumesByIndex, .skipsHoles, .leavesHistoryUnsynced, .checkpointsBeforeHistory:
@@ -293,18 +258,6 @@ package enum Mutant: String, CaseIterable, Sendable {
             settings.faults = [.flippedBit, .processCrash, .processCrash, .powerCut]
         case .votesEmptied:
             settings.faults = [.diskLoss, .diskLoss, .fullPartition, .processCrash]
-        case .trustsOldMatch, .forgetsItsLoss:
-            // A snapshot would bring the lost entries.
-            settings.nodeCount = 3
-            settings.outdatedCount = 0
-            settings.entriesPerSnapshot = 100_000
-            settings.raft.appendBytesMax = 4_000
-            settings.faultyMicroseconds = 30_000_000
-            settings.faults = [.restoredDirectory, .lostTail]
-        case .leadsWhenFull:
-            settings.outdatedCount = 0
-            settings.faultyMicroseconds = 10_000_000
-            settings.faults = [.leaderDiskFull]
         default: break
         }
     }
@@ -343,17 +296,10 @@ package enum Mutant: String, CaseIterable, Sendable {
         case (.obeysOldTerms, _):
             guard let term = run.process(message.to)?.status.term else { return }
             message.term = term
-        case (.forgetsVote, .voteResponse(let response)):
-            guard response.vote == .granted, run.dice.chance(500) else { return }
-            run.bounce(run.host(message.from))
         case (.commitsTooMuch, .append(var append)):
             append.commit = append.previousIndex.advanced(by: append.entries.count)
             message.body = .append(append)
         case (.countsOldTerms, .append(var append)):
-            if isFirst(append, of: message), !run.isCalm, run.dice.chance(850) {
-                run.bounce(run.host(message.from))
-                return run.bounce(run.host(message.to))
-            }
             append.commit = max(append.commit, heldByMajority(append, message, in: run))
             message.body = .append(append)
         case (.skipsReadIndex, .readResponse(let read, _)):
@@ -367,12 +313,6 @@ package enum Mutant: String, CaseIterable, Sendable {
             message.body = .report(report)
         default: break
         }
-    }
-
-    /// Whether the message has the first entry of the leader's own term; before it, older ones must
-    /// not be committed.
-    private func isFirst(_ append: Message.Append, of message: Message) -> Bool {
-        append.entries.contains { $0.kind == .empty && $0.term == message.term }
     }
 
     /// The last entry of the message, or before it, that a majority has, whatever its term.

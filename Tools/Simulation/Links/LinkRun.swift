@@ -197,9 +197,6 @@ package enum LinkMutant: String, CaseIterable, Sendable {
     /// Renewals are not repeated on a new connection.
     case losesRenewals
 
-    /// Seeds within which it is found.
-    package static let seedsMax: UInt64 = 48
-
     /// A scenario in which it shows.
     package var scenario: LinkRun.Scenario {
         switch self {

@@ -40,12 +40,18 @@ package final class EnsembleRun {
     private var dice: Dice { fleet.dice }
     private var servers: [FleetServer] { fleet.servers }
 
-    package init(seed: UInt64, mutant: EnsembleMutant? = nil) {
-        fleet = Fleet(seed: seed, defects: Fleet.Defects(ensemble: mutant))
+    /// - Parameter isMutantIdle: sets the run up for the mutant without the bug.
+    package init(seed: UInt64, mutant: EnsembleMutant? = nil, isMutantIdle: Bool = false) {
+        fleet = Fleet(seed: seed, defects: Fleet.Defects(ensemble: isMutantIdle ? nil : mutant))
         rules = AutopilotSetup(origin: fleet.dice.pick(AutopilotSetup.Origin.allCases))
-        hasFiles = fleet.dice.chance(550)
+        hasFiles = fleet.dice.chance(550) && mutant != .ignoresMinQuorum
         isStatic = fleet.dice.chance(500) && hasFiles
         if dice.chance(400) { fleet.network.usual = .acrossZones }
+        guard mutant != .ignoresMinQuorum else {
+            // The release of almost any dead voter breaks this minimum.
+            rules = AutopilotSetup(origin: .configured, votersMin: 5, stableMilliseconds: 0)
+            return
+        }
         guard rules.origin == .configured else { return }
         rules.removesDead = dice.chance(850)
         rules.votersMin = dice.pick([0, 3, 4])
@@ -306,9 +312,6 @@ package enum EnsembleMutant: String, CaseIterable, Sendable {
     /// No file seems to list another server.
     case overlooksLines
     case replacesEarly
-
-    /// Seeds within which it is found.
-    package static let seedsMax: UInt64 = 200
 
     func spoil(_ policy: inout MemberPolicy) {
         if self == .ignoresMinQuorum { policy.votersMin = 2 }

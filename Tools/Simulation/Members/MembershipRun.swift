@@ -140,9 +140,6 @@ package enum MembershipMutant: String, CaseIterable, Sendable {
     /// Members do not tell each other where they are.
     case keepsAddresses
 
-    /// Seeds within which it is found.
-    package static let seedsMax: UInt64 = 100
-
     func spoil(_ frame: inout PeerFrame) {
         switch (self, frame) {
         case (.derivesClusterID, .hello(var hello)):

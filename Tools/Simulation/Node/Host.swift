@@ -79,6 +79,7 @@ final class Host {
             try log.start(seed: run.dice.word())
             let process = try NodeProcess(host: self, run: run)
             self.process = process
+            run.votes.started(self, with: process.status)
             process.begin()
             run.network.started(id, in: run)
         } catch {

@@ -413,7 +413,9 @@ extension NodeProcess: ReplicaSurroundings {
 
     func leadershipChanged(_ change: Leadership, of consensus: borrowing Consensus) {
         run.invariants.leads(change, host, last: consensus.status.last)
-        if change.role == .leader { run.lastElection = run.now }
+        guard change.role == .leader else { return }
+        run.votes.elected(host, with: consensus.status)
+        run.lastElection = run.now
     }
 
     func leasesExpired(_ leases: [Lease]) {}

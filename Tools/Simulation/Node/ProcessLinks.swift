@@ -8,7 +8,10 @@ struct ProcessLinks: ReplicaPeers {
 
     private var node: NodeID { place.host.id }
 
-    func send(_ messages: [Message]) { run.network.send(messages, from: node, in: run) }
+    func send(_ messages: [Message]) {
+        for message in messages { run.votes.sends(message, from: place.host) }
+        run.network.send(messages, from: node, in: run)
+    }
 
     func send(_ requests: ForwardedRequests, to leader: NodeID) {
         run.network.send(requests, from: node, to: leader, in: run)

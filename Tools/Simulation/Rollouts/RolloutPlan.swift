@@ -108,8 +108,25 @@ package enum RolloutMutant: String, CaseIterable, Sendable {
     /// Dead voters are released one at a time, and only from an even number.
     case releasesSingly
 
-    /// Seeds within which it is found.
-    package static let seedsMax: UInt64 = 200
+    /// A short plan that shows it.
+    package var plan: RolloutPlan {
+        func plan(_ files: RolloutPlan.Configuration, _ steps: RolloutPlan.Step...) -> RolloutPlan {
+            let probe: RolloutPlan.Probe =
+                [.replacesLate, .promotesBesideFailed].contains(self) ? .liveness : .readiness
+            return RolloutPlan(configuration: files, probe: probe, steps: [.upgrade] + steps)
+        }
+        return switch self {
+        case .replacesLate: plan(.consul, .rebuildFollower, .rebuildFollower, .rebuildLeader)
+        case .ignoresLeave: plan(.leaving)
+        case .trustsReturned: plan(.autopilot, .outage, .restartFollower)
+        case .trustsJoined: plan(.autopilot, .rebuildFollower, .restartFollower)
+        case .servesEveryRestore: plan(.consul, .restoreEverywhere)
+        case .overlooksOtherKey: plan(.consul, .rotateKey)
+        case .promotesBesideFailed: plan(.list, .rebuildLeader, .rebuildLeader, .rebuildLeader)
+        case .keepsListedVoters: plan(.zooCfg, .replaceMachine, .replaceMachine)
+        case .releasesSingly: plan(.list, .abandonAll)
+        }
+    }
 
     /// Shows the driver a failed voter as one that is only behind.
     func spoil(_ report: inout ReplicaReport) {

@@ -34,6 +34,8 @@ final class Network {
         var wasReached = false
     }
 
+    /// Chooses Raft messages that are lost, during a `Scenario`.
+    var loses: ((Message) -> Bool)?
     private var wires: [Direction: Wire] = [:]
     private var lines: [Direction: Line] = [:]
     private var epochs: UInt64 = 0
@@ -77,6 +79,7 @@ final class Network {
     private func send(_ message: Message, from: NodeID, in run: SimulationRun) {
         let direction = Direction(from: from, to: message.to)
         guard let wire = wires[direction], !wire.isCut else { return run.tally.lost += 1 }
+        if loses?(message) == true { return run.tally.lost += 1 }
         if run.dice.chance(wire.lossPermille) { return run.tally.lost += 1 }
         let copies = run.dice.chance(wire.doublePermille) ? 2 : 1
         if copies == 2 { run.tally.doubled += 1 }

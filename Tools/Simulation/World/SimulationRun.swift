@@ -11,12 +11,14 @@ package final class SimulationRun {
     let dice: Dice
     let settings: TrialSettings
     let mutant: Mutant?
+    private let scenario: Scenario?
     /// Whether a client changes several keys at once.
     let hasTransactions: Bool
     private(set) var hosts: [Host]
     let network: Network
     private(set) lazy var clients = Clients(run: self)
     private(set) lazy var invariants = InvariantChecker(run: self, membership: membership)
+    private(set) lazy var votes = VoteChecker(run: self)
     private(set) lazy var streams = StreamChecker(run: self)
     private(set) lazy var injector = FaultInjector(run: self)
     private(set) lazy var upgrade = RollingUpgrade(run: self)
@@ -70,6 +72,7 @@ package final class SimulationRun {
         mutant?.spoil(&settings)
         self.settings = settings
         self.mutant = mutant
+        scenario = requested?.scenario
         let own = "\(directory)/trial-\(UUID().uuidString)"
         self.directory = own
         let voters = (1...UInt64(settings.nodeCount)).map { NodeID($0) }
@@ -187,6 +190,7 @@ package final class SimulationRun {
         upgrade.begin()
         streams.begin()
         for host in hosts { host.start(in: self) }
+        scenario?.play(in: self)
         clients.begin()
         injector.begin()
         planLogChecks()
