@@ -17,6 +17,7 @@ final class PipelineClient: LinkOwner {
     private var abandoned: ClientLink?
     private var awaited: [Request] = []
     private var lastNumber = 0
+    private var returnsAt: Int64 = 0
     private var isStreaming = false
     private var isStopped = false
 
@@ -39,7 +40,7 @@ final class PipelineClient: LinkOwner {
         guard !isStopped else { return }
         if isStreaming, awaited.count < Self.awaitedMax { ask() }
         if isStreaming, run.dice.chance(10) { leave() }
-        if link == nil { connect() }
+        if link == nil, run.now >= returnsAt { connect() }
         let isBurst = isStreaming && run.dice.chance(700)
         let pause = run.dice.skewed(isBurst ? 20...1_000 : 1_000...600_000)
         run.plan(at: run.now + pause, kind: 50) { [unowned self] in act() }
@@ -85,7 +86,10 @@ final class PipelineClient: LinkOwner {
     // MARK: Receiving
 
     func lost(_ link: ClientLink) {
-        if link === self.link { leave() }
+        guard link === self.link else { return }
+        // A session that moves at once voids its old writes, which would hide a gap among them.
+        if !awaited.isEmpty { returnsAt = run.now + run.dice.number(0...Int64(3_000_000)) }
+        leave()
     }
 
     func received(_ bytes: [UInt8], on link: ClientLink) {

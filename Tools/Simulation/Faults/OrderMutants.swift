@@ -10,10 +10,13 @@ extension Mutant {
     }
 
     func adjustForOrder(_ settings: inout TrialSettings) {
-        (settings.nodeCount, settings.outdatedCount, settings.pipelineCount) = (3, 0, 3)
+        // Under older leaders and on slow wires, writes are held when earlier ones are lost.
+        (settings.nodeCount, settings.outdatedCount, settings.pipelineCount) = (3, 3, 3)
         (settings.keyClientCount, settings.znodeClientCount, settings.ownerCount) = (0, 0, 0)
-        (settings.faultyMicroseconds, settings.faultMicroseconds) = (8_000_000, 2_000_000)
-        settings.faults = [.processCrash, .brokenConnections, .leadershipTransfer]
+        (settings.faultyMicroseconds, settings.faultMicroseconds) = (14_000_000, 700_000)
+        settings.faults = [
+            .processCrash, .brokenConnections, .brokenConnections, .slowWires, .leadershipTransfer,
+        ]
         // So small that some bursts are refused in the middle.
         (settings.replica.forwardedMax, settings.replica.heldMax) = (6, 32)
     }
