@@ -7,10 +7,16 @@
     network.py       namespaces, and the switch between them (wire.c)
     nodes.py         the processes, their small disks, and their syncs (syncfault.c)
     history.py       what every client asked, when, and what it was told
-    clients/         the clients: keys, znodes, locks, ephemerals, watches, appends, probes
+    records.py       the records of streams, lock holders, subscribers and others
+    stalls.py        the time that an overloaded machine takes from a run
+    clients/         the clients of both protocols
+    workload.py      their groups, and the verdict on what they saw
     linear.py        the search for a linearization
     models.py        what a key, a znode, a lock promises
-    checks.py        all other promises
+    checks.py        the checkers of operations on keys, znodes and locks
+    promises.py      the checkers of the records
+    zookeeper.py     the real ZooKeeper in Roost's place
+    proxy.py         a proxy of both protocols
     wrong.py         clusters made wrong on purpose: the checks must find them
     contenders.py    another kind of run: programs that use RoostClient
     journal.py       what those programs report, and its checks

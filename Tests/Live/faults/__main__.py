@@ -3,6 +3,8 @@ clients saw. Tools/develop/faults starts this in fresh namespaces.
 
     Tools/develop/faults --minutes 3 --nodes 5 --seed 7
     Tools/develop/faults --seconds 60 --only kill,pause     these faults only
+    Tools/develop/faults --clients streams,discovery        these clients only
+    Tools/develop/faults --zookeeper                        the real ZooKeeper, to check the checkers
     Tools/develop/faults --wrongs                           clusters made wrong on purpose must be found
     Tools/develop/faults contenders --help                  locks and streams of RoostClient instead
 
@@ -18,12 +20,13 @@ import sys
 import time
 from pathlib import Path
 
+from faults import zookeeper
 from faults.plan import KINDS
 from faults.run import PACE_SECONDS, Options, Run
+from faults.workload import GROUPS, ZOOKEEPER_GROUPS
 from faults.wrong import WRONGS
 
 HOME = Path(os.environ.get("FAULTS_HOME", "/var/tmp/roost-faults"))
-WRONG_SECONDS = 6
 REPORT = "report.json"
 
 
@@ -36,6 +39,9 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--nodes", type=int, choices=[3, 5], default=3)
     parser.add_argument("--seed", type=int, default=0, help="repeats a run's choices; 0: any")
     parser.add_argument("--only", default="", help=f"of {','.join(KINDS)}")
+    parser.add_argument("--clients", default="", help=f"of {','.join(GROUPS)}")
+    parser.add_argument("--zookeeper", action="store_true",
+                        help="run the real ZooKeeper instead of Roost, under kills and pauses")
     parser.add_argument("--wrongs", action="store_true", help=f"all of {','.join(WRONGS)}")
     parser.add_argument("--wrong", choices=list(WRONGS), default="")
     parser.add_argument("--pace", type=float, default=PACE_SECONDS,
@@ -45,8 +51,16 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("--keep", action="store_true",
                         help="keep the histories, logs and data of a good run too")
     options = parser.parse_args()
-    if unknown := [k for k in options.only.split(",") if k and k not in KINDS]:
-        parser.error(f"no such faults: {unknown}")
+    kinds, groups = (zookeeper.FAULTS, ZOOKEEPER_GROUPS) if options.zookeeper else (list(KINDS), GROUPS)
+    options.kinds = options.only.split(",") if options.only else kinds
+    options.groups = options.clients.split(",") if options.clients else groups
+    for flag, chosen, known in ("--only", options.kinds, kinds), ("--clients", options.groups, groups):
+        if unknown := [name for name in chosen if name not in known]:
+            parser.error(f"{flag} has no {unknown}; choose from {','.join(known)}")
+    if options.zookeeper and (options.wrong or options.wrongs):
+        parser.error("seeded bugs run on Roost; leave out --zookeeper")
+    if options.zookeeper and not zookeeper.is_installed():
+        parser.exit(69, "faults: ZooKeeper is missing; run Tools/develop/peers setup\n")
     return options
 
 
@@ -55,9 +69,9 @@ def one_run(given: argparse.Namespace, seed: int, wrong: str) -> dict:
     shutil.rmtree(directory, ignore_errors=True)
     directory.mkdir(parents=True)
     options = Options(
-        binary=Path(os.environ["ROOST_BIN"]), directory=directory, nodes=given.nodes, seed=seed,
-        seconds=WRONG_SECONDS if wrong else given.minutes * 60 + given.seconds or 60,
-        pace_seconds=given.pace, only=[k for k in given.only.split(",") if k],
+        binary=Path(os.environ.get("ROOST_BIN", "")), directory=directory, nodes=given.nodes, seed=seed,
+        seconds=WRONGS[wrong].seconds if wrong else given.minutes * 60 + given.seconds or 60,
+        pace_seconds=given.pace, only=given.kinds, groups=given.groups, zookeeper=given.zookeeper,
         arguments=given.argument, wrong=wrong, quiet=given.json, keep=given.keep)
     report = Run(options).go()
     report["kept"] = str(directory)
@@ -95,6 +109,8 @@ def repeat(given: argparse.Namespace, seed: int) -> str:
     words += [f"--minutes {given.minutes:g}"] if given.minutes else []
     words += [f"--seconds {given.seconds:g}"] if given.seconds else []
     words += [f"--only {given.only}"] if given.only else []
+    words += [f"--clients {given.clients}"] if given.clients else []
+    words += ["--zookeeper"] if given.zookeeper else []
     words += [f"--pace {given.pace:g}"] if given.pace != PACE_SECONDS else []
     words += [f"--argument={a}" for a in given.argument]
     return f"Tools/develop/faults {' '.join(words)}"

@@ -93,6 +93,8 @@ class Dump(ZooKeeperClient):
                 continue
             reader = Reader(frame.body)
             data, stat = reader.buffer(), reader.stat()
+            if path == "/zookeeper/config" and not self.place.http:
+                stat = stat._replace(mtime=0)  # each server of the real ZooKeeper dates it itself
             found[f"znode {path}"] = (data, *stat)
             if stat.children:
                 parents.append(path)
@@ -116,7 +118,7 @@ class Dump(ZooKeeperClient):
     def everything(self) -> dict[str, tuple]:
         for _ in attempts(TRIES, pause=0.1):
             try:
-                return self.znodes() | self.keys() | self.sessions()
+                return self.znodes() | (self.keys() | self.sessions() if self.place.http else {})
             except (Lost, Unasked):
                 continue
             except Expired:
@@ -127,8 +129,7 @@ class Dump(ZooKeeperClient):
 def dumps(world: World) -> dict[str, dict[str, tuple]]:
     found = {}
     for number, place in enumerate(world.places):
-        reader = Dump(world, number)
-        reader.place = place
+        reader = Dump(world, number, place)
         found[place.name] = reader.everything()
         reader.leave()
     return found

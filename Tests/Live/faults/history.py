@@ -6,9 +6,12 @@ import threading
 import time
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
+
+from faults.stalls import Stalls
 
 UNKNOWN = math.inf
+Record = TypeVar("Record")
 
 
 @dataclass(slots=True)
@@ -41,6 +44,8 @@ class History:
     operations: list[Operation] = field(default_factory=list)
     violations: list[str] = field(default_factory=list)
     facts: dict[str, int] = field(default_factory=dict)
+    records: list = field(default_factory=list)
+    stalls: Stalls = field(default_factory=Stalls)
     lock: threading.Lock = field(default_factory=threading.Lock)
 
     def begin(self, key: str, kind: str, *arguments: Any, client: str = "",
@@ -49,6 +54,14 @@ class History:
         with self.lock:
             self.operations.append(operation)
         return operation
+
+    def record(self, record: object) -> None:
+        """Keeps one of the types in records.py."""
+        self.records.append(record)
+        self.count(f"{type(record).__name__} records")
+
+    def all(self, kind: type[Record]) -> list[Record]:
+        return [record for record in self.records if isinstance(record, kind)]
 
     def violate(self, text: str) -> None:
         with self.lock:
@@ -71,3 +84,7 @@ class History:
                 row = asdict(operation)
                 row["returned"] = operation.returned if operation.known else None
                 file.write(json.dumps(row, default=repr) + "\n")
+            for record in self.records:
+                fields = record._asdict() if isinstance(record, tuple) else vars(record)
+                file.write(json.dumps({"record": type(record).__name__} | fields) + "\n")
+            file.write(json.dumps({"stalls": self.stalls.periods}) + "\n")

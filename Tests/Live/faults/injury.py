@@ -1,5 +1,6 @@
 """What each fault does. All of it is undone by Cluster.undo."""
 
+import math
 import random
 import time
 
@@ -7,11 +8,15 @@ from faults import members
 from faults.network import CLIENTS
 from faults.nodes import Cluster, Node, leader, request
 from faults.plan import Fault
-from waiting import let_pass
+from waiting import let_pass, polls
 
 # Writes that use up what a log has set aside, and how long a full leader may take to give up.
 LARGE_VALUE, LARGE_WRITES_MAX = bytes(256 << 10), 100
 HANDOVER_SECONDS = 10
+# 0.2 Mbit/s, and how long a leader with such links may keep writes from succeeding: the promised
+# 20 s, and the timeouts of two writes.
+NARROW_BYTES_PER_SECOND, NARROW_SECONDS = 25_000, 30
+SHORT_CUTS_SECONDS = [0.4, 0.7, 1.4, 1.4]
 
 
 class Injury:
@@ -161,6 +166,34 @@ class Injury:
                 raise AssertionError(f"{full.name} leads with a full disk for {HANDOVER_SECONDS} s")
         return full.name
 
+    def narrow_leader(self) -> str:
+        """The others reach each other well, so a large write must soon succeed at one of them."""
+        if not (narrow := leader(self.cluster)):
+            return "no leader"
+        for other in self.others(narrow):
+            self.network.narrow(narrow.number, other, NARROW_BYTES_PER_SECOND)
+        began = time.monotonic()
+        for _ in polls(math.inf):
+            if self.cluster.stalls.exceeds(NARROW_SECONDS, began, time.monotonic()):
+                raise AssertionError(f"Write progress: no large write succeeded within "
+                                     f"{NARROW_SECONDS} s after the links of {narrow.name} narrowed")
+            if request(self.cluster.node(other), "PUT", "/v1/kv/large", LARGE_VALUE) == 200:
+                break
+        return f"{narrow.name}: a large write after {time.monotonic() - began:.1f} s"
+
+    def isolate_one(self) -> str:
+        self.isolate(self.victims[0])
+        return self.victims[0].name
+
+    def falter(self) -> str:
+        """Short cuts make a node's election timeout grow, and then it is isolated."""
+        for seconds in SHORT_CUTS_SECONDS:
+            self.isolate_one()
+            let_pass(seconds, because="the cut lasts")
+            self.network.mend()
+            let_pass(1.5, because="the node finds its leader again")
+        return self.isolate_one()
+
     def roll_back(self, parts: list[str], seconds_max: float) -> str:
         """A node returns with these parts as they were a while ago. Before that the others commit
         a write without it, so that no entry is on it and a minority alone."""
@@ -197,5 +230,6 @@ CLUSTER_WIDE = {
     "kill-all": Injury.kill_all, "split": Injury.split, "bridge": Injury.bridge,
     "slow-net": Injury.slow_net, "lossy-net": Injury.lossy_net, "transfer": Injury.transfer,
     "full-leader": Injury.fill_leader, "older-disk": Injury.restore_directory,
-    "lost-tail": Injury.lose_tail,
+    "lost-tail": Injury.lose_tail, "narrow-leader": Injury.narrow_leader, "falter": Injury.falter,
+    "long-isolate": Injury.isolate_one,
 }

@@ -6,7 +6,8 @@ import subprocess
 from pathlib import Path
 
 CLIENTS = 0
-MTU = 9000
+# A jumbo frame would occupy a narrow link for longer than an election timeout.
+MTU = 1500
 NETWORK = "10.77"
 SUBNETS = 250
 
@@ -101,6 +102,10 @@ class Network:
         """Delays in milliseconds; loss, doubling and reordering in permille."""
         delay, jitter = round(delay_ms * 1000), round(jitter_ms * 1000)
         self._ask(f"link {source} {target} {delay} {jitter} {loss} {doubled} {swapped}")
+        self.changed.add((source, target))
+
+    def narrow(self, source: int, target: int, bytes_per_second: int) -> None:
+        self._ask(f"rate {source} {target} {bytes_per_second}")
         self.changed.add((source, target))
 
     def mend(self) -> None:

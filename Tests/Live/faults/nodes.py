@@ -8,7 +8,10 @@ import signal
 import subprocess
 from pathlib import Path
 
+from faults.clients.base import Place
+from faults.clients.tokens import MANAGEMENT_TOKEN
 from faults.network import CLIENTS, Network, address, compile_c, die_with_parent, run
+from faults.stalls import Stalls
 from waiting import polls
 
 # What is written stays, in the log and in the state, and a copy of the state needs room too.
@@ -18,11 +21,12 @@ REQUEST_SECONDS = 5
 COMMAND_SECONDS = 15
 # Clients must not reach a visitor on a node's machine.
 HTTP_PORT, VISITOR_HTTP_PORT = 8500, 8510
+DNS_PORT = 8600
 BALLAST_STEP = 1 << 20
 # A sync failed while it served (FailureText.swift), or at its start (CommandFailure.swift).
 ENDED_BY_SYNC = {74, 2}
 ARGUMENTS = ["--four-letter-words=*", "--min-session-timeout-milliseconds=2000",
-             "--snapshot-log-megabytes=1", "--dns-port=0", "--bind=0.0.0.0",
+             "--snapshot-log-megabytes=1", f"--dns-port={DNS_PORT}", "--bind=0.0.0.0",
              "--max-client-cnxns=0", "--http-max-conns-per-client=0"]
 
 
@@ -46,18 +50,20 @@ class Server:
     def peer_host(self) -> str:
         return self.network.peer_address(self.number)
 
-    def start(self) -> None:
-        self.paused = self.told_to_end = False
-        self.log_began = self.log_path.stat().st_size if self.log_path.exists() else 0
+    def command(self) -> list[str]:
         peers = ",".join(f"{name}={self.network.peer_address(port)}:8300"
                          for name, port in self.ports.items())
         own = [f"--name={self.name}", f"--data-dir={self.data}", f"--cluster={peers}",
                f"--advertise={self.peer_host}", f"--http-port={self.http[1]}"]
+        return [str(self.binary), "server", *own, *ARGUMENTS, *self.arguments]
+
+    def start(self) -> None:
+        self.paused = self.told_to_end = False
+        self.log_began = self.log_path.stat().st_size if self.log_path.exists() else 0
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(
-                [*self.network.command(self.number), str(self.binary), "server", *own, *ARGUMENTS,
-                 *self.arguments], stdout=log, stderr=log, stdin=subprocess.DEVNULL,
-                env=self.environment, preexec_fn=die_with_parent)
+                [*self.network.command(self.number), *self.command()], stdout=log, stderr=log,
+                stdin=subprocess.DEVNULL, env=self.environment, preexec_fn=die_with_parent)
 
     def alive(self) -> bool:
         return self.process is not None and self.process.poll() is None
@@ -76,9 +82,18 @@ class Server:
         command = [str(self.binary), *words, "--address", f"http://{self.host}:{self.http[1]}"]
         try:
             return subprocess.run(command, capture_output=True, check=False,
+                                  env=os.environ | {"CONSUL_HTTP_TOKEN": MANAGEMENT_TOKEN},
                                   timeout=COMMAND_SECONDS).returncode
         except subprocess.TimeoutExpired:
             return None
+
+
+class Agent(Server):
+    """Stands between some clients and the nodes. No fault strikes its own machine."""
+
+    def command(self) -> list[str]:
+        return [str(self.binary), "agent", f"--name={self.name}", f"--data-dir={self.data}",
+                f"--client-bind={self.host}", *self.arguments]
 
 
 class Node(Server):
@@ -95,6 +110,14 @@ class Node(Server):
         self.environment |= {"LD_PRELOAD": str(library), "SYNCFAULT_TRIGGER": str(self.trigger)}
         self._mount(directory / f"{name}.image", "tmpfs" if self.number % 3 == 2 else "ext4",
                     mebibytes)
+
+    @property
+    def place(self) -> Place:
+        return Place(self.name, self.zookeeper, self.http, (self.host, DNS_PORT))
+
+    def leader_votes(self) -> list[str]:
+        """The host of the leader, once for each member that this node can speak for."""
+        return [leader_known_by(self)]
 
     def _mount(self, image: Path, kind: str, mebibytes: int) -> None:
         self.disk.mkdir()
@@ -195,19 +218,24 @@ def has_cause(status: int, said: str) -> bool:
 
 class Cluster:
     def __init__(self, directory: Path, count: int, seed: int, binary: Path,
-                 arguments: list[str], seconds: float) -> None:
+                 arguments: list[str], seconds: float, kind: type[Node] = Node) -> None:
         self.directory = directory
+        self.stalls = Stalls()
         self.binary, self.arguments = binary, arguments
-        # Each node has a spare machine beside its own.
-        self.network = Network(directory, 2 * count, seed)
+        # Each node has a spare machine beside its own. The last machine is the agent's.
+        self.network = Network(directory, 2 * count + 1, seed)
         library = compile_c(Path(__file__).parent / "syncfault.c", directory / "syncfault.so",
                             "-shared", "-fPIC")
         self.ports = {f"n{i}": i for i in range(1, count + 1)}
         mebibytes = DISK_MEBIBYTES + int(seconds / 60 * DISK_MEBIBYTES_PER_MINUTE)
-        self.nodes = [Node(directory, name, self.ports, self.network, binary, library, arguments,
+        self.nodes = [kind(directory, name, self.ports, self.network, binary, library, arguments,
                            mebibytes)
                       for name in self.ports]
         self.visitors: list[Server] = []
+        servers = ",".join(f"{node.host}:{HTTP_PORT}" for node in self.nodes)
+        self.agent = Agent("agent", {"agent": 2 * count + 1}, directory / "agent",
+                           directory / "agent.log", self.network, binary, [f"--servers={servers}"],
+                           HTTP_PORT)
 
     def start(self) -> None:
         for node in self.nodes:
@@ -266,6 +294,8 @@ class Cluster:
 
     def discard(self) -> None:
         self.dismiss_visitors()
+        if self.agent.alive():
+            self.agent.kill()
         for node in self.nodes:
             if node.alive():
                 node.kill()
@@ -287,11 +317,13 @@ def leader_known_by(node: Node, seconds: float = 1) -> str:
         connection.close()
 
 
-def ask(server: Server, method: str, path: str, body: bytes = b"") -> tuple[int, bytes]:
+def ask(server: Server | Place, method: str, path: str, body: bytes = b"") -> tuple[int, bytes]:
     """The status and the body of the response; status 0 if there is none."""
     connection = http.client.HTTPConnection(*server.http, timeout=REQUEST_SECONDS)
     try:
-        connection.request(method, path, body)
+        # The default policy does not grant an operator's rights.
+        headers = {"X-Consul-Token": MANAGEMENT_TOKEN} if path.startswith("/v1/roost/") else {}
+        connection.request(method, path, body, headers)
         reply = connection.getresponse()
         return reply.status, reply.read()
     except (OSError, http.client.HTTPException):
@@ -300,7 +332,7 @@ def ask(server: Server, method: str, path: str, body: bytes = b"") -> tuple[int,
         connection.close()
 
 
-def request(server: Server, method: str, path: str, body: bytes = b"") -> int:
+def request(server: Server | Place, method: str, path: str, body: bytes = b"") -> int:
     return ask(server, method, path, body)[0]
 
 
@@ -308,7 +340,7 @@ def leader(cluster: Cluster, seconds: float = 10) -> Node | None:
     """The node that a majority takes for the leader."""
     for _ in polls(seconds, pause=0.05):
         running = [n for n in cluster.nodes if n.alive() and not n.paused]
-        named = [leader_known_by(n) for n in running]
+        named = [host for n in running for host in n.leader_votes()]
         for node in cluster.nodes:
             if named.count(node.peer_host) >= cluster.majority:
                 return node

@@ -11,13 +11,19 @@ KINDS = {
     "slow-net": 6, "lossy-net": 6, "slow-sync": 6, "hung-sync": 6, "failed-sync": 5,
     "full-disk": 6, "transfer": 4, "full-leader": 3, "older-disk": 4, "lost-tail": 3,
     "wiped": 4, "copy": 3, "move": 6, "old-members": 3, "other-cluster": 3,
+    "narrow-leader": 3, "falter": 4, "long-isolate": 2,
 }
 # Struck alone: a cluster survives these only while its other members are well.
-ALONE = {"full-leader", "older-disk", "lost-tail", "wiped", "copy", "old-members", "other-cluster"}
+ALONE = {"full-leader", "older-disk", "lost-tail", "wiped", "copy", "old-members", "other-cluster",
+         "narrow-leader", "falter", "long-isolate"}
 WHOLE_CLUSTER = {"kill-all", "split", "bridge", "slow-net", "lossy-net", "transfer", "move", *ALONE}
 TOGETHER = [55, 33, 12]
 HOLD_SECONDS = (0.5, 7.0)
 CALM_SECONDS = (0.1, 2.0)
+# These faults last until the sessions at their victim have ended, and a lock-delay has passed.
+LONG_HOLD_SECONDS = {"falter": 16.0, "long-isolate": 32.0}
+# Some pauses are long enough to show that a blocking query sleeps through a change.
+SETTLE_SECONDS, SETTLE_SHARE = 5.0, 0.15
 
 
 @dataclass(frozen=True)
@@ -58,4 +64,6 @@ def steps(seed: int, nodes: int, only: list[str] | None = None) -> Iterator[Step
             leader = dice.random() < 0.45 and not faults
             faults.append(Fault(kind, leader, struck, dice.randrange(1 << 30)))
         faults = [fault for fault in faults if fault.kind in ALONE][:1] or faults
-        yield Step(tuple(faults), dice.uniform(*HOLD_SECONDS), dice.uniform(*CALM_SECONDS))
+        hold = LONG_HOLD_SECONDS.get(faults[0].kind) or dice.uniform(*HOLD_SECONDS)
+        calm = SETTLE_SECONDS if dice.random() < SETTLE_SHARE else dice.uniform(*CALM_SECONDS)
+        yield Step(tuple(faults), hold, calm)

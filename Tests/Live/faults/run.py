@@ -2,35 +2,38 @@
 
 import math
 import subprocess
+import threading
 import time
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from faults.checks import judge_histories, judge_indexes, judge_vanished
 from faults.clients.base import Client, Place, World
-from faults.clients.ephemerals import EphemeralOwner, Nursery, Observer
-from faults.clients.keys import KeyAppender, KeyClient, Registers
-from faults.clients.locks import LockClient, Locks
-from faults.clients.probes import ElectionWatch, KeyProbe, Signs, ZnodeProbe
-from faults.clients.watchers import Blocker, Watcher
-from faults.clients.znodes import ZnodeAppender, ZnodeClient
-from faults.ending import finish, stop_well
+from faults.clients.probes import ElectionWatch, KeyProbe, ZnodeProbe
+from faults.clients.readiness import EVERY_KIND
+from faults.clients.tokens import ACL_ARGUMENTS
+from faults.ending import stop_well
 from faults.history import History
 from faults.injury import Injury
 from faults.members import NEED_EARLIER_CLUSTER, found_earlier_cluster
+from faults.network import CLIENTS
 from faults.nodes import Cluster, Node
-from faults.plan import KINDS, Step, steps
+from faults.plan import KINDS, SETTLE_SECONDS, Step, steps
+from faults.records import Trouble
+from faults.workload import GROUPS, JOIN_SECONDS, Workload
 from faults.wrong import WRONGS
+from faults.zookeeper import ZooKeeperNode
 from waiting import polls
 
 PACE_SECONDS = 0.04
 START_SECONDS = 60
+ZOOKEEPER_SECONDS = 180
 # While a majority is well: until a node of it takes a write. After all is healed: until every
 # node does, over both protocols.
 RECOVERY_SECONDS = 10.0
 HEALED_SECONDS = 20.0
 POLL_SECONDS = 0.02
-JOIN_SECONDS = 40
+# Streams write fast from shortly before a fault until an election is over.
+LEAD_SECONDS, HURRY_SECONDS = 0.2, 1.2
 VERIFY_SECONDS = 120
 
 
@@ -44,6 +47,8 @@ class Options:
     pace_seconds: float = PACE_SECONDS
     only: list[str] = field(default_factory=list)
     arguments: list[str] = field(default_factory=list)
+    groups: list[str] = field(default_factory=GROUPS.copy)
+    zookeeper: bool = False
     wrong: str = ""
     quiet: bool = False
     keep: bool = False
@@ -61,41 +66,34 @@ class Run:
     def __init__(self, options: Options) -> None:
         self.options = options
         self.began = time.monotonic()
-        self.history = History()
         self.times = Times()
         self.faults: dict[str, int] = {}
         self.steps_taken = 0
         self.packets: dict[str, int] = {}
+        has_acls = bool(options.wrong) or options.seed % 4 != 0
         self.cluster = Cluster(options.directory, options.nodes, options.seed, options.binary,
-                               options.arguments, options.seconds)
-        places = [Place(n.name, n.zookeeper, n.http) for n in self.cluster.nodes]
-        self.signs = Signs()
-        probed = World(places, self.history, options.seed, 0.05)
-        self.wrong = WRONGS[options.wrong](places) if options.wrong else None
-        self.world = World(self.wrong.places if self.wrong else places, self.history,
-                           options.seed, options.pace_seconds)
-        self.plain = probed
-        self._employ()
+                               [*(ACL_ARGUMENTS if has_acls else []), *options.arguments],
+                               options.seconds, ZooKeeperNode if options.zookeeper else Node)
+        self.history = History(stalls=self.cluster.stalls)
+        self.wrong = WRONGS.get(options.wrong)
+        places = [node.place for node in self.cluster.nodes]
+        agents = [] if self.wrong or options.zookeeper else [Place("agent", None, self.cluster.agent.http)]
+        self.plain = World(places, self.history, options.seed, 0.1, agents)
+        self.world = World(self.wrong.before(places) if self.wrong else places, self.history,
+                           options.seed, options.pace_seconds, agents, has_acls)
+        self.workload = Workload(self.world, self.wrong.groups if self.wrong else options.groups)
+        self.signs = self.workload.signs
+        self._add_probes()
 
-    def _employ(self) -> None:
-        world, few = self.world, max(1, self.options.nodes // 3)
-        self.nursery = Nursery()
-        keys, znodes, locks = Registers("k", 4), Registers("z", 4), Locks(2)
-        self.watchers = [Watcher(world, i, znodes) for i in range(3)]
-        self.appenders = [KeyAppender(world, 0), ZnodeAppender(world, 0)]
-        self.clients: list[Client] = [
-            *[KeyClient(world, i, keys) for i in range(5 * few)],
-            *[ZnodeClient(world, i, znodes) for i in range(5 * few)],
-            *[LockClient(world, i, locks) for i in range(6)],
-            *[EphemeralOwner(world, i, self.nursery) for i in range(3)],
-            *[Observer(world, i, self.nursery) for i in range(2)],
-            *[Blocker(world, i, keys) for i in range(2)],
-            *self.watchers, *self.appenders]
+    def _add_probes(self) -> None:
         self.elections = ElectionWatch(self.plain, 0)
-        self.probes: list[Client] = [self.elections]
-        for number, place in enumerate(self.plain.places):
-            self.probes += [KeyProbe(self.plain, number, place, self.signs),
-                            ZnodeProbe(self.plain, number, place, self.signs)]
+        self.probes: list[Client] = [] if self.options.zookeeper else [self.elections]
+        self.awaited: list[tuple[str, str]] = []
+        for number, place in enumerate(self.plain.places + self.plain.agents):
+            for protocol, probe, port in ("Consul", KeyProbe, place.http), ("ZooKeeper", ZnodeProbe, place.zookeeper):
+                if port:
+                    self.probes.append(probe(self.plain, number, place, self.signs))
+                    self.awaited.append((protocol, place.name))
 
     def say(self, text: str) -> None:
         if not self.options.quiet:
@@ -109,15 +107,21 @@ class Run:
         try:
             if not self.wrong and NEED_EARLIER_CLUSTER.intersection(self.options.only or KINDS):
                 found_earlier_cluster(self.cluster)
+            threading.Thread(target=self.history.stalls.measure, daemon=True,
+                             args=(self.options.directory / "stalls", self.plain.stopping)).start()
             self.cluster.start()
+            if self.world.agents:
+                self.cluster.agent.start()
             for probe in self.probes:
                 probe.start()
-            self.serve(self.cluster.nodes, time.monotonic(), START_SECONDS, "the start")
+            self.serve(time.monotonic(), START_SECONDS, "the start")
             self.say(f"{len(self.cluster.nodes)} nodes serve")
-            for client in self.clients:
-                client.start()
-            healed = self.suffer()
-            report = self.report(*self.end(healed))
+            self.workload.start()
+            if "readiness" in self.options.groups:
+                self.awaited += [(EVERY_KIND, node.name) for node in self.cluster.nodes]
+            self.suffer()
+            self.end()
+            report = self.report()
             return report
         finally:
             self.world.stopping.set()
@@ -128,40 +132,46 @@ class Run:
                     node.keep_data(self.options.directory)
             self.cluster.discard()
 
-    def suffer(self) -> float:
-        """Fault after fault; answers when the last one was healed."""
+    def suffer(self) -> None:
         until = time.monotonic() + self.options.seconds
-        healed = time.monotonic()
         if self.wrong:
-            self.wrong.act(self.cluster, self.options.seconds)
-            return time.monotonic()
+            self.world.hurry_until = until
+            self.wrong.proxy.act(self.cluster.nodes, self.options.seconds)
+            return
         for step in steps(self.options.seed, self.options.nodes, self.options.only):
             if time.monotonic() >= until or self.history.violations:
                 break
-            healed = self.take(step)
-        return healed
+            self.world.calm.clear()
+            self.world.hurry_until = time.monotonic() + HURRY_SECONDS
+            self.world.stopping.wait(LEAD_SECONDS)
+            self.take(step)
+            self.world.calm.set()
+            self.world.stopping.wait(step.calm_seconds)
 
-    def take(self, step: Step) -> float:
+    def take(self, step: Step) -> None:
         self.steps_taken += 1
         began = time.monotonic()
+        trouble = Trouble(began)
+        self.history.record(trouble)
         for fault in step.faults:
             try:
                 said = Injury(self.cluster, fault).strike()
             except AssertionError as broken:
                 self.violate_all([str(broken), *self.cluster.undo()])
-                return time.monotonic()
+                return
             self.faults[fault.kind] = self.faults.get(fault.kind, 0) + 1
             self.say(said)
         struck = time.monotonic()
+        trouble.delays_responses = any(n.paused or not self.cluster.network.joined(CLIENTS, n.number)
+                                       for n in self.cluster.nodes)
         self.recover(struck)
         self.world.stopping.wait(max(0, began + step.hold_seconds - time.monotonic()))
         self.violate_all(self.cluster.undo())
-        healed = time.monotonic()
-        self.serve(self.cluster.nodes, healed, HEALED_SECONDS, "all was healed")
-        self.times.healed.append(time.monotonic() - healed)
+        trouble.healed = time.monotonic()
+        self.serve(trouble.healed, HEALED_SECONDS, "all was healed")
+        trouble.settled = time.monotonic()
+        self.times.healed.append(trouble.settled - trouble.healed)
         self.say(f"healed, all serve after {self.times.healed[-1]:.2f} s")
-        self.world.stopping.wait(step.calm_seconds)
-        return healed
 
     def violate_all(self, texts: list[str]) -> None:
         for text in texts:
@@ -169,58 +179,51 @@ class Run:
 
     def recover(self, struck: float) -> None:
         """Where a majority is well, one of its nodes takes a write that was asked for after."""
-        deadline = struck + RECOVERY_SECONDS
+        protocol = "ZooKeeper" if self.options.zookeeper else "Consul"
         for _ in polls(math.inf, POLL_SECONDS):
             if not (fit := self.cluster.fit()):
                 return
-            if any(self.signs.since("Consul", n.name, struck) for n in fit):
+            if any(self.signs.since(protocol, n.name, struck) for n in fit):
                 self.times.recovered.append(time.monotonic() - struck)
                 self.say(f"  recovered after {self.times.recovered[-1]:.2f} s")
                 return
-            if time.monotonic() > deadline:
-                self.history.violate(f"{[n.name for n in fit]} took no write within "
+            if self.is_overdue(struck, RECOVERY_SECONDS):
+                self.history.violate(f"Write progress: {[n.name for n in fit]} took no write within "
                                      f"{RECOVERY_SECONDS} s")
                 return
 
-    def serve(self, nodes: list[Node], since: float, seconds: float, after: str) -> None:
-        deadline = since + seconds
+    def is_overdue(self, since: float, seconds: float) -> bool:
+        """The limits are Roost's. ZooKeeper states none, and only has to return at all."""
+        limit = ZOOKEEPER_SECONDS if self.options.zookeeper else seconds
+        return self.history.stalls.exceeds(limit, since, time.monotonic())
+
+    def serve(self, since: float, seconds: float, after: str) -> None:
+        self.signs.wanted = since
         for _ in polls(math.inf, POLL_SECONDS):
-            silent = [f"{n.name} ({protocol})" for n in nodes for protocol in
-                      ("Consul", "ZooKeeper") if not self.signs.since(protocol, n.name, since)]
+            silent = [f"{name} ({kind})" for kind, name in self.awaited
+                      if not self.signs.since(kind, name, since)]
             if not silent:
                 return
-            if time.monotonic() > deadline:
-                self.history.violate(f"{seconds} s after {after}, no writes by {silent}")
+            if self.is_overdue(since, seconds):
+                self.history.violate(f"{seconds} s after {after}, these do not serve: {silent}")
                 return
             # A sync may have failed just before it was healed.
             if ended := self.cluster.revive():
                 self.violate_all([f"after {after}: {text}" for text in ended])
                 return
 
-    def end(self, healed: float) -> tuple[dict, list[str]]:
-        self.world.stopping.wait(2)
-        self.world.stopping.set()
-        for client in self.clients:
-            client.join(JOIN_SECONDS)
-            if client.is_alive():
-                self.history.violate(f"{client.name} still waits {JOIN_SECONDS} s after the end")
-        for watcher in self.watchers:
-            watcher.last_look()
-            watcher.leave()
+    def end(self) -> None:
+        self.world.stopping.wait(SETTLE_SECONDS)
+        self.workload.stop()
         self.plain.stopping.set()
         for probe in self.probes:
             probe.join(JOIN_SECONDS)
         self.say("clients have stopped")
-        try:
-            facts, violations = finish(self.world, self.nursery, time.monotonic(),
-                                       self.appenders)
-        except AssertionError as failure:
-            facts, violations = {}, [str(failure)]
+        self.workload.read_everything()
         self.packets = self.cluster.network.counts()
         self.say("everything was read once more")
-        violations += stop_well(self.cluster)
-        violations += self.inspect()
-        return facts, violations
+        if not self.options.zookeeper:
+            self.violate_all(stop_well(self.cluster) + self.inspect())
 
     def inspect(self) -> list[str]:
         """What roost-log finds in the data directories; without it, it says so."""
@@ -245,20 +248,17 @@ class Run:
 
     # The verdict.
 
-    def report(self, facts: dict, violations: list[str]) -> dict:
+    def report(self) -> dict:
         judging = time.monotonic()
-        judgement = judge_histories(self.history, self.elections.changes)
-        violations = [*self.history.violations, *violations, *judgement.violations,
-                      *judge_indexes(self.history),
-                      *judge_vanished(self.history, self.nursery.endings)]
+        violations = self.workload.judge(self.elections.changes)
         return {
             "seed": self.options.seed, "nodes": self.options.nodes,
             "seconds": round(self.options.seconds), "steps": self.steps_taken,
             "faults": dict(sorted(self.faults.items())),
             "recovered_seconds": spread(self.times.recovered),
             "healed_seconds": spread(self.times.healed),
-            "packets": self.packets, "facts": dict(sorted((self.history.facts | judgement.facts
-                                                 | facts).items())),
+            "stalled_seconds": round(self.history.stalls.within(self.began, judging), 1),
+            "packets": self.packets, "facts": dict(sorted(self.history.facts.items())),
             "judging_seconds": round(time.monotonic() - judging, 1),
             "violations": violations,
         }

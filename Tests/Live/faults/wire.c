@@ -10,6 +10,7 @@
 //   cut FROM TO                 nothing passes in that direction
 //   mend FROM TO
 //   link FROM TO DELAY JITTER LOSS DOUBLE SWAP     microseconds, then permille
+//   rate FROM TO BYTES          per second, behind a queue of 0.1 s; `link` lifts the limit
 //   count                       answers: passed dropped delayed doubled swapped overflowed
 //
 // It ends with its standard input.
@@ -30,9 +31,9 @@
 #include <unistd.h>
 
 enum { PORTS_MAX = 16, PACKET_MAX = 9216, WAITING_MAX = 16384, TURN_MAX = 64 };
-enum { LINE_MAX_BYTES = 256 };
+enum { LINE_MAX_BYTES = 256, QUEUE_MICROSECONDS = 100000 };
 
-struct link { int cut; long delay, jitter, loss, doubled, swapped; uint64_t last; };
+struct link { int cut; long delay, jitter, loss, doubled, swapped, rate; uint64_t last, busy; };
 struct packet { uint64_t due, order; int to; size_t size; char bytes[]; };
 
 static int ports, devices[PORTS_MAX];
@@ -102,6 +103,12 @@ static void forward(int from, const char *bytes, size_t size) {
     struct link *link = &links[from][to];
     if (link->cut || dice(1000) < link->loss) { dropped++; return; }
     uint64_t at = now(), due = at + (uint64_t)(link->delay + dice(link->jitter + 1));
+    if (link->rate > 0) {
+        if (link->busy > at + QUEUE_MICROSECONDS) { dropped++; return; }
+        if (link->busy < at) link->busy = at;
+        link->busy += size * 1000000 / (uint64_t)link->rate;
+        due += link->busy - at;
+    }
     int swap = dice(1000) < link->swapped;
     if (swap) due += 2 * (uint64_t)link->delay + 1000, swapped++;
     else if (due < link->last) due = link->last;  // jitter alone does not reorder
@@ -129,6 +136,9 @@ static void obey(const char *line) {
         new.cut = links[from][to].cut;
         new.last = links[from][to].last;
         links[from][to] = new;
+    } else if (sscanf(line, "rate %d %d %ld", &from, &to, &new.rate) == 3 && port(from)
+               && port(to)) {
+        links[from][to].rate = new.rate;
     } else if (strncmp(line, "count", 5) == 0) {
         printf("%lu %lu %lu %lu %lu %lu\n", passed, dropped, delayed, doubled, swapped, overflowed);
         fflush(stdout);

@@ -4,20 +4,19 @@ A check that finds nothing in these finds nothing at all. There are no faults in
 what is found is the proxy's doing.
 """
 
-import http.client
 import json
-import random
-import socket
+import re
 import struct
-import threading
 from collections.abc import Callable
 from dataclasses import dataclass
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from faults.clients.base import Place
 from faults.network import run
-from faults.nodes import Cluster
-from jute import OP
+from faults.nodes import Node, request
+from faults.promises import TIMELY_SECONDS
+from faults.proxy import FrameLink, Proxy, Response
+from faults.workload import GROUPS
+from jute import END, OP, Session, delete_body, operation, path_watch
 from waiting import let_pass
 
 EVENT_XID = -1
@@ -26,141 +25,12 @@ OLD_ANSWERS = 4
 LATE_BY = 2
 
 
-class Proxy:
-    """Passes everything on as it is. One for each node; what is wrong overrides a method."""
-
-    def __init__(self, target: Place) -> None:
-        self.target = target
-        self.dice = random.Random(target.name)
-        self.place = Place(target.name, self._listen_to_zookeeper(), self._listen_to_http())
-
-    # Consul's side: one answer for one request.
-
-    def answer(self, method: str, path: str, body: bytes, forward: Callable):
-        return forward()
-
-    @staticmethod
-    def act(cluster: Cluster, seconds: float) -> None:
-        """What is done to the nodes themselves, once."""
-        let_pass(seconds, because="the clients work for this long")
-
-    def _listen_to_http(self) -> tuple[str, int]:
-        proxy = self
-
-        class Handler(BaseHTTPRequestHandler):
-            protocol_version = "HTTP/1.1"
-            disable_nagle_algorithm = True
-
-            def setup(self) -> None:
-                super().setup()
-                self.onward = http.client.HTTPConnection(*proxy.target.http, timeout=30)
-
-            def pass_on(self) -> None:
-                body = self.rfile.read(int(self.headers.get("Content-Length") or 0))
-
-                def forward() -> tuple[int, dict[str, str], bytes]:
-                    self.onward.request(self.command, self.path, body=body or None)
-                    reply = self.onward.getresponse()
-                    return reply.status, dict(reply.getheaders()), reply.read()
-
-                try:
-                    status, headers, content = proxy.answer(self.command, self.path, body, forward)
-                except (OSError, http.client.HTTPException):
-                    self.close_connection = True  # the node went; its client sees the same
-                    return
-                self.send_response(status)
-                self.send_header("X-Consul-Index", headers.get("X-Consul-Index", "0"))
-                self.send_header("Content-Length", str(len(content)))
-                self.end_headers()
-                self.wfile.write(content)
-
-            do_GET = do_PUT = do_DELETE = pass_on
-
-            def log_message(self, *words: object) -> None:
-                """The clients write down what they see."""
-
-        server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-        server.daemon_threads = True
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        return server.server_address
-
-    # ZooKeeper's side: frames in both directions.
-
-    def upward(self, frame: bytes, link: "FrameLink") -> list[bytes]:
-        """What the server gets of a client's frame."""
-        return [frame]
-
-    def downward(self, frame: bytes, link: "FrameLink") -> list[bytes]:
-        """What the client gets of a server's frame."""
-        return [frame]
-
-    def _listen_to_zookeeper(self) -> tuple[str, int]:
-        listener = socket.create_server(("127.0.0.1", 0))
-
-        def accept() -> None:
-            while True:
-                client, _ = listener.accept()
-                threading.Thread(target=FrameLink(self, client).run, daemon=True).start()
-
-        threading.Thread(target=accept, daemon=True).start()
-        return listener.getsockname()
-
-
-class FrameLink:
-    """One client's connection to a node, frame by frame."""
-
-    def __init__(self, proxy: Proxy, client: socket.socket) -> None:
-        self.proxy, self.client = proxy, client
-        self.server: socket.socket | None = None
-        self.held: list[bytes] = []
-        self.waits = 0
-        self.asked: dict[int, tuple[int, bytes]] = {}
-
-    def run(self) -> None:
-        try:
-            self.server = socket.create_connection(self.proxy.target.zookeeper, 5)
-        except OSError:
-            self.client.close()
-            return
-        self.server.settimeout(None)
-        for end in (self.client, self.server):
-            end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        threading.Thread(target=self.pump, daemon=True,
-                         args=(self.server, self.client, self.proxy.downward)).start()
-        self.pump(self.client, self.server, self.proxy.upward)
-
-    def pump(self, source: socket.socket, target: socket.socket, judge: Callable) -> None:
-        first = True
-        try:
-            while frame := self.read_frame(source):
-                out = [frame] if first else judge(frame, self)
-                first = False
-                for one in out:
-                    target.sendall(struct.pack(">i", len(one)) + one)
-        except OSError:
-            pass  # either end may go at any time
-        for end in (self.client, self.server):
-            try:
-                end.shutdown(socket.SHUT_RDWR)
-            except OSError:
-                pass  # it is gone already
-
-    @staticmethod
-    def read_frame(source: socket.socket) -> bytes:
-        data = b""
-        want = 4
-        while len(data) < want:
-            chunk = source.recv(want - len(data))
-            if not chunk:
-                return b""
-            data += chunk
-            if want == 4 == len(data):
-                want += struct.unpack(">i", data)[0]
-        return data[4:]
-
-
 def xid_of(frame: bytes) -> int:
     return struct.unpack_from(">i", frame)[0]
+
+
+def kind_of(frame: bytes) -> int:
+    return struct.unpack_from(">i", frame, 4)[0]
 
 
 class StaleReads(Proxy):
@@ -273,15 +143,15 @@ class RolledBack(Proxy):
     lost, as if it had never been synced."""
 
     @staticmethod
-    def act(cluster: Cluster, seconds: float) -> None:
-        for node in cluster.nodes:
+    def act(nodes: list[Node], seconds: float) -> None:
+        for node in nodes:
             node.kill()
             run("cp", "-a", "--sparse=always", node.data, f"{node.data}.old")
             node.start()
         let_pass(seconds, because="the clients work for this long")
-        for node in cluster.nodes:
+        for node in nodes:
             node.kill()
-        for node in cluster.nodes:
+        for node in nodes:
             run("rm", "-rf", node.data)
             run("mv", f"{node.data}.old", node.data)
             node.start()
@@ -315,15 +185,149 @@ class EphemeralsLinger(Proxy):
         return []
 
 
+class WriteGaps(Proxy):
+    """Loses a write of a connection, and executes the later ones."""
+
+    def upward(self, frame: bytes, link: FrameLink) -> list[bytes]:
+        if kind_of(frame) == OP["setData"] and self.dice.random() < 0.05:
+            link.waits = 1
+            return []
+        return [frame]
+
+    def downward(self, frame: bytes, link: FrameLink) -> list[bytes]:
+        """From the loss on, the client hears nothing until its connection ends."""
+        if not link.waits:
+            return [frame]
+        link.held.append(frame)
+        if len(link.held) > 10:
+            raise ConnectionResetError
+        return []
+
+
+class PartialMulti(Proxy):
+    """Executes the first operation of a `multi` whose second fails."""
+
+    def upward(self, frame: bytes, link: FrameLink) -> list[bytes]:
+        if kind_of(frame) == OP["multi"]:
+            frame = frame[:frame.rindex(operation("delete", b""))] + END
+        return [frame]
+
+
+class FrozenView(Proxy):
+    """Responds to `exists` as it did the first time."""
+
+    def upward(self, frame: bytes, link: FrameLink) -> list[bytes]:
+        if kind_of(frame) == OP["exists"] and frame.endswith(path_watch("/")):
+            link.asked[xid_of(frame)] = (OP["exists"], frame)
+        return [frame]
+
+    def downward(self, frame: bytes, link: FrameLink) -> list[bytes]:
+        if not link.asked.pop(xid_of(frame), None):
+            return [frame]
+        link.held = link.held or [frame]
+        return [frame[:4] + link.held[0][4:]]
+
+
+class PingsAlone(Proxy):
+    """Keeps answering the pings of a client whose lock is free."""
+
+    def upward(self, frame: bytes, link: FrameLink) -> list[bytes]:
+        if kind_of(frame) == OP["ping"]:
+            other = Session("%s:%d" % self.target.zookeeper)
+            other.ask("delete", delete_body(f"/held-{self.target.name}"))
+            other.close()
+        return [frame]
+
+
+class QueryOutlivesLock(Proxy):
+    """Frees a lock, and lets its holder's blocking query wait on."""
+
+    def answer(self, method: str, path: str, body: bytes, forward: Callable) -> Response:
+        if "/held/" not in path or "index=" not in path:
+            return forward()
+        key = path.split("?")[0]
+        if session := json.loads(forward(key)[2])[0].get("Session"):
+            request(self.target, "PUT", f"{key}?release={session}")
+        return forward(re.sub(r"index=\d+", f"index={1 << 50}", path))
+
+
+class SessionsSurvive(Proxy):
+    """Acknowledges what should end a Consul session, and does not do it."""
+
+    def answer(self, method: str, path: str, body: bytes, forward: Callable) -> Response:
+        is_ending = "destroy" in path or "deregister" in path or b"critical" in body
+        return (200, {}, b"true") if is_ending else forward()
+
+
+class NoLockDelay(Proxy):
+    def answer(self, method: str, path: str, body: bytes, forward: Callable) -> Response:
+        return forward(body=re.sub(rb'"LockDelay": "\w+"', b'"LockDelay": "0s"', body))
+
+
+class SplitTransactions(Proxy):
+    """Executes the first operation of a transaction apart from the others."""
+
+    def answer(self, method: str, path: str, body: bytes, forward: Callable) -> Response:
+        if path != "/v1/txn":
+            return forward()
+        first, *others = json.loads(body)
+        forward(body=json.dumps([first]).encode())
+        return forward(body=json.dumps(others).encode())
+
+
+class SleepingQueries(Proxy):
+    """A blocking query returns only when its wait is over."""
+
+    def answer(self, method: str, path: str, body: bytes, forward: Callable) -> Response:
+        return forward(re.sub(r"index=\d+", f"index={1 << 50}", path))
+
+
+class OldQueryResults(SleepingQueries):
+    """As a server that is cut off, it ends a query with the result that it had at its start."""
+
+    def answer(self, method: str, path: str, body: bytes, forward: Callable) -> Response:
+        if not (asked := re.search(r"index=(\d+)", path)):
+            return forward()
+        old = forward(path.replace(asked[0], "index=0"))
+        if old[1].get("X-Consul-Index") == asked[1]:
+            super().answer(method, path, body, forward)
+        return old
+
+
+class IgnoredTokens(Proxy):
+    """Serves keys as if a request had no token."""
+
+    def answer(self, method: str, path: str, body: bytes, forward: Callable) -> Response:
+        return forward(token="") if path.startswith("/v1/kv/") else forward()
+
+
+class TokensSurvive(Proxy):
+    def answer(self, method: str, path: str, body: bytes, forward: Callable) -> Response:
+        return (200, {}, b"true") if method == "DELETE" else forward()
+
+
+class FalselyReady(Proxy):
+    """Is ready, but refuses consistent reads."""
+
+    def answer(self, method: str, path: str, body: bytes, forward: Callable) -> Response:
+        return (500, {}, b"No cluster leader") if path.endswith("?consistent") else forward()
+
+
 @dataclass(frozen=True)
 class Wrong:
-    """A broken promise, and how the violation must be told for it to count as found."""
+    """A seeded bug, the group of clients that must notice it, and the words of their finding."""
 
     proxy: type[Proxy]
+    group: str
     words: tuple[str, ...]
+    seconds: float = 6
 
-    def __call__(self, places: list[Place]) -> "WrongCluster":
-        return WrongCluster([self.proxy(place) for place in places])
+    @property
+    def groups(self) -> list[str]:
+        return [self.group] if self.group else GROUPS
+
+    def before(self, places: list[Place]) -> list[Place]:
+        return [self.proxy(place).place for place in places]
 
     def finds(self, violations: list[str]) -> str | None:
         """The violation that was to be found. Of a proxy that does no wrong there is to be none."""
@@ -332,32 +336,34 @@ class Wrong:
         return next((v for v in violations if all(w in v for w in self.words)), None)
 
 
-@dataclass
-class WrongCluster:
-    proxies: list[Proxy]
-
-    @property
-    def places(self) -> list[Place]:
-        return [proxy.place for proxy in self.proxies]
-
-    def act(self, cluster: Cluster, seconds: float) -> None:
-        self.proxies[0].act(cluster, seconds)
-
-
 WRONGS = {
-    "nothing": Wrong(Proxy, ()),
-    "stale-reads": Wrong(StaleReads, ("key/", "not linearizable")),
-    "false-acks": Wrong(FalseAcknowledgements, ("key/", "not linearizable")),
-    "lost-additions": Wrong(LostAdditions, ("lost", "acknowledged keys")),
-    "rolled-back": Wrong(RolledBack, ("lost", "acknowledged")),
-    "nodes-differ": Wrong(NodesDiffer, ("n1 and", "differ in 1 places")),
-    "two-holders": Wrong(TwoHolders, ("lock/", "not linearizable")),
-    "index-goes-back": Wrong(IndexGoesBack, ("the index of", "went back")),
-    "lost-events": Wrong(LostEvents, ("no event came before",)),
-    "doubled-events": Wrong(DoubledEvents, ("events for one watch",)),
-    "untrue-events": Wrong(UntrueEvents, ("which its watch does not tell of",)),
-    "late-events": Wrong(LateEvents, ("no event came before",)),
-    "zxid-goes-back": Wrong(ZxidGoesBack, ("went back from zxid",)),
-    "ephemerals-vanish": Wrong(EphemeralsVanish, ("znode/ephemeral", "not linearizable")),
-    "ephemerals-linger": Wrong(EphemeralsLinger, ("znode/ephemeral", "not linearizable")),
+    "nothing": Wrong(Proxy, "", ()),
+    "stale-reads": Wrong(StaleReads, "keys", ("key/", "not linearizable")),
+    "false-acks": Wrong(FalseAcknowledgements, "keys", ("key/", "not linearizable")),
+    "lost-additions": Wrong(LostAdditions, "keys", ("lost", "acknowledged keys")),
+    "rolled-back": Wrong(RolledBack, "keys", ("lost", "acknowledged")),
+    "nodes-differ": Wrong(NodesDiffer, "keys", ("n1 and", "differ in 1 places")),
+    "two-holders": Wrong(TwoHolders, "locks", ("lock/", "not linearizable")),
+    "index-goes-back": Wrong(IndexGoesBack, "keys", ("the index of", "went back")),
+    "lost-events": Wrong(LostEvents, "znodes", ("no event came before",)),
+    "doubled-events": Wrong(DoubledEvents, "znodes", ("events for one watch",)),
+    "untrue-events": Wrong(UntrueEvents, "znodes", ("which its watch does not tell of",)),
+    "late-events": Wrong(LateEvents, "znodes", ("no event came before",)),
+    "zxid-goes-back": Wrong(ZxidGoesBack, "znodes", ("went back from zxid",)),
+    "ephemerals-vanish": Wrong(EphemeralsVanish, "ephemerals", ("znode/ephemeral", "not linearizable")),
+    "ephemerals-linger": Wrong(EphemeralsLinger, "ephemerals", ("znode/ephemeral", "not linearizable")),
+    "write-gaps": Wrong(WriteGaps, "streams", ("Connection order", "taken effect")),
+    "partial-multi": Wrong(PartialMulti, "streams", ("taken effect",)),
+    "lost-stream-events": Wrong(LostEvents, "streams", ("Persistent watches",)),
+    "frozen-view": Wrong(FrozenView, "znodes", ("Timeliness",), TIMELY_SECONDS + 6),
+    "pings-alone": Wrong(PingsAlone, "znode-holders", ("Notice of loss",)),
+    "untold-holder": Wrong(QueryOutlivesLock, "key-holders", ("Notice of loss",)),
+    "sessions-survive": Wrong(SessionsSurvive, "sessions", ("Session invalidation",)),
+    "no-lock-delay": Wrong(NoLockDelay, "sessions", ("Lock-delay",)),
+    "split-transactions": Wrong(SplitTransactions, "discovery", ("Atomic transactions",)),
+    "sleeping-queries": Wrong(SleepingQueries, "discovery", ("No missed change",)),
+    "old-query-results": Wrong(OldQueryResults, "discovery", ("Fresh query results",)),
+    "ignored-tokens": Wrong(IgnoredTokens, "discovery", ("Current rights", "granted")),
+    "tokens-survive": Wrong(TokensSurvive, "tokens", ("Current rights", "revoked")),
+    "falsely-ready": Wrong(FalselyReady, "readiness", ("Ready means serving",)),
 }

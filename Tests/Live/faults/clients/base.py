@@ -8,7 +8,7 @@ import threading
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from faults.history import History
 from jute import Closed, Frame, Reader, Session, connect_body
@@ -22,8 +22,9 @@ class Place(NamedTuple):
     """Where a client finds a node: the node itself, or what stands before it."""
 
     name: str
-    zookeeper: tuple[str, int]
-    http: tuple[str, int]
+    zookeeper: tuple[str, int] | None
+    http: tuple[str, int] | None
+    dns: tuple[str, int] | None = None
 
 
 @dataclass
@@ -34,6 +35,10 @@ class World:
     history: History
     seed: int
     pace_seconds: float
+    agents: list[Place] = field(default_factory=list)
+    has_acls: bool = False
+    # Until then streams write fast, because a fault is about to strike.
+    hurry_until: float = 0
     stopping: threading.Event = field(default_factory=threading.Event)
     calm: threading.Event = field(default_factory=threading.Event)
 
@@ -64,14 +69,21 @@ class Client(threading.Thread):
     """`turn` is called until the run stops. What it raises beyond Lost and Unasked is a finding."""
 
     kind = "client"
+    # How many times the world's pace it rests between turns.
+    slowness = 1
+    speaks_to_agents = False
 
-    def __init__(self, world: World, number: int) -> None:
+    def __init__(self, world: World, number: int, home: Place | None = None) -> None:
+        """A client with a `home` stays there."""
         super().__init__(name=f"{self.kind}{number}", daemon=True)
         self.world, self.history = world, world.history
         self.dice = random.Random(f"{world.seed}/{self.name}")
         self.count = itertools.count(1)
         self.connections: dict[str, http.client.HTTPConnection] = {}
-        self.place = self.dice.choice(world.places)
+        self.token = ""
+        self.home = home
+        self.places = world.places + (world.agents if self.speaks_to_agents else [])
+        self.move()
 
     def run(self) -> None:
         while not self.world.stopping.is_set():
@@ -92,11 +104,11 @@ class Client(threading.Thread):
         """The run is over."""
 
     def rest(self, times: float = 1) -> None:
-        pace = self.world.pace_seconds * times
+        pace = self.world.pace_seconds * self.slowness * times
         self.world.stopping.wait(pace * (0.5 + self.dice.random()))
 
     def move(self) -> None:
-        self.place = self.dice.choice(self.world.places)
+        self.place = self.home or self.dice.choice(self.places)
 
     def value(self) -> str:
         """One that nobody else writes."""
@@ -118,7 +130,8 @@ class Client(threading.Thread):
             body: str | bytes = "") -> Answer:
         """Lost, and the connection gone, where no whole answer comes."""
         try:
-            connection.request(method, path, body=body or None)
+            connection.request(method, path, body or None,
+                               {"X-Consul-Token": self.token} if self.token else {})
             reply = connection.getresponse()
             content = reply.read()
             headers = dict(reply.getheaders())
@@ -136,6 +149,18 @@ class Client(threading.Thread):
     def send(self, method: str, path: str, body: str | bytes = "") -> Answer:
         """For what is in no history."""
         return self.ask(self.connection(self.place), self.place, method, path, body)
+
+    def require(self, method: str, path: str, body: str = "",
+                seconds: float = ANSWER_SECONDS) -> Answer:
+        """Raises Lost unless the request was served."""
+        answer = self.ask(self.connection(self.place, seconds), self.place, method, path, body)
+        if answer.status == 200 or (answer.status == 404 and (method == "GET" or "/renew/" in path)):
+            return answer
+        self.history.count(f"HTTP {answer.status} {answer.body[:30].decode(errors='replace')} ({self.kind})")
+        raise Lost
+
+    def put_json(self, path: str, body: object = None) -> Any:
+        return self.require("PUT", path, "" if body is None else json.dumps(body)).json()
 
 
 class ZooKeeperLink:

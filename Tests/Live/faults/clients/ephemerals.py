@@ -11,6 +11,7 @@ from faults.history import Operation
 EPHEMERAL = 1
 # Short ones end in the faults, long ones survive them.
 TIMEOUTS_MS = [6000, 4000, 2500]
+LIVES_SECONDS = [1, 3, 6, 12]
 
 
 @dataclass
@@ -65,7 +66,7 @@ class EphemeralOwner(ZooKeeperClient):
         self.link.connected()
         path = f"/ephemeral-{self.value()}"
         self.path = path
-        self.lives_until = time.monotonic() + self.dice.choice([1, 3, 6, 12])
+        self.lives_until = time.monotonic() + self.dice.choice(LIVES_SECONDS)
         self.nursery.add(path)
         self.written = time.monotonic()
         self.created = self.begin(path, "create", "born")

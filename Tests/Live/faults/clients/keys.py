@@ -42,6 +42,7 @@ class Registers:
 
 class KeyClient(Client):
     kind = "key"
+    speaks_to_agents = True
 
     def __init__(self, world: World, number: int, registers: Registers) -> None:
         super().__init__(world, number)

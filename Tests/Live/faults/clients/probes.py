@@ -16,6 +16,8 @@ class Signs:
     """When each node last took a write: by protocol and name, the time at which it was asked."""
 
     asked: dict[tuple[str, str], float] = field(default_factory=dict)
+    # The moment since which the run waits for signs.
+    wanted: float = field(default_factory=time.monotonic)
     lock: threading.Lock = field(default_factory=threading.Lock)
 
     def note(self, protocol: str, name: str, asked: float) -> None:
@@ -31,11 +33,8 @@ class KeyProbe(Client):
     kind = "key-probe"
 
     def __init__(self, world: World, number: int, place: Place, signs: Signs) -> None:
-        super().__init__(world, number)
-        self.place, self.signs = place, signs
-
-    def move(self) -> None:
-        """It has one node to ask."""
+        super().__init__(world, number, place)
+        self.signs = signs
 
     def turn(self) -> None:
         called = time.monotonic()
@@ -50,12 +49,9 @@ class ZnodeProbe(Client):
     kind = "znode-probe"
 
     def __init__(self, world: World, number: int, place: Place, signs: Signs) -> None:
-        super().__init__(world, number)
-        self.place, self.signs = place, signs
+        super().__init__(world, number, place)
+        self.signs = signs
         self.link = ZooKeeperLink(self, 4000)
-
-    def move(self) -> None:
-        """It has one node to ask."""
 
     def turn(self) -> None:
         path = f"/probe-{self.place.name}"

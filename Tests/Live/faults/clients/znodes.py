@@ -2,7 +2,7 @@
 
 import time
 
-from faults.clients.base import ANSWER_SECONDS, Client, Expired, Lost, World, ZooKeeperLink
+from faults.clients.base import ANSWER_SECONDS, Client, Expired, Lost, Place, World, ZooKeeperLink
 from faults.clients.keys import Registers
 from faults.history import Operation
 from faults.models import BAD_VERSION, NO_NODE, NODE_EXISTS
@@ -18,8 +18,8 @@ class ZooKeeperClient(Client):
 
     timeout_ms = TIMEOUT_MS
 
-    def __init__(self, world: World, number: int) -> None:
-        super().__init__(world, number)
+    def __init__(self, world: World, number: int, home: Place | None = None) -> None:
+        super().__init__(world, number, home)
         self.link = ZooKeeperLink(self, self.timeout_ms)
 
     def turn(self) -> None:

@@ -1,0 +1,84 @@
+"""The clients of a run, in groups, and the verdict on what they saw."""
+
+import time
+from collections.abc import Sequence
+
+from faults.checks import judge_histories, judge_indexes, judge_vanished
+from faults.clients.base import Client, World
+from faults.clients.discovery import SUBSCRIPTIONS, Publisher, Subscriber
+from faults.clients.ephemerals import EphemeralOwner, Nursery, Observer
+from faults.clients.holders import Invalidator, KeyHolder, ZnodeHolder
+from faults.clients.keys import KeyAppender, KeyClient, Registers
+from faults.clients.locks import LockClient, Locks
+from faults.clients.probes import Signs
+from faults.clients.readiness import Visitor
+from faults.clients.streams import LocalReader, Streamer
+from faults.clients.tokens import TokenUser
+from faults.clients.watchers import Blocker, Watcher
+from faults.clients.znodes import ZnodeAppender, ZnodeClient
+from faults.ending import finish
+from faults.promises import judge_records
+
+ZOOKEEPER_GROUPS = ["znodes", "ephemerals", "streams", "znode-holders"]
+GROUPS = [*ZOOKEEPER_GROUPS, "keys", "locks", "key-holders", "sessions", "discovery", "tokens", "readiness"]
+JOIN_SECONDS = 40
+
+
+class Workload:
+    def __init__(self, world: World, groups: Sequence[str]) -> None:
+        self.world, self.history = world, world.history
+        self.nursery, self.signs = Nursery(), Signs()
+        everyone = self._groups()
+        self.clients = [client for group in groups for client in everyone[group]]
+
+    def _groups(self) -> dict[str, list[Client]]:
+        world, homes = self.world, list(enumerate(self.world.places))
+        keys, znodes, locks = Registers("k", 4), Registers("z", 4), Locks(2)
+        return {
+            "znodes": [*(ZnodeClient(world, i, znodes) for i in range(5)), ZnodeAppender(world, 0),
+                       *(Watcher(world, i, znodes) for i in range(3)),
+                       *(LocalReader(world, i, home) for i, home in homes)],
+            "ephemerals": [*(EphemeralOwner(world, i, self.nursery) for i in range(3)),
+                           *(Observer(world, i, self.nursery) for i in range(2))],
+            "streams": [Streamer(world, i, home) for i, home in homes],
+            "znode-holders": [ZnodeHolder(world, i, home) for i, home in enumerate([*world.places, None, None])],
+            "keys": [*(KeyClient(world, i, keys) for i in range(5)), KeyAppender(world, 0),
+                     *(Blocker(world, i, keys) for i in range(2))],
+            "locks": [LockClient(world, i, locks) for i in range(6)],
+            "key-holders": [KeyHolder(world, i, home)
+                            for i, home in enumerate([*world.places, *world.agents, None, None])],
+            "sessions": [Invalidator(world, 0)],
+            "discovery": [Publisher(world, 0), *(Subscriber(world, i) for i in range(len(SUBSCRIPTIONS)))],
+            "tokens": [TokenUser(world, 0)] if world.has_acls else [],
+            "readiness": [Visitor(world, i, home, self.signs) for i, home in homes],
+        }
+
+    def start(self) -> None:
+        for client in self.clients:
+            client.start()
+
+    def stop(self) -> None:
+        self.world.stopping.set()
+        for client in self.clients:
+            client.join(JOIN_SECONDS)
+            if client.is_alive():
+                self.history.violate(f"{client.name} still waits {JOIN_SECONDS} s after the end")
+            elif isinstance(client, Watcher):
+                client.last_look()
+                client.leave()
+
+    def read_everything(self) -> None:
+        """Compares the servers' data, so nobody may write any more."""
+        appenders = [client for client in self.clients if isinstance(client, KeyAppender | ZnodeAppender)]
+        try:
+            facts, violations = finish(self.world, self.nursery, time.monotonic(), appenders)
+        except AssertionError as failure:
+            facts, violations = {}, [str(failure)]
+        self.history.facts |= facts
+        self.history.violations += violations
+
+    def judge(self, elections: list[float]) -> list[str]:
+        judgement = judge_histories(self.history, elections)
+        self.history.facts |= judgement.facts
+        return [*self.history.violations, *judgement.violations, *judge_indexes(self.history),
+                *judge_vanished(self.history, self.nursery.endings), *judge_records(self.history)]
