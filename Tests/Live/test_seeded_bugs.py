@@ -1,0 +1,65 @@
+"""The clients and checkers of Tools/develop/faults find each of its seeded bugs.
+
+One server behind two proxies stands in for the cluster, so these tests need no root and little time.
+"""
+
+import threading
+
+import pytest
+
+from faults import ending, promises
+from faults.clients import discovery, ephemerals, watchers
+from faults.clients.base import Place, World
+from faults.clients.tokens import ACL_ARGUMENTS
+from faults.history import History
+from faults.run import PACE_SECONDS
+from faults.workload import Workload
+from faults.wrong import WRONGS, Wrong
+from servers import Roost
+
+pytestmark = pytest.mark.roost_only
+
+# Most bugs strike at random, so a run that finds nothing is followed by a longer one.
+SECONDS = [1.5, 4, 10, 25]
+ARGUMENTS = [*ACL_ARGUMENTS, "--min-session-timeout-milliseconds=2000"]
+
+
+@pytest.fixture
+def short_limits(monkeypatch):
+    for limit in "WAKE_SECONDS", "READY_SECONDS", "TIMELY_SECONDS":
+        monkeypatch.setattr(promises, limit, 0.5)
+    for module in discovery, watchers:
+        monkeypatch.setattr(module, "WAIT_SECONDS", 1)
+    monkeypatch.setattr(ending, "EQUAL_SECONDS", 0)
+    monkeypatch.setattr(ephemerals, "TIMEOUTS_MS", [2000])
+    monkeypatch.setattr(ephemerals, "LIVES_SECONDS", [0.3])
+
+
+def findings(server: Roost, wrong: Wrong, seed: int, seconds: float) -> list[str]:
+    ports = [("127.0.0.1", server.ports[name]) for name in ("zookeeper", "http", "dns")]
+    places = wrong.before([Place(name, *ports) for name in ("n1", "n2")])
+    world = World(places, History(), seed, PACE_SECONDS, has_acls=True, hurry_until=float("inf"))
+    workload, ended = Workload(world, wrong.groups), threading.Event()
+    threading.Thread(target=world.history.stalls.measure, args=(server.directory / "stalls", ended)).start()
+    try:
+        workload.start()
+        wrong.proxy.act([server], seconds)
+    finally:
+        workload.stop()
+        ended.set()
+    workload.read_everything()
+    server.kill()
+    return workload.judge([])
+
+
+@pytest.mark.parametrize("name", [name for name, wrong in WRONGS.items() if wrong.words])
+def test_a_seeded_bug_is_found(name, launch, seeded, short_limits):
+    for seconds in SECONDS:
+        found = findings(launch(arguments=ARGUMENTS), WRONGS[name], seeded.randrange(1 << 30), seconds)
+        if WRONGS[name].finds(found):
+            return
+    pytest.fail(f"{name} was not found; the last run reported {found[:3]}")
+
+
+def test_nothing_is_found_behind_a_faithful_proxy(launch, seeded):
+    assert findings(launch(arguments=ARGUMENTS), WRONGS["nothing"], seeded.randrange(1 << 30), 3) == []
