@@ -33,6 +33,8 @@
 ///
 /// Level 9: entries are dated by the wall clock, and lock-delays have a time of their own
 /// (`CommandHeader.steadyMilliseconds`). The record of a very large deletion has its count.
+/// A check that leaves a renamed instance, or moves from its node to an instance, raises the
+/// indexes of the services that showed it.
 public struct ClusterLevel: Hashable, Comparable, Sendable, CustomStringConvertible {
     public let number: UInt8
 
