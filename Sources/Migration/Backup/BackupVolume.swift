@@ -5,7 +5,14 @@ package import Platform
 /// without. Only the answer that a call is not supported is passed over, never its failure.
 package enum BackupVolume {
     package static func syncDirectory(_ path: String) throws {
-        try ifSupported { try FileSystem.syncDirectory(path) }
+        do throws(DiskError) { try FileSystem.syncDirectory(path) } catch {
+            guard lacksDirectorySync(error) else { throw error }
+        }
+    }
+
+    /// Some SMB shares open a directory, and then answer its sync with ENOENT.
+    static func lacksDirectorySync(_ error: DiskError) -> Bool {
+        error.isUnsupported || error.operation == .sync && error.isMissing
     }
 
     /// Nil if the volume tells no size.

@@ -42,8 +42,10 @@ package struct OutputFile {
         guard isStream else {
             try FileSystem.rename(draft, to: path)
             do throws(DiskError) { try FileSystem.syncDirectory(Self.directory(of: path)) } catch {
-                // Many network shares cannot sync a directory.
-                guard error.isUnsupported else { throw error }
+                // Many network shares cannot sync a directory, and some SMB shares say ENOENT.
+                guard error.isUnsupported || error.isMissing && FileSystem.exists(path) else {
+                    throw error
+                }
             }
             return
         }

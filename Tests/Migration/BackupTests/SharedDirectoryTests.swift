@@ -154,6 +154,12 @@ import Testing
         #expect(try FileSystem.list(path) == ["kept"])
     }
 
+    @Test func `a share may call an open directory missing when it is synced`() {
+        #expect(BackupVolume.lacksDirectorySync(DiskError(.sync, "share", code: ENOENT)))
+        #expect(!BackupVolume.lacksDirectorySync(DiskError(.open, "share", code: ENOENT)))
+        #expect(!BackupVolume.lacksDirectorySync(DiskError(.sync, "share", code: EIO)))
+    }
+
     @Test func `trying a directory leaves nothing behind`() throws {
         for place in [path, "\(path)/new"] { try BackupVolume.tryWriting(in: place) }
         #expect(throws: DiskError.self) { try BackupVolume.tryWriting(in: "\(self.path)/a/b") }

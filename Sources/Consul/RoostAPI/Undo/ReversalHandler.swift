@@ -35,9 +35,7 @@ struct ReversalHandler: Sendable {
     ) throws(StateError) -> HandlerAction {
         if let wait = request.wait(for: .consistent, on: loop) { return wait }
         guard loop.replica.history.isOn || wanted.hasExcerpt else {
-
             return .respond(.text(501, "this server keeps no history; \(Response.backupAdvice)"))
-
         }
         let needed: ClusterLevel = wanted.isOnlyMissing || wanted.hasExcerpt ? .eight : .seven
         guard loop.level >= needed else {

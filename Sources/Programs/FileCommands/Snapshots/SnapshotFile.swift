@@ -147,7 +147,7 @@ struct SnapshotWriting: ~Copyable {
         do throws(DiskError) {
             try file.write(bytes.rawSpan, at: offset)
             if offset + bytes.count - syncedBytes > Self.unsyncedBytesMax {
-                try file.syncData()
+                try flush()
                 syncedBytes = offset + bytes.count
             }
         } catch { throw .file(path: reported, reason: "\(error)") }
@@ -164,8 +164,15 @@ struct SnapshotWriting: ~Copyable {
         do throws(BackupError) { _ = try reader?.finishAnyFormat() } catch {
             throw failure(error)
         }
-        do throws(DiskError) { try file.sync() } catch {
+        do throws(DiskError) { try flush() } catch {
             throw .file(path: reported, reason: "\(error)")
+        }
+    }
+
+    /// As for scheduled backups, a share may lack the call.
+    private func flush() throws(DiskError) {
+        do throws(DiskError) { try file.sync() } catch {
+            guard error.isUnsupported else { throw error }
         }
     }
 }
