@@ -69,9 +69,10 @@ struct WriteFences {
 
     mutating func raise(behind origins: [Origin], _ refusal: Refusal) {
         switch refusal {
-        // These are errors of the request itself, like a wrong version.
-        case .tooLarge, .unknownCommand: return
-        case .noLeader, .timedOut, .stopping, .overloaded, .diskFull: break
+        // These are errors of the request itself, like a wrong version or an exceeded quota. On a
+        // full disk, the deletes behind a refused write must still get through.
+        case .tooLarge, .unknownCommand, .diskFull: return
+        case .noLeader, .timedOut, .stopping, .overloaded: break
         }
         for origin in origins where fences[Self.key(origin)]?.covers(origin) != true {
             fences[Self.key(origin)] = Fence(generation: origin.generation, refusal: refusal)

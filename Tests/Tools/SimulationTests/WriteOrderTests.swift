@@ -176,14 +176,12 @@ import Watches
     }
 
     @Test(arguments: [false, true])
-    func `a full disk refuses the rest of a pipeline, and not the next`(atLeader: Bool) throws {
+    func `a full disk refuses single writes, and keeps the others in order`(atLeader: Bool) throws {
         let node = atLeader ? leader : follower
         try leader.take(.stateRoom("full"))
         try write(10, 11, 12, 20, at: node, growing: 11)
         try write(13, at: node)
-        #expect(try finish() == [10, 20])
-        #expect(refused(at: node) == [11, 12, 13])
-        try write(10, 14, at: node)
-        #expect(try finish() == [10, 20, 10, 14])
+        #expect(try finish() == [10, 12, 20, 13])
+        #expect(refused(at: node) == [11])
     }
 }
