@@ -1,3 +1,5 @@
+// Importing Foundation here makes the linker take the static libraries that Foundation needs.
+import Foundation
 import RoostCommand
 
 /// The program's entry point. This module links Swift's runtime statically, which a test program
