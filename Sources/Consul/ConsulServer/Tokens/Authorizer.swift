@@ -97,9 +97,10 @@ extension Request {
     }
 
     /// A follower first catches up with the leader and decides again, since a client uses a token
-    /// as soon as it has it.
+    /// as soon as it has it. So does a leader that is new, or may have been deposed.
     func deny(with response: Response, on loop: ConsulLoop) -> HandlerAction {
-        guard loop.status.knowsLeader, !loop.status.isLeader, !parameters.has("stale"),
+        guard loop.status.knowsLeader, !loop.status.isAlone || !loop.status.isLeader,
+            !parameters.has("stale"),
             !endpoint.flags.contains(.stateless)
         else { return .respond(response) }
         return wait(for: .leader, on: loop) ?? .respond(response)
