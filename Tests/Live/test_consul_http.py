@@ -462,14 +462,16 @@ def test_a_service_has_several_ports(api, name):
 
 
 @pytest.mark.roost_only
-def test_who_waits_for_some_instances_does_not_hear_of_others(api, name):
+def test_who_waits_for_some_instances_wakes_with_the_service_and_gets_only_those(api, name):
     def register(number, tag, port):
         api.put("agent/service/register", {"Name": name, "ID": f"{name}{number}", "Tags": [tag], "Port": port})
     register(1, "a", 80)
     path = f"health/service/{name}?tag=a&merge-central-config"
     blocked = Blocked(api, path, api.index(path))
-    register(2, "b", 81)
     assert blocked.sleeps()
+    register(2, "b", 81)
+    assert [entry["Service"]["Port"] for entry in blocked.wakes().json()] == [80]
+    blocked = Blocked(api, path, api.index(path))
     register(1, "a", 82)
     assert [entry["Service"]["Port"] for entry in blocked.wakes().json()] == [82]
     for number in (1, 2):
