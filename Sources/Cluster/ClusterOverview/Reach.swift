@@ -64,7 +64,8 @@ package struct HistoryReach: Equatable, Sendable {
             member: member,
             text: "The history of \(member) \(text). It cannot undo older changes.",
             advice: "Raise --history-megabytes or free disk space, and see who writes so much: "
-                + "roost top clients. If this reach is enough, lower --history-seconds."
+                + "roost top clients. If this reach is enough, lower --history-seconds. "
+                + "A clock that was ahead also cuts history short."
         )
     }
 }

@@ -108,6 +108,10 @@ package final class HistoryUpkeep: Sendable {
         let retention = directory.retention
         directory.update { table in
             table.assertInvariants()
+            // What expired by a clock that was ahead may have been dropped early.
+            if now < table.now, table.cutAt == nil, let trimmed = table.trimmed {
+                table.cutAt = trimmed.time
+            }
             (table.now, table.freeBytes) = (now, freeBytes)
             table.cutAt = table.cutAt.flatMap {
                 $0 < now - retention.milliseconds ? nil : min($0, now)

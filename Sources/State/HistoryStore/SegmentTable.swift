@@ -40,7 +40,7 @@ struct SegmentTable: Sendable {
     var isDistrusted = false
     /// Where the segment that was last dropped for its age or size ended, and when.
     var trimmed: (through: UInt64, time: Int64)?
-    /// The time of the newest record that was given up for lack of space, until it would have
+    /// The time of the newest record that was given up early, until it would have
     /// expired; and what the `CutMark` says.
     var cutAt: Int64?
     var markedCutAt: Int64?

@@ -17,6 +17,17 @@ import Testing
         #expect(node.history.oldest == 400 && node.history.status.cutAt == nil)
     }
 
+    @Test func `a history that expired by a wrong clock counts as cut`() throws {
+        let node = try ScratchHistory()
+        node.apply(through: 20)
+        node.now += 172_800_000
+        node.tend()
+        #expect(node.history.status.cutAt == nil)
+        node.now = ScratchHistory.start + 5_000
+        node.tend()
+        #expect(node.history.status.cutAt == ScratchHistory.start)
+    }
+
     @Test func `a disk that was short is remembered`() throws {
         let node = try ScratchHistory()
         node.apply(through: 20)

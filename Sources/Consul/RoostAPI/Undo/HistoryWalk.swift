@@ -89,7 +89,12 @@ struct HistoryWalk: Sendable {
             after = slice.through
         }
         do throws(TimeSearch.Ambiguity) { try search.finish() } catch {
-            throw Response.refusal(409, error.text(format: HTTPDate.jsonText))
+            var text = error.text(format: HTTPDate.jsonText)
+            if search.last == nil, history.oldest > 0 {
+                text += "; the history may not reach back that far, and then all of these "
+                text += "indexes are too late; \(Response.backupAdvice)"
+            }
+            throw Response.refusal(409, text)
         }
         if let last = search.last { return last.index }
         let read = history.read(backFrom: start)

@@ -215,6 +215,7 @@ extension Response {
     static let tooLargeForReversal = Response.text(
         413,
         "too much to be changed back in one entry, so nothing was changed; "
-            + "rewind the folders below it one by one"
+            + "rewind the folders below it one by one, or take keys from a backup, "
+            + "which is done in parts: roost rewind --from DIRECTORY or SNAPSHOT"
     )
 }
