@@ -6,6 +6,8 @@ package import Raft
 package struct BackupCoverage: Sendable {
     /// Of the oldest intact snapshot; nil if there is none.
     package var oldestTime: Int64?
+    /// The earliest date at which a file of the newest unbroken part of the log ends.
+    package var earliestLogTime: Int64?
     package var newestSnapshot: KeptSnapshot?
     /// Of the newest state that can be restored.
     package var newestTime: Int64?
@@ -54,6 +56,7 @@ package struct BackupSurvey: Sendable {
         if let newest = snapshots.last, let span = chain.spans.last {
             let times = intact.filter { span.contains($0.last) }.compactMap { readings[$0]?.time }
             coverage.newestTime = max(newest.kept.time, times.last ?? 0)
+            coverage.earliestLogTime = times.filter { $0 > 0 }.min()
         }
         if let gap = chain.gaps.last {
             coverage.unbrokenSince = snapshots.first { $0.index >= gap.upperBound }?.kept.time

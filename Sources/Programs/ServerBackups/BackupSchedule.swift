@@ -29,6 +29,11 @@ struct BackupSchedule {
     private var surveyAt: Int64 = 0
     /// The newest snapshot was deleted or cut off.
     private var hasLostSnapshot = false
+    /// The wall clock when the newest snapshot was completed.
+    private var snapshotWallTime: Int64?
+
+    /// A smaller step of the wall clock causes no snapshot.
+    private static let clockStepMilliseconds: Int64 = 60_000
 
     init(_ shared: SharedBackup, exporter: Exporter) {
         (self.shared, self.exporter, backups) = (shared, exporter, shared.backups)
@@ -36,6 +41,13 @@ struct BackupSchedule {
     }
 
     private var isStopping: Bool { shared.isStopped || shared.status.isStopping }
+
+    /// After the clock has stepped forward, a snapshot is overdue before the schedule says so.
+    private var isOverdue: Bool {
+        guard let time = snapshotWallTime else { return false }
+        let age: Int64 = HostClock.wall() - time
+        return age - Self.clockStepMilliseconds > shared.intervalMilliseconds
+    }
 
     mutating func run() {
         while !isStopping {
@@ -62,7 +74,8 @@ struct BackupSchedule {
         }
         let applied = LogIndex(shared.status.applied)
         let hasGap = !progress.isWhole && progress.snapshotIndexMin.map { $0 <= applied } == true
-        switch timing.due(at: now, hasGap: hasGap || progress.needsRoom || hasLostSnapshot) {
+        let needsExtra = hasGap || progress.needsRoom || hasLostSnapshot || isOverdue
+        switch timing.due(at: now, hasGap: needsExtra) {
         case nil: shared.succeed(.snapshot)
         case .merge:
             timing.complete(.merge, at: now)
@@ -71,6 +84,7 @@ struct BackupSchedule {
         case let work?:
             writtenPath = try writeSnapshot(isExtra: work == .extra)
             timing.complete(work, at: HostClock.monotonic())
+            snapshotWallTime = HostClock.wall()
             shared.succeed(.snapshot)
             attempt(.pruning) { try $0.prune() }
             (surveyAt, hasLostSnapshot) = (now, false)
@@ -127,6 +141,7 @@ struct BackupSchedule {
         {
             shared.metrics.backupFound(at: Double(time / 1_000))
             timing.complete(.scheduled, at: now - (wall - time))
+            snapshotWallTime = time
         }
         (opening, surveyAt) = (number, now)
         publish(snapshotAt: own.compactMap(\.index).max())

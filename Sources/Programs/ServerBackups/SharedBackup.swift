@@ -88,6 +88,10 @@ final class SharedBackup: Sendable {
         var reach = BackupReach()
         (reach.intervalSeconds, reach.hasLog) = (UInt64(intervalMilliseconds / 1_000), writesLog)
         reach.oldestSeconds = age(coverage.oldestTime)
+        // A snapshot that is dated in the future is at least as old as the log after it.
+        if let time = coverage.oldestTime, time > wall, let logTime = coverage.earliestLogTime {
+            reach.oldestSeconds = age(logTime)
+        }
         reach.snapshotSeconds = age(coverage.newestSnapshot?.time)
         reach.unbrokenSeconds = age(coverage.unbrokenSince)
         if coverage.newestSnapshot != nil {
