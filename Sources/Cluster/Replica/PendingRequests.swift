@@ -199,7 +199,7 @@ struct PendingRequests {
     }
 
     /// An entry is handed out for applying.
-    /// - Parameter lost: gets the requests that expected another entry here, or a term that is over.
+    /// - Parameter lost: gets the requests that expected another entry here, or an earlier term.
     /// - Returns: the request that it completes.
     mutating func complete(_ entry: Entry, _ lost: inout [Origin]) -> Origin? {
         invariant(

@@ -48,7 +48,9 @@ import Testing
             "AsyncAlgorithms", "OrderedCollections",
         ]
         let known = manifest.targets.map(\.name) + manifest.libraryModules + ofLibrariesOnly
-        #expect(names.map { String($0) }.filter { !known.contains($0) } == [])
+        #expect(
+            names.map { String($0).replacing("_", with: "-") }.filter { !known.contains($0) } == []
+        )
     }
 
     @Test func `the manifest has fewer than 500 lines`() {

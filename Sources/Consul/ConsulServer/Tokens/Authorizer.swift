@@ -97,7 +97,7 @@ extension Request {
     }
 
     /// A follower first catches up with the leader and decides again, since a client uses a token
-    /// as soon as it has it. So does a leader that is new, or may have been deposed.
+    /// as soon as it has it. So does a leader, which may apply an entry later than a follower.
     func deny(with response: Response, on loop: ConsulLoop) -> HandlerAction {
         guard loop.status.knowsLeader, !loop.status.isAlone || !loop.status.isLeader,
             !parameters.has("stale"),
