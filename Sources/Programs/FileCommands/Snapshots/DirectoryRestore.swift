@@ -92,7 +92,12 @@ struct DirectoryRestore {
         if backups.files.isEmpty {
             Terminal.printError("\(path) has no log (*.rlog), so no writes after its snapshots")
         }
-        if case .time(let time) = point { try replay.requireReach(of: time) }
+        guard case .time(let time) = point else { return replay }
+        try replay.requireReach(of: time)
+        if replay.index == backups.chain.last, time > replay.time {
+            let end = TimeText.text(milliseconds: replay.time)
+            Terminal.printError("the backup ends earlier, at \(end), and lacks any later writes")
+        }
         return replay
     }
 }
