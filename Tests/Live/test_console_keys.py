@@ -315,6 +315,25 @@ def test_a_subtree_is_exported_and_imported_in_zoonavigators_format(server, zook
     reader.sees("/remade/conf: it is a container", "not its protection:/remade/conf/é")
 
 
+def test_an_imported_queue_continues_after_its_last_number(server, zookeeper, reader):
+    def znode(path, *children):
+        everybody = {"id": "anyone", "scheme": "world", "permissions": ["read", "create"]}
+        return {"t": children, "h": {"acl": [everybody], "path": path, "data": ""}}
+    zookeeper.create("/mill")
+    page = reader.open(server, "znodes/mill")
+    begin(reader, "Import", "ZooNavigator")
+    choose(reader, json.dumps([znode("/queue", znode("/queue/job-0000000041"))]).encode())
+    page.get_by_label("Put it below").fill("/mill")
+    reader.sees("creates 2 znodes")
+    finish(reader, "Import", "Imported 2 znodes.")
+    assert zookeeper.create("/mill/queue/job-", sequence=True) == "/mill/queue/job-0000000042"
+
+
+def test_the_overview_says_how_far_back_one_can_go(server, reader):
+    reader.open(server, "")
+    reader.sees("History: reaches back", "Backups: off")
+
+
 def test_an_import_of_keys_overwrites_only_what_its_preview_showed(server, reader):
     put_key(server, "load/old", b"mine")
     lock(server, "load/held", "loader", "app-1")
