@@ -73,7 +73,13 @@ public struct XXH64: Sendable {
         from span: RawSpan,
         at offset: Int
     ) -> Word {
-        invariant(offset >= 0 && offset + MemoryLayout<Word>.size <= span.byteCount, "a whole word")
+        // Even reading the switch of invariants costs too much for each word.
+        #if DEBUG
+            invariant(
+                offset >= 0 && offset + MemoryLayout<Word>.size <= span.byteCount,
+                "a whole word"
+            )
+        #endif
         let word = unsafe span.unsafeLoadUnaligned(fromUncheckedByteOffset: offset, as: Word.self)
         return Word(littleEndian: word)
     }
