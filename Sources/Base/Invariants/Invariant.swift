@@ -1,7 +1,11 @@
 // Invariants: assertions that the tests switch on in the same optimised program that users run.
 //
 // Map: this file has the assertion, and the module CInvariants has its switch.
-public import CInvariants
+#if DEBUG
+    import CInvariants
+#else
+    public import CInvariants
+#endif
 
 /// Whether `invariant` evaluates its conditions. It does in a debug build, in the simulator, and
 /// in a process that was started with CHECK_ROOST_INVARIANTS=1.
