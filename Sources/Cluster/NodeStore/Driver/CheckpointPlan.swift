@@ -25,6 +25,8 @@ struct CheckpointPlan {
     private var nextStep = Int64.min
     /// When the active layer was first seen to have rows.
     private var changedSince: Int64?
+    /// The newest applied index, and when a round first saw it.
+    private var lastApplied: (index: LogIndex, seen: Int64)?
     /// The applied index when the last run or merge began.
     private var savedIndex: LogIndex
     /// The commit that somebody wants to be durable.
@@ -100,11 +102,13 @@ struct CheckpointPlan {
     private mutating func begin(_ file: FileFacts, applied: LogIndex, now: Int64) -> FileJob? {
         let active = file.use.active
         changedSince = active.isEmpty ? nil : changedSince ?? now
+        if lastApplied?.index != applied { lastApplied = (applied, now) }
         // The rows before the deletes may be what finds no room, and may be deleted by now.
         let hasDeletes = active.deletedCount > 0 || active.hasEmptiedTable
         let freesRoom = hasDeletes && !hasRoom(for: file.use) && !hasLargeRestore(file.use)
         var inputs = CheckpointPolicy.Inputs()
         inputs.ageMilliseconds = now - (changedSince ?? now)
+        inputs.idleMilliseconds = now - (lastApplied?.seen ?? now)
         inputs.unsavedEntries = applied.count(after: savedIndex)
         inputs.isRequested = !file.isDurable(commit: wantedID)
         let due = file.isSaving ? nil : policy.due(file.use, inputs)

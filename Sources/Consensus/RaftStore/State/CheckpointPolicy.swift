@@ -14,6 +14,8 @@ package struct CheckpointPolicy: Sendable {
     package struct Inputs: Sendable {
         /// Since the active layer got its first row.
         package var ageMilliseconds: Int64 = 0
+        /// The time since an entry was last applied.
+        package var idleMilliseconds: Int64 = 0
         /// Applied since the last run or merge began.
         package var unsavedEntries = 0
         /// Whether somebody waits for the newest rows to be durable.
@@ -24,6 +26,11 @@ package struct CheckpointPolicy: Sendable {
 
     /// A merge begins at this age of the active layer, or when the one before it has ended.
     package static let ageMillisecondsMax: Int64 = 60_000
+    /// A large layer is merged once writes have paused for this long, so that the next writes find
+    /// an empty buffer and a free disk. A small layer waits, since its rows share too few pages.
+    package static let idleMillisecondsMax: Int64 = 5_000
+    /// A layer counts as large from this share of its full size.
+    private static let idleFillMin = 0.25
     /// What a start applies again: each row may have to be read from the disk first.
     package static let unsavedRowsMax = 40_000
     package static let unsavedEntriesMax = 200_000
@@ -79,9 +86,9 @@ package struct CheckpointPolicy: Sendable {
         let hasDeletes = size.deletedCount >= Self.deletedRowsMax || size.hasEmptiedTable
         let ageMax = hasDeletes ? Self.deletedAgeMilliseconds : Self.ageMillisecondsMax
         let bytesMax = inputs.ageMilliseconds < Self.burstMilliseconds ? burstBytes : layerBytes
-        if fill(size, of: bytesMax) >= 1 || inputs.ageMilliseconds >= ageMax || !hasRoom(for: use) {
-            return .merge
-        }
+        let fillMax = inputs.idleMilliseconds < Self.idleMillisecondsMax ? 1 : Self.idleFillMin
+        let isFull = fill(size, of: bytesMax) >= fillMax
+        if isFull || inputs.ageMilliseconds >= ageMax || !hasRoom(for: use) { return .merge }
         guard needsRun else { return nil }
         // Few rows take one commit either way.
         return size.byteCount <= Self.stepBytes / 16 ? .merge : .run
