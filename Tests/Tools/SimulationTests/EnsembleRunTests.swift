@@ -11,4 +11,9 @@ import Testing
         }
         #expect(met == Set(EnsembleEvent.allCases))
     }
+
+    /// Only that leader had the entry that took its vote, and the others needed that vote.
+    @Test func `a cluster of two voters recovers when its leader dies during its own demotion`() {
+        #expect(EnsembleRun(seed: 830_225_779).run() == nil)
+    }
 }

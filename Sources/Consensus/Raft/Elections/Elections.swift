@@ -5,7 +5,7 @@ import Invariants
 extension RaftNode {
     /// Whether this node may start an election.
     var mayCampaign: Bool {
-        memberships.current.isVoter(id) && !isRemoved && !isStorageFailed
+        memberships.isElectable(id, commit: log.commit) && !isRemoved && !isStorageFailed
             && !isUnfitToLead && !isStorageStalled
             && pendingSnapshot == nil && forgotten == nil && log.end >= knownCommitted
             && !awaitsReports && !avoidsLeading

@@ -18,6 +18,14 @@ struct MembershipHistory {
         records.contains { $0.index <= index && $0.membership.isVoter(node) }
     }
 
+    /// A voter stays electable until the loss of its vote is committed (thesis §4.2.2). Nodes that
+    /// lack that entry may need its vote, which it refuses to their shorter logs. Its own vote does
+    /// not count in its election.
+    func isElectable(_ node: NodeID, commit: LogIndex) -> Bool {
+        current.isVoter(node)
+            || currentIndex > commit && records.dropLast().last?.membership.isVoter(node) == true
+    }
+
     mutating func append(_ record: MembershipRecord) {
         precondition(records.isEmpty || record.index > currentIndex, "memberships come in order")
         records.append(record)
