@@ -125,6 +125,7 @@ def open_shell(folder: Path, *, isolated: bool, **variables: str):
     programs = folder / "bin"
     programs.mkdir(exist_ok=True)
     (programs / "roost").symlink_to(BINARY)
+    (programs / "roost-log").symlink_to(BINARY.with_name("roost-log"))
     path = f"{programs}:{Path(sys.executable).parent}:{os.environ['PATH']}"
     environment = {"PATH": path, "HOME": str(folder), **variables}
     with subprocess.Popen([*(ISOLATED if isolated else []), "bash", "-o", "pipefail"], cwd=folder, env=environment,
