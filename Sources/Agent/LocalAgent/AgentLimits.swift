@@ -38,6 +38,11 @@ package struct AgentLimits: Sendable {
     package var silenceTickMilliseconds: Int64 = 1_000
     package var pingTicks = 5
     package var pingAnswerTicks = 2
+    /// The agent is cut off after this many ticks in which it waited and heard from no server. That
+    /// is enough to replace a dead server, and leaves a lock's holder most of its lock-delay.
+    package var cutOffTicks = 11
+    /// The length of a tick while the agent is cut off. A read fails at its second tick then.
+    package var cutOffTickMilliseconds: Int64 = 250
     /// How long a server has for a session's renewal, and how often all are asked. It doubles.
     package var renewalMilliseconds: Int64 = 2_000
     package var renewalRounds = 4

@@ -38,6 +38,11 @@ private final class MockServer: Sendable {
         }
     }
 
+    /// It accepts connections, and never sends a byte.
+    static func startHanging(on loop: any EventLoop) async throws -> MockServer {
+        try await start(on: loop) { _ in [] }
+    }
+
     private static func start(
         on loop: any EventLoop,
         handlers: @escaping @Sendable (EventLoopFuture<MockServer>) -> [any ChannelHandler]
@@ -156,14 +161,7 @@ private final class StreamResponder: ChannelInboundHandler {
         let (loop, settings) = (self.loop, configuration)
         let done = loop.makePromise(of: String.self)
         loop.execute {
-            let pool = ServerPool(
-                settings,
-                on: loop,
-                clock: { .after(0) },
-                random: { 0 },
-                storeServers: { _, done in done(true) },
-                logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
-            )
+            let pool = ServerPool.quiet(settings, on: loop)
             let head = ForwardedHead(target: Array("/".utf8))
             var request = ServerRequest(head: head, isRepeatable: isRead, isWhole: isWhole)
             (request.timeoutMilliseconds, request.rounds) = (timeoutMilliseconds, 10)
@@ -264,14 +262,7 @@ private final class StreamResponder: ChannelInboundHandler {
         let counts = loop.makePromise(of: [Int].self)
         loop.execute {
             var now: Int64 = 0
-            let pool = ServerPool(
-                settings,
-                on: loop,
-                clock: { .after(now) },
-                random: { 0 },
-                storeServers: { _, done in done(true) },
-                logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
-            )
+            let pool = ServerPool.quiet(settings, on: loop) { now }
             var (found, ended, failed): ([Int], Int, Int) = ([], 0, 0)
             func sweep(at times: ArraySlice<Int64>) {
                 guard let time = times.first else { return counts.succeed([failed] + found) }
@@ -343,5 +334,102 @@ private final class StreamResponder: ChannelInboundHandler {
         // The other server cannot be reached: what the first one says counts.
         #expect(try await ask([lost.address, healthy.address], isRead: true) == error)
         try await lost.stop()
+    }
+}
+
+/// An agent that was cut off tried every server for each of a lock monitor's retries, so that
+/// `consul lock` worked on beside its successor.
+@Suite struct CutOffAgentTests {
+    private let loop = MultiThreadedEventLoopGroup.singleton.next()
+    private static let cutOffTicks = 50
+
+    /// Sends a request, and sends it again after each failure, for three times `cutOffTicks`.
+    /// - Returns: the ticks at which it failed.
+    private func failures(
+        at servers: [MockServer],
+        isRead: Bool = true,
+        pingTicks: Int = .max
+    ) async throws -> [Int] {
+        let addresses = servers.map(\.address)
+        var configuration = AgentConfiguration(name: "m1", dataDirectory: "", servers: addresses)
+        configuration.limits.connectMilliseconds = 15_000
+        configuration.limits.silenceTickMilliseconds = 1
+        configuration.limits.cutOffTickMilliseconds = 1
+        configuration.limits.cutOffTicks = Self.cutOffTicks
+        configuration.limits.pingTicks = pingTicks
+        let (loop, settings) = (self.loop, configuration)
+        let done = loop.makePromise(of: [Int].self)
+        loop.execute {
+            let pool = ServerPool.quiet(settings, on: loop)
+            let head = ForwardedHead(target: Array("/".utf8))
+            var (ticks, failures) = (0, [Int]())
+            func send() {
+                ServerExchange(ServerRequest(head: head, isRepeatable: isRead), pool: pool) { _ in
+                    failures.append(ticks)
+                    if !pool.isStopped { send() }
+                }.start()
+            }
+            func tick() {
+                ticks += 1
+                guard ticks < 3 * Self.cutOffTicks else {
+                    done.succeed(failures)
+                    return pool.stop()
+                }
+                pool.after(1, tick)
+            }
+            send()
+            tick()
+        }
+        let result = try await done.futureResult.get()
+        for server in servers { try await server.stop() }
+        return result
+    }
+
+    private func waiting() async throws -> MockServer {
+        try await MockServer.start(.saysNothing, on: loop)
+    }
+
+    private func hanging() async throws -> MockServer {
+        try await MockServer.startHanging(on: loop)
+    }
+
+    @Test(arguments: [true, false])
+    func `a read fails when no server is heard, and its retries fail fast`(isSent: Bool)
+        async throws
+    {
+        let ticks = try await failures(at: [isSent ? waiting() : hanging(), hanging()])
+        try #require(ticks.count > 3)
+        #expect(ticks[0] >= Self.cutOffTicks)
+        #expect((4...8).contains(ticks[3] - ticks[0]))
+    }
+
+    @Test func `a read keeps waiting at a server that answers pings`() async throws {
+        #expect(try await failures(at: [waiting(), hanging()], pingTicks: 5) == [])
+    }
+
+    @Test func `a read keeps waiting at the only server`() async throws {
+        #expect(try await failures(at: [waiting()]) == [])
+    }
+
+    @Test func `a write keeps waiting for its outcome`() async throws {
+        #expect(try await failures(at: [waiting(), hanging()], isRead: false) == [])
+    }
+}
+
+extension ServerPool {
+    /// A pool that begins with the first server, and neither logs nor stores anything.
+    fileprivate static func quiet(
+        _ configuration: AgentConfiguration,
+        on loop: any EventLoop,
+        now: @escaping () -> Int64 = { 0 }
+    ) -> ServerPool {
+        ServerPool(
+            configuration,
+            on: loop,
+            clock: { .after(now()) },
+            random: { 0 },
+            storeServers: { _, done in done(true) },
+            logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
+        )
     }
 }

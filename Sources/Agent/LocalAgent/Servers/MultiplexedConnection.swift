@@ -50,6 +50,8 @@ final class MultiplexedConnection: ChannelInboundHandler {
 
     var streamCount: Int { streams.count }
 
+    var exchanges: [ServerExchange] { streams.values.compactMap(\.exchange) }
+
     var hasRoom: Bool { !isRetired && streams.count < min(streamsMax, peer.streamsMax) }
 
     // MARK: Streams
@@ -102,6 +104,7 @@ final class MultiplexedConnection: ChannelInboundHandler {
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         let frame = unwrapInboundIn(data)
         silence.heard()
+        link.pool.heard()
         switch frame.payload {
         case .headers(let head):
             stream(of: frame, isLast: head.endStream)?.received(

@@ -54,6 +54,7 @@ final class ServerExchange {
     private var resendsLeft = ServerExchange.resendsMax
     /// Whether a server had no memory for the request since the last pause.
     private var hasMetBusyServer = false
+    private var hasSeenCutOff = false
     private var pauseCount = 0
     private var round = 0
     private var timeout: Scheduled<Void>?
@@ -319,6 +320,17 @@ final class ServerExchange {
     private func forgetEarlierServers() {
         tried = Array(tried.suffix(1))
         (isFinal, resendsLeft) = (false, Self.resendsMax)
+    }
+
+    /// A read without a timeout of its own fails at the second tick of an agent that is cut off, so
+    /// it has a whole tick to reach a server that is back.
+    func tickCutOff() {
+        if case .responding = progress { return }
+        guard request.isRepeatable, request.timeoutMilliseconds == nil,
+            exchange(&hasSeenCutOff, with: true)
+        else { return }
+        abandon()
+        finish(.failed(.noServer, isBegun: false))
     }
 
     private func timedOut() {

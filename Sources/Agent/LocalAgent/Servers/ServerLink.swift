@@ -44,7 +44,14 @@ final class ServerLink {
 
     var isUnused: Bool { connectionCount == 0 && opening == nil && plain.isUnused }
 
+    /// Whether a server that works would soon send something. HTTP/1 has no PING to ask for that.
+    var isAwaited: Bool { opening != nil || multiplexed.contains { $0.streamCount > 0 } }
+
     // MARK: Requests
+
+    var unsentExchanges: [ServerExchange] { waiting.filter { $0.awaits(server) } }
+
+    var sentExchanges: [ServerExchange] { multiplexed.flatMap(\.exchanges) }
 
     func hasRoom(for request: ServerRequest) -> Bool {
         if request.mayUseReserve { return true }

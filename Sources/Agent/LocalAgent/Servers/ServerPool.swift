@@ -26,6 +26,10 @@ final class ServerPool {
     private var warnings: [HostPort: String] = [:]
     /// Servers that say nothing, while another one is being asked.
     private var suspects: Set<HostPort> = []
+    /// The ticks at which a request was waiting, since any server was last heard. Ticks are counted
+    /// instead of time, so that a pause of the agent itself fails no read.
+    private var silentTicks = 0
+    private var isTicking = false
     /// When the agent's own server is asked next, if another one is used.
     private var returnAt: Int64 = 0
     /// This machine's address, as the servers see it; nil before the first connection.
@@ -150,6 +154,7 @@ final class ServerPool {
     /// A server answers.
     /// - Parameter silent: those that did not answer the same request.
     func responded(_ server: HostPort, unlike silent: [HostPort]) {
+        heard()
         list.responded(server)
         binding.accepted(by: server, now: now)
         if !warnings.isEmpty { warnings[server] = nil }
@@ -193,6 +198,34 @@ final class ServerPool {
         postpone(server)
         logger.warning("server does not respond", metadata: ["server": "\(server.text)"])
         links[server]?.drop()
+    }
+
+    // MARK: An agent that is cut off
+
+    /// A server has sent something, if only the answer to a PING.
+    func heard() { silentTicks = 0 }
+
+    private var isCutOff: Bool { silentTicks >= limits.cutOffTicks }
+
+    private func tickLater() {
+        isTicking = true
+        after(isCutOff ? limits.cutOffTickMilliseconds : limits.silenceTickMilliseconds) {
+            [weak self] in self?.tick()
+        }
+    }
+
+    /// Fails the reads of an agent that is cut off. Go's lock tells its holder only after several
+    /// reads have failed, and trying every server for each of them would outlast the lock-delay.
+    /// The attempts to connect continue, and so find a server that is back.
+    private func tick() {
+        isTicking = false
+        guard !isStopped, links.values.contains(where: \.isAwaited) else { return }
+        silentTicks += 1
+        tickLater()
+        guard isCutOff else { return }
+        // No lock changes hands while the only server hangs, and TCP notices if it is unreachable.
+        let sent = list.addresses.count > 1 ? links.values.flatMap(\.sentExchanges) : []
+        for exchange in sent + links.values.flatMap(\.unsentExchanges) { exchange.tickCutOff() }
     }
 
     // MARK: The cluster
@@ -277,6 +310,7 @@ final class ServerPool {
     /// Begins the exchange on a connection to the server, or has it pass the server over.
     func serve(_ exchange: ServerExchange, at server: HostPort) {
         guard !isStopped else { return exchange.passOver() }
+        if !isTicking { tickLater() }
         if let link = links[server] { return link.serve(exchange) }
         let link = ServerLink(to: server, pool: self)
         links[server] = link
