@@ -96,10 +96,9 @@ def test_a_query_wakes_late_only_under_faults_or_stalls():
     assert broken(*late, Trouble(12)) == broken(*late, stall=(11, 13)) == []
 
 
-def test_a_fault_excuses_a_denial_but_never_a_grant():
+def test_a_fault_excuses_neither_a_denial_nor_a_grant():
     denial, grant = Access("PUT a", "n1", True, False, 10), Access("PUT a", "n1", False, True, 10)
-    assert broken(denial) == broken(grant, Trouble(9)) == ["Current rights"]
-    assert broken(denial, Trouble(9)) == []
+    assert broken(denial, Trouble(9)) == broken(grant, Trouble(9)) == ["Current rights"]
 
 
 def test_a_ready_server_fails_only_briefly_or_under_faults():

@@ -8,7 +8,6 @@ import itertools
 from collections.abc import Iterable, Iterator
 
 from faults.checks import EXCUSE_SECONDS, tells_of_write
-from faults.clients.base import ANSWER_SECONDS
 from faults.history import History
 from faults.records import Access, Invalidation, LocalRead, Publication, Stream, Tenure, Trouble, View, Visit
 
@@ -21,8 +20,6 @@ NOTICE_SECONDS = 0.25
 NOTICE_WINDOW_SECONDS = 6.0
 # An entry's date is taken once for a whole batch.
 DATE_SECONDS = 0.1
-# A stall of this length can cause an election.
-ELECTION_SECONDS = 0.2
 FINDINGS_MAX = 3
 
 
@@ -132,19 +129,12 @@ def judge_wakes(history: History) -> Iterator[str]:
 
 
 def judge_access(history: History) -> Iterator[str]:
-    """A server without a leader may not know a new token. Nothing excuses a wrong grant."""
-    troubles = history.all(Trouble)
-
-    def may_lack_leader(moment: float) -> bool:
-        since = moment - ANSWER_SECONDS
-        return (any(t.began < moment and since < t.settled for t in troubles)
-                or history.stalls.within(since, moment) > ELECTION_SECONDS)
-
+    """No fault excuses a wrong decision, since a server that cannot know responds with 500."""
     for access in history.all(Access):
         if access.is_granted and not access.is_allowed:
-            yield f"Current rights: {access.node} granted {access.request}"
-        elif access.is_allowed and not access.is_granted and not may_lack_leader(access.returned):
-            yield f"Current rights: {access.node} denied {access.request}"
+            yield f"Current rights: {access.node} granted {access.request} at {access.returned:.3f}"
+        elif access.is_allowed and not access.is_granted:
+            yield f"Current rights: {access.node} denied {access.request} at {access.returned:.3f}"
 
 
 def judge_readiness(history: History) -> Iterator[str]:

@@ -132,7 +132,7 @@ enum Routes {
         Route("/v1/acl/templated-policy/name/", needs: .read(.acl), respond: TemplateHandler.read),
         Route("/v1/acl/templated-policy/preview/", needs: .read(.acl),
             respond: TemplateHandler.preview),
-        Route("/v1/internal/acl/authorize", needs: .nothing, respond: RightsHandler.authorize),
+        Route("/v1/internal/acl/authorize", needs: .nothing, handler: RightsHandler.authorize),
         Route("/v1/internal/acl/explain", needs: .nothing, handler: ExplanationHandler.explain),
         Route("/v1/internal/acl/rights", needs: .nothing, handler: RightsHandler.rights),
         Route("/v1/acl/list", needs: .read(.acl), respond: PolicyHandler.unsupported),

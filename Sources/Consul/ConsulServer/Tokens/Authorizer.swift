@@ -98,12 +98,20 @@ extension Request {
 
     /// A follower first catches up with the leader and decides again, since a client uses a token
     /// as soon as it has it. So does a leader, which may apply an entry later than a follower.
+    /// If no leader is found in time, the client gets status 500.
     func deny(with response: Response, on loop: ConsulLoop) -> HandlerAction {
-        guard loop.status.knowsLeader, !loop.status.isAlone || !loop.status.isLeader,
+        guard loop.status.knowsLeader || !isDeniedWithoutLeader,
+            !loop.status.isAlone || !loop.status.isLeader,
             !parameters.has("stale"),
             !endpoint.flags.contains(.stateless)
         else { return .respond(response) }
         return wait(for: .leader, on: loop) ?? .respond(response)
+    }
+
+    /// A client without a token is not held during an outage. The agent's routes need no leader, so
+    /// they deny a known token by its stored rights.
+    private var isDeniedWithoutLeader: Bool {
+        sentSecret.bytes.isEmpty || authorizer != nil && AgentRoute(endpoint) != nil
     }
 
     /// The request, whose commands are applied only if its token also has these rights then.

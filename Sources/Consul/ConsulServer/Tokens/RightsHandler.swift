@@ -40,11 +40,15 @@ enum RightsHandler {
     }
 
     /// A decision for each right in the body.
-    static func authorize(_ request: Request, on loop: ConsulLoop) throws(StateError) -> Response {
+    static func authorize(_ request: Request, on loop: ConsulLoop) throws(StateError)
+        -> HandlerAction
+    {
         let asked: [AuthorizationRequest]
-        do throws(Response) { asked = try questions(of: request, on: loop) } catch { return error }
+        do throws(Response) { asked = try questions(of: request, on: loop) } catch {
+            return .respond(error)
+        }
         guard let authorizer = try Authorizer.resolve(request, on: loop) else {
-            return .text(403, ErrorTexts.unknownToken)
+            return request.deny(with: .text(403, ErrorTexts.unknownToken), on: loop)
         }
         var json = JSONWriter(reserving: 128 * asked.count)
         json.beginArray()
@@ -56,11 +60,11 @@ enum RightsHandler {
             do throws(DecodeError) {
                 json.member("Allow", authorizer.allows(try one.right()))
             } catch {
-                return ACLWrite.badRequest(error.text)
+                return .respond(ACLWrite.badRequest(error.text))
             }
             json.endObject()
         }
         json.endArray()
-        return .json(json.bytes)
+        return .respond(.json(json.bytes))
     }
 }

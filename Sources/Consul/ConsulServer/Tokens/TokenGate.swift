@@ -26,7 +26,7 @@ enum TokenGate {
             input = try decode(request, loop)
         } catch {
             guard checksToken else { return .respond(error) }
-            return .respond(try response(toInvalid: request, error: error, on: loop))
+            return try action(forInvalid: request, error: error, on: loop)
         }
         guard checksToken else { return try handler(input, request, loop) }
         if request.peerProof != nil, case .unlessWaived(_, let waiver) = need,
@@ -114,17 +114,17 @@ enum TokenGate {
 
     /// Consul's HTTP layer finds the errors with 400 and 413. The others come from its servers,
     /// most of which resolve the token first.
-    private static func response(
-        toInvalid request: Request,
+    private static func action(
+        forInvalid request: Request,
         error: Response,
         on loop: ConsulLoop
-    ) throws(StateError) -> Response {
+    ) throws(StateError) -> HandlerAction {
         let status = error.head.status
         if status == 400 || status == 413 || request.endpoint.flags.contains(.errorsBeforeToken) {
-            return error
+            return .respond(error)
         }
-        let isKnown = try Authorizer.resolve(request, on: loop) != nil
-        return isKnown ? error : denial(of: request, text: ErrorTexts.unknownToken)
+        guard try Authorizer.resolve(request, on: loop) == nil else { return .respond(error) }
+        return request.deny(with: denial(of: request, text: ErrorTexts.unknownToken), on: loop)
     }
 
     private static func denial(of request: Request, text: String) -> Response {
