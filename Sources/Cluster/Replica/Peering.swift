@@ -83,7 +83,7 @@ extension Consensus {
     ) throws(ReplicaError) {
         let hadStrays = pending.hasStrays
         for response in responses {
-            if response.id == CongestionProbe.id { congestion.end() }
+            congestion.answered(response.id)
             guard let request = pending.removeSent(response.id) else { continue }
             let origin = request.origin
             chain.handle(response)

@@ -241,6 +241,11 @@ struct PendingRequests {
 
     // MARK: Time
 
+    /// Whether the present leader has not responded to a request by its deadline.
+    func hasUnanswered(at now: Int64) -> Bool {
+        sent.values.contains { !$0.isStray && $0.deadline <= now }
+    }
+
     /// Removes requests whose deadline has passed: `leaderless` ones were not executed, `unknown`
     /// ones may have been or may still be.
     mutating func expire(now: Int64) -> (leaderless: [Origin], unknown: [Origin]) {

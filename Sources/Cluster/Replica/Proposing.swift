@@ -171,6 +171,7 @@ extension Consensus {
     mutating func expireRequests(_ effects: inout [ConsensusEffect]) {
         guard now >= nextExpiry else { return }
         nextExpiry = now + limits.expiryCheckMilliseconds
+        if pending.hasUnanswered(at: now) { congestion.begin() }
         let ended = pending.expire(now: now)
         refuse(ended.leaderless, .noLeader, &effects)
         refuse(ended.unknown, .timedOut, &effects)

@@ -139,6 +139,17 @@ import Watches
         #expect(last.leaderless == [Self.origin(2)] && last.unknown.isEmpty)
     }
 
+    @Test func `a slow commit and a former leader's silence do not count as unanswered`() {
+        var table = PendingRequests(firstForward: 0)
+        table.hold(Self.request(1, until: 10))
+        _ = table.place(Self.origin(2), at: LogIndex(3), term: Term(1), until: 10)
+        _ = table.send(Self.request(3, until: 10), to: Self.leader, until: 20)
+        #expect(!table.hasUnanswered(at: 19))
+        #expect(table.hasUnanswered(at: 20))
+        table.stray(from: nil, until: 15)
+        #expect(!table.hasUnanswered(at: 20))
+    }
+
     @Test func `a snapshot ends the requests that it covers`() {
         var table = PendingRequests(firstForward: 0)
         let result18 = table.place(Self.origin(1), at: LogIndex(3), term: Term(1), until: 10)

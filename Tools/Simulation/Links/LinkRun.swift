@@ -16,6 +16,7 @@ package final class LinkRun {
         case slowProcessors = "slow processors"
         case smallPacketsOnly = "small packets only"
         case narrowLeader = "narrow leader"
+        case narrowFollower = "narrow follower"
         case allNarrow = "all narrow"
         case isolatedHolder = "isolated holder"
         case lostPings = "lost pings"
@@ -54,6 +55,7 @@ package final class LinkRun {
         case .slowProcessors: starve(without: followers[0])
         case .smallPacketsOnly: dropLargeFrames(of: leader, to: followers)
         case .narrowLeader: progress.narrowLeader()
+        case .narrowFollower: progress.narrowFollower()
         case .allNarrow: progress.narrowAll()
         case .isolatedHolder: progress.isolateHolder()
         case .lostPings: progress.losePings()

@@ -21,6 +21,19 @@ struct ProgressScenarios {
         ReadyServiceChecker(fleet: fleet).check()
     }
 
+    /// A follower sends 0.2 Mbit/s to the leader, and its clients write 0.8 Mbit/s.
+    func narrowFollower() {
+        let follower = followers[0]
+        fleet.network[follower, leader.server].bytesPerTick = 1_250
+        for second in 0..<100 {
+            follower.member?.request(.write, payload: FleetState.ballast(byteCount: 100_000))
+            guard fleet.pass(1_000, until: { second >= 25 && follower.isReady }) else { continue }
+            return fleet.fail("\(follower.name) is ready while its writes time out")
+        }
+        if !followers[1].isReady { fleet.fail("a follower with a good link is not ready") }
+        ReadyServiceChecker(fleet: fleet).check()
+    }
+
     /// No leader is better than another, so a client that repeats its large write must succeed.
     func narrowAll() {
         fleet.network.usual.bytesPerTick = 2_500

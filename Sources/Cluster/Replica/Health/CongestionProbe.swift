@@ -1,25 +1,36 @@
 import Raft
 
-/// A node that has stepped down for narrow links is still sending its entries, and the writes of
-/// its clients would wait behind them. So it is not ready until a write of its own has got through.
+/// Keeps a node unready while the writes of its clients would wait in a full link to the leader.
+///
+/// That begins when it steps down for narrow links, or when a forwarded write times out without a
+/// response. The leader responds before it stores or applies a write, and also if it refuses it, so
+/// a busy cluster does not count. It ends when a probe is answered before the next one is due.
 struct CongestionProbe {
-    /// Counted IDs never reach it.
-    static let id = ForwardID(1 << 52)
-
     /// When the next probe is due; nil if the link is free.
     private var dueAt: Int64?
 
     var isCongested: Bool { dueAt != nil }
 
-    mutating func begin() { dueAt = .min }
+    mutating func begin() { dueAt = dueAt ?? .min }
     mutating func end() { dueAt = nil }
+
+    /// The response to an earlier probe shows only that the link is still slow.
+    mutating func answered(_ id: ForwardID) {
+        if let dueAt, id == Self.id(until: dueAt) { end() }
+    }
 
     /// - Returns: the write to forward now, which changes nothing. It is repeated, since it may be
     ///   lost.
     mutating func tick(now: Int64) -> ForwardedProposal? {
         guard let due = dueAt, now >= due else { return nil }
-        dueAt = now + ReplicaLimits.congestionProbeMilliseconds
-        return ForwardedProposal(id: Self.id, payload: LeaderCommands.noChange)
+        let next = now + ReplicaLimits.congestionProbeMilliseconds
+        dueAt = next
+        return ForwardedProposal(id: Self.id(until: next), payload: LeaderCommands.noChange)
+    }
+
+    /// Above all counted IDs, and below their marks.
+    private static func id(until time: Int64) -> ForwardID {
+        ForwardID(1 << 52 | UInt64(UInt32(truncatingIfNeeded: time)))
     }
 }
 

@@ -8,7 +8,7 @@ package enum Lag: Hashable, Sendable {
     case late
     /// The leader does not get its messages, and so would expire the sessions of its clients.
     case unheard
-    /// It has stepped down for narrow links, and writes do not get through to the new leader yet.
+    /// Its writes do not get through to the leader in time; see `CongestionProbe`.
     case congested
 
     package var text: String {
@@ -16,7 +16,7 @@ package enum Lag: Hashable, Sendable {
         case .forgotten: "this node has lost entries; the leader sends them again"
         case .late: "this node is behind the cluster; check its disk and its link to the leader"
         case .unheard: "this node hears the leader but cannot reach it; check firewalls and routes"
-        case .congested: "this node's links were too slow for it to lead; check their bandwidth"
+        case .congested: "this node's links are too slow for its writes; check their bandwidth"
         }
     }
 }
