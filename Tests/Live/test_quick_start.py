@@ -43,7 +43,7 @@ def test_the_examples_of_keys_and_znodes(shell):
     assert '"TTLMilliseconds":60000' in shell.run("curl -s '127.0.0.1:8500/v1/roost/znode?path=/answer'")
 
 
-@pytest.mark.parametrize("page", ["Inspector.md", "Locks.md", "Undo.md"])
+@pytest.mark.parametrize("page", ["DNS.md", "Inspector.md", "Locks.md", "Services.md", "Undo.md"])
 def test_the_examples_of_a_page(shell, page):
     shell.start_server()
     shell.follow((MANUAL / page).read_text())
