@@ -27,7 +27,9 @@ struct BatchClock: Sendable {
             let (index, stamp) = (entry.index, entry.timeMilliseconds)
             for mark in earliest where mark.after < index { advance(to: mark.time, now: now) }
             advance(to: stamp, now: now)
-            isLeading = isLeading && (newest ?? now) < expiry
+            // What the files still had is left to the upkeep, since `now` may be wrong.
+            isLeading =
+                isLeading && (newest ?? now) < expiry && !earliest.contains { $0.after < index }
             if isLeading { expired = index }
         }
         return (batch.through > replayThrough ? now : newest ?? now, expired)

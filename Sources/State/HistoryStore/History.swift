@@ -14,6 +14,7 @@ package import Platform
 /// `HistoryExchange` answers peers, and fetches from them what `HoleFiller` asks for.
 /// `HistoryNotice` is for the log, `HistoryStatus` for metrics, `HistoryLimits` and
 /// `HistoryRetention` have the limits. `CutMark` remembers that records were dropped early.
+/// `RetentionClock` keeps a wrong wall clock from expiring records.
 package final class History: Sendable {
     /// Keeps nothing.
     package static let off = History(

@@ -19,6 +19,8 @@ package enum HistoryLimits {
     /// waits behind much.
     static let writeBackBytes = 1 << 20
     package static let writeBackMilliseconds: Int64 = 5
+    /// A smaller step of the wall clock is followed at once.
+    static let clockToleranceMilliseconds: Int64 = 1_000
     /// Pause of writing after a failure.
     static let retryMilliseconds: Int64 = 1_000
     /// History that its size limits to less than this is left to the page cache: it would be

@@ -25,13 +25,14 @@ package final class HistoryUpkeep: Sendable {
     /// Drops what is too old or too much, and prepares the writer's next file.
     /// - Parameters:
     ///   - now: milliseconds since 1970.
+    ///   - monotonic: milliseconds of a clock that is never set.
     ///   - freeBytes: of the disk.
     /// - Returns: whether more is to be done at once.
     @discardableResult
-    package func run(now: Int64, freeBytes: Int) -> Bool {
+    package func run(now: Int64, monotonic: Int64, freeBytes: Int) -> Bool {
         guard directory.retention.isOn else { return false }
         return lock.withLock { memory in
-            trim(now: now, freeBytes: freeBytes, &memory)
+            trim(now: now, monotonic: monotonic, freeBytes: freeBytes, &memory)
             memory.isShort = keep(freeBytes: freeBytes, wasShort: memory.isShort)
             deleteGarbage()
             markCut()
@@ -104,7 +105,7 @@ package final class HistoryUpkeep: Sendable {
 
     // MARK: Dropping
 
-    private func trim(now: Int64, freeBytes: Int, _ memory: inout Memory) {
+    private func trim(now: Int64, monotonic: Int64, freeBytes: Int, _ memory: inout Memory) {
         let retention = directory.retention
         directory.update { table in
             table.assertInvariants()
@@ -112,15 +113,14 @@ package final class HistoryUpkeep: Sendable {
             if now < table.now, table.cutAt == nil, let trimmed = table.trimmed {
                 table.cutAt = trimmed.time
             }
-            (table.now, table.freeBytes) = (now, freeBytes)
-            table.cutAt = table.cutAt.flatMap {
-                $0 < now - retention.milliseconds ? nil : min($0, now)
-            }
+            let expiry = table.advance(to: now, monotonic: monotonic, retention)
+            table.freeBytes = freeBytes
+            table.cutAt = table.cutAt.flatMap { $0 < expiry ? nil : min($0, now) }
             let bytesMax = retention.bytesMax(usedBytes: table.byteCount, freeBytes: freeBytes)
             if !table.isInBatch { table.closeCurrentIfDue(retention) }
             if table.hole == nil || table.hole?.through == table.abandoned { table.filling = nil }
             while let newest = table.timeOfOldest() {
-                let isExpired = newest < now - retention.milliseconds
+                let isExpired = newest < expiry
                 let isExcess =
                     table.byteCount > bytesMax
                     || table.segments.count > retention.segmentsMax

@@ -26,6 +26,8 @@ struct Segment: Sendable {
     var syncedBytes = 0
     /// When its time was first found to be in the future.
     var aheadSince: Int64?
+    /// The monotonic time of its oldest frame, if this process has seen that time.
+    var beganAt: Int64?
 
     /// An empty segment, to which `first` is added next.
     init(_ file: SegmentFile, first: HistoryFrame) {

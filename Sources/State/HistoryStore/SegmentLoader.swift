@@ -33,6 +33,7 @@ struct SegmentLoader {
             through = segment.range.through
             directory.update { table in
                 table.insert(segment)
+                table.note(storedTime: segment.times.upperBound)
                 guard through == applied, !segment.isSealed else { return }
                 (table.current, table.currentSince) = (segment.file, segment.times.lowerBound)
             }
@@ -72,7 +73,10 @@ struct SegmentLoader {
     }
 
     private func noteTime(_ time: Int64, after index: UInt64) {
-        directory.update { $0.clockAtStart.earliest.append((index, time)) }
+        directory.update { table in
+            table.clockAtStart.earliest.append((index, time))
+            table.note(storedTime: time)
+        }
     }
 
     private func sealed(_ file: SegmentFile, size: Int) throws(DiskError) -> Segment? {

@@ -52,13 +52,19 @@ struct SegmentTable: Sendable {
     private(set) var byteCount = 0
     var counts = HistoryStatus.Counts()
     var notices: [HistoryNotice] = []
+    /// At the last upkeep; nil before the first.
+    private var monotonic: Int64?
+    private var retentionClock: RetentionClock?
+    /// The newest time that the files had at the start, but for those in the future.
+    private var storedTime: Int64?
 
     var takesRecords: Bool { !isPaused && !isDistrusted && !isUnusable }
 
     func status(_ retention: HistoryRetention) -> HistoryStatus {
         let oldest = oldest
-        let oldestTime = segments.first { $0.range.after == oldest }?.times.lowerBound
+        let oldestTime = time(after: oldest)
         let hasLastingHole = !isFetching && segments.first.map { $0.range.after < oldest } == true
+        let cutAt = cutAt.flatMap { $0 < now - retention.milliseconds ? nil : $0 }
         // Peers may have supplied older records since the cut.
         let cut = oldest == 0 ? nil : cutAt.map { min($0, oldestTime ?? $0) }
         return HistoryStatus(
@@ -101,6 +107,45 @@ struct SegmentTable: Sendable {
         invariant(current == nil || current !== filling, "fetched records have their own segment")
         invariant(place(of: spare) == nil, "the spare file is empty")
         invariant(!isDistrusted || segments.isEmpty, "a corrupt state's records are not served")
+    }
+
+    // MARK: Times
+
+    mutating func note(storedTime time: Int64) {
+        if time <= now { storedTime = max(storedTime ?? time, time) }
+    }
+
+    /// Takes the clocks' readings at an upkeep.
+    /// - Returns: the time before which records have expired.
+    mutating func advance(to wall: Int64, monotonic: Int64, _ retention: HistoryRetention) -> Int64
+    {
+        let recent = (now - HistoryLimits.clockToleranceMilliseconds)...now
+        for place in segments.indices
+        where segments[place].beganAt == nil && recent.contains(segments[place].times.lowerBound) {
+            segments[place].beganAt = self.monotonic ?? monotonic
+        }
+        var clock =
+            retentionClock
+            ?? RetentionClock(
+                stored: storedTime,
+                wall: wall,
+                monotonic: monotonic,
+                retention: retention
+            )
+        let time = clock.time(wall: wall, monotonic: monotonic)
+        (now, self.monotonic, retentionClock) = (wall, monotonic, clock)
+        return time - retention.milliseconds
+    }
+
+    /// When the records after an index began, by the wall clock as it is now. A segment that is
+    /// dated in the future is at least as old as the next one.
+    private func time(after index: UInt64) -> Int64? {
+        let following = segments.drop { $0.range.after < index }
+        for segment in following {
+            if let began = segment.beganAt, let monotonic { return now - (monotonic - began) }
+            if segment.times.lowerBound <= now { return segment.times.lowerBound }
+        }
+        return following.first.map { $0.aheadSince ?? now }
     }
 
     // MARK: Reading

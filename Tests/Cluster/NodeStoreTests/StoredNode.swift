@@ -125,7 +125,7 @@ final class StoredNode {
             retention: retention,
             now: 0
         ) {}
-        _ = history.upkeep.run(now: 0, freeBytes: .max)
+        _ = history.upkeep.run(now: 0, monotonic: 0, freeBytes: .max)
         var surroundings = RunningStore.Surroundings(
             now: { [instruments] in instruments.now.load(ordering: .relaxed) },
             wake: { [instruments] in instruments.woken.post($0) },

@@ -228,7 +228,7 @@ import Testing
         node.history.upkeep.flush()
         #expect(node.history.upkeep.durableSizes.allSatisfy { $0.byteCount == 0 })
         node.now += HistoryLimits.skipSyncMilliseconds
-        #expect(node.history.upkeep.run(now: node.now, freeBytes: .max))
+        #expect(node.history.upkeep.run(now: node.now, monotonic: node.monotonic, freeBytes: .max))
         node.history.upkeep.flush()
         let synced = node.history.upkeep.durableSizes.count { $0.byteCount > 0 }
         #expect(synced == 1, "a checkpoint leaves the backlog to the upkeep's steps")
@@ -242,7 +242,11 @@ import Testing
         let node = try ScratchHistory()
         node.apply(through: 2_000)
         let before = try node.diskBytes
-        node.history.upkeep.run(now: node.now, freeBytes: HistoryLimits.freeBytesMin - 50_000)
+        node.history.upkeep.run(
+            now: node.now,
+            monotonic: node.monotonic,
+            freeBytes: HistoryLimits.freeBytesMin - 50_000
+        )
         #expect((50_000..<100_000).contains(before - (try node.diskBytes)))
         #expect(node.hasAll(after: node.history.oldest))
         node.freeBytes = 0

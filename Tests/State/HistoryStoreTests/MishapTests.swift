@@ -29,11 +29,9 @@ import Testing
 
     @Test(arguments: [10, 20] as [UInt64])
     func `a file from the future expires`(last: UInt64) throws {
-        node.now += 1_000 * day
-        node.tend()
+        node.stepClock(by: 1_000 * day)
         node.apply(through: 10)
-        node.now = ScratchHistory.start
-        node.tend()
+        node.stepClock(by: -1_000 * day)
         node.apply(through: last)
         #expect(node.hasAll())
         node.now += day + 1
@@ -46,8 +44,7 @@ import Testing
         node.now = 0
         try node.reopen()
         node.apply(through: 1_010)
-        node.now = ScratchHistory.start
-        node.tend()
+        node.stepClock(by: ScratchHistory.start)
         #expect(node.hasAll())
     }
 

@@ -21,10 +21,11 @@ import Testing
         let node = try ScratchHistory()
         node.apply(through: 20)
         node.now += 172_800_000
+        try node.reopen()
+        node.now += 3_600_000
         node.tend()
         #expect(node.history.status.cutAt == nil)
-        node.now = ScratchHistory.start + 5_000
-        node.tend()
+        node.stepClock(by: -172_800_000)
         #expect(node.history.status.cutAt == ScratchHistory.start)
     }
 

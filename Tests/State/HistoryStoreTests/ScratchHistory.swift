@@ -42,6 +42,7 @@ final class ScratchHistory {
     var changes: Changes
     var owner: [UInt8] = [1]
     var now = start
+    private var bootTime = start
     var freeBytes = Int.max
     private(set) var applied: UInt64 = 0
     private(set) var history = History.off
@@ -74,7 +75,18 @@ final class ScratchHistory {
         tend()
     }
 
-    func tend() { while history.upkeep.run(now: now, freeBytes: freeBytes) {} }
+    var monotonic: Int64 { now - bootTime }
+
+    /// Sets the wall clock, while no time passes.
+    func stepClock(by milliseconds: Int64) {
+        now += milliseconds
+        bootTime += milliseconds
+        tend()
+    }
+
+    func tend() {
+        while history.upkeep.run(now: now, monotonic: monotonic, freeBytes: freeBytes) {}
+    }
 
     /// - Returns: the index below which the batch carries previous values.
     @discardableResult

@@ -52,7 +52,9 @@ final class ProcessHistory {
         }
         inbox = []
         let isShort = host.isStateFull && !run.settings.keepsAllHistory
-        if history.upkeep.run(now: process.wall, freeBytes: isShort ? 0 : .max) { wake() }
+        if history.upkeep.run(now: process.wall, monotonic: now, freeBytes: isShort ? 0 : .max) {
+            wake()
+        }
         for case .failed(let reason) in history.upkeep.takeNotices() {
             run.invariants.fail("node \(host.id.rawValue) fails to write history: \(reason)")
         }

@@ -40,7 +40,7 @@ final class HistoryThread: @unchecked Sendable {
 
     private var upkeep: HistoryUpkeep { dependencies.history.upkeep }
 
-    /// What has expired while the node was down is gone when this returns.
+    /// The first upkeep is done when this returns.
     func start() throws {
         _ = turn()
         try thread.start { self.turn() }
@@ -53,7 +53,11 @@ final class HistoryThread: @unchecked Sendable {
         answerPeers()
         let freeBytes = freeBytes()
         makeRoomForSnapshot(freeBytes: freeBytes)
-        let hasMore = upkeep.run(now: HostClock.wall(), freeBytes: freeBytes)
+        let hasMore = upkeep.run(
+            now: HostClock.wall(),
+            monotonic: HostClock.monotonic(),
+            freeBytes: freeBytes
+        )
         askPeers()
         logNotices()
         let pause = hasMore ? HistoryLimits.writeBackMilliseconds : HistoryLimits.upkeepMilliseconds
