@@ -37,7 +37,9 @@ final class StreamChecker {
         for client in clients { client.begin() }
         if run.hasTransactions { writer = TransactionClient(run: run) }
         writer?.begin()
-        guard run.hasTransactions, run.mutant == nil else { return }
+        guard run.hasTransactions, run.mutant == nil || run.mutant == .ignoresClockSteps else {
+            return
+        }
         let checker = UndoChecker(run: run)
         undoing = (UndoClient(checker: checker, run: run), checker)
         undoing?.client.begin()

@@ -141,6 +141,8 @@ package enum Mutant: String, CaseIterable, Sendable {
     case skipsHoles
     /// Takes a snapshot before the history that it covers is on disk.
     case leavesHistoryUnsynced
+    /// Dates entries by a clock that does not follow the steps of the wall clock.
+    case ignoresClockSteps
 
     // The operator.
     /// A machine that lost its disk returns as the same voter with an empty one.
@@ -160,7 +162,7 @@ package enum Mutant: String, CaseIterable, Sendable {
     var concernsStreams: Bool {
         [
             .resumesByIndex, .skipsHoles, .leavesHistoryUnsynced, .checkpointsBeforeHistory,
-            .rotsRecord,
+            .rotsRecord, .ignoresClockSteps,
         ].contains(self)
     }
 
@@ -223,6 +225,9 @@ package enum Mutant: String, CaseIterable, Sendable {
         case .ignoresPermits: Self.adjustForRevocations(&settings)
         case .resumesByIndex, .skipsHoles, .leavesHistoryUnsynced, .checkpointsBeforeHistory:
             adjustForStreams(&settings)
+        case .ignoresClockSteps:
+            adjustForStreams(&settings)
+            (settings.faults, settings.faultMicroseconds) = ([.wallJump], 400_000)
         default: adjustForDiskFaults(&settings)
         }
     }

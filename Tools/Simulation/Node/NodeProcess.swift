@@ -222,6 +222,8 @@ final class NodeProcess {
         let tick = driver.nextTick
         // A tick also counts if it ends the process.
         defer { if driver.nextTick > tick { run.tally.ticks += 1 } }
+        let wall =
+            run.mutant == .ignoresClockSteps ? NodeClock().wallMilliseconds(at: run.now) : wall
         proceed(with: try driver.turn(now: monotonic, wall: wall, self))
     }
 

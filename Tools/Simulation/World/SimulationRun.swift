@@ -63,7 +63,8 @@ package final class SimulationRun {
         var settings = TrialSettings(dice, nodeCount: nodes)
         if hasAgents { settings.serveAgents() }
         settings.hasTokens = requested == nil && !hasAgents && seed.isMultiple(of: 4)
-        hasTransactions = requested.map { $0 == .resumesByIndex } ?? (seed % 4 == 2)
+        hasTransactions =
+            requested.map { $0 == .resumesByIndex || $0 == .ignoresClockSteps } ?? (seed % 4 == 2)
         if requested == nil, !hasAgents, seed % 4 == 1 {
             settings.addPipelines(keepsFullDisks: seed % 16 == 13)
         }
