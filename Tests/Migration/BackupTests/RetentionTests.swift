@@ -51,6 +51,12 @@ import Testing
         #expect(Retention.expired(of: all, keeping: 2, newest: "2026") == [all[1]])
     }
 
+    @Test func `the snapshot that a clock far ahead causes displaces no other`() {
+        var all = ["2026", "2027"].map { KeptSnapshot(path: $0, index: LogIndex(1)) }
+        all.append(KeptSnapshot(path: "2099", index: LogIndex(2), time: .max, isExtra: true))
+        #expect(Retention.expired(of: all, keeping: 2, newest: "2099").isEmpty)
+    }
+
     @Test func `merging and pruning keep every state from the oldest snapshot on`() {
         var random = SeededGenerator(suite: "RetentionTests")
         for count in 1...6 {

@@ -122,6 +122,34 @@ import Testing
         #expect(try restored(to: .time(first + 55_000)).appliedIndex == 55)
     }
 
+    /// Older versions kept the error of a clock that was behind, so a restore included the mistake.
+    @Test func `dates that lag behind a snapshot's clock make a time ambiguous`() throws {
+        try backUp(directory("n1"), through: 60)
+        try FileSystem.remove(BackupSet(path).snapshots[0].file.path)
+        try writeSnapshot(of: "n1") { $0.time += 100_000 }
+        let error = #expect(throws: ChainError.self) {
+            try self.restored(to: .time(ScratchNode.firstTime + 130_000))
+        }
+        #expect(error.map { "\($0)".contains("10, 60,") } == true)
+        #expect(try restored(to: .time(ScratchNode.firstTime + 161_000)).appliedIndex == 60)
+    }
+
+    @Test func `a range that began with a clock ahead does not run backwards`() throws {
+        let (other, first) = (ScratchNode(), ScratchNode.firstTime)
+        var misdated = entries
+        for place in 5..<19 {
+            CommandHeader.stamp(&misdated[place].payload, timeMilliseconds: first + 7_200_000)
+        }
+        try other.fill(misdated, snapshotAt: 10)
+        let log = try WriteAheadLog.open("\(other.path)/wal", settings: ScratchNode.logSettings)
+        try backUp(directory("n1"), through: 60, of: log)
+        try FileSystem.remove(BackupSet(path).snapshots[0].file.path)
+        try writeSnapshot(of: "n1") { $0.time += 7_200_000 }
+        let span = try #require(try BackupReport(BackupSet(path)).restorable.first)
+        #expect(span.firstTime == TimeText.text(milliseconds: first + 20_000))
+        #expect(span.firstEntry == 10 && span.text.contains("a clock was wrong"))
+    }
+
     @Test func `any flipped or missing byte is named, and another server's file replaces it`()
         throws
     {

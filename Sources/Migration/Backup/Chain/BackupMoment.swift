@@ -16,6 +16,9 @@ struct BackupMoment {
     private var search: TimeSearch
     /// The entries that set the clients' indexes apart from the log's.
     private var restores: [LogIndex] = []
+    /// By how much the dates were behind a snapshot's clock, if an entry that is dated before the
+    /// time was written after it by that clock.
+    private var lagMilliseconds: Int64?
 
     /// Reads the whole log, since a clock may have shown the time anywhere in it.
     /// - Throws: `ChainError` if the time is ambiguous.
@@ -39,15 +42,37 @@ struct BackupMoment {
         return backups.time(at: snapshot.index) ?? snapshot.head.time <= time
     }
 
+    /// Below level 9, dates stayed behind after their clock was corrected, and never went back.
+    /// Only the snapshots, which have the wall clock's time, show that.
+    func requireTrueDates(of state: StateSummary, scratch: String) throws {
+        guard state.level < .nine, let lagMilliseconds else { return }
+        let before = backups.snapshots.last {
+            $0.head.time <= time && $0.index.rawValue < state.appliedIndex
+        }
+        let first = try clientIndex(of: before?.index ?? .zero, scratch: scratch)
+        throw ChainError.outside(
+            "that time is ambiguous, because a clock was wrong: an entry is dated "
+                + "\(lagMilliseconds / 1_000) s before the snapshot that it follows; give an index "
+                + "instead: \(first), \(state.clientIndex), or one between them (roost-log dump "
+                + "lists them)"
+        )
+    }
+
     private mutating func readLog() {
         let (backups, progress) = (self.backups, CountProgress("searched"))
         defer { progress.end() }
         var snapshots = backups.snapshots[...]
-        let last = backups.chain.last
+        let (last, now) = (backups.chain.last, TimeText.nowMilliseconds)
+        var lag: Int64 = 0
         backups.forEachEntry(LogIndex.zero...last, where: { _ in true }) { item in
             guard case .entry(let entry) = item, let date = entry.time else { return true }
             while let snapshot = snapshots.first, snapshot.index < entry.index {
                 search.addReading(snapshots.removeFirst().head.time)
+                let shown = snapshot.head.time
+                lag = 0 < date && date < shown && shown <= max(now, time) ? shown - date : 0
+            }
+            if lag > BackupLimits.lagMilliseconds, 0 < date, date <= time, time - date < lag {
+                lagMilliseconds = lag
             }
             search.add(index: entry.index.rawValue, time: date)
             if entry.finishesRestore { restores.append(entry.index) }

@@ -1,5 +1,7 @@
+import LogCommands
 import Moments
 import Raft
+import RaftStore
 
 /// What a directory of backups holds, by the files' names and a few of their entries.
 package struct BackupReport: Encodable {
@@ -9,10 +11,41 @@ package struct BackupReport: Encodable {
         package let lastEntry: UInt64
         package let firstTime: String
         package let lastTime: String
+        /// The first entry's date, if a wrong clock has put it after `lastTime`. Then `firstTime`
+        /// is that of a later entry.
+        package let misdatedStart: String?
+
+        init(_ span: ClosedRange<LogIndex>, of backups: BackupSet) {
+            func time(at index: LogIndex) -> Int64? {
+                backups.snapshots.first { $0.index == index }?.head.time ?? backups.time(at: index)
+            }
+            func text(_ time: Int64?) -> String {
+                time.map { TimeText.text(milliseconds: $0) } ?? "unknown time"
+            }
+            let last = time(at: span.upperBound)
+            var first = time(at: span.lowerBound)
+            var misdated: Int64?
+            if let start = first, let last, start > last {
+                // The snapshot of an idle cluster is later than its entries by any clock.
+                let date = backups.time(at: span.lowerBound) ?? start
+                if max(date, 0) - TimeSearch.toleranceMilliseconds > last { misdated = date }
+                first = last
+                backups.forEachEntry(span, where: { _ in true }) { item in
+                    guard case .entry(let entry) = item, let time = entry.time, time > 0,
+                        time <= last
+                    else { return true }
+                    first = time
+                    return false
+                }
+            }
+            (firstEntry, lastEntry) = (span.lowerBound.rawValue, span.upperBound.rawValue)
+            (firstTime, lastTime, misdatedStart) = (text(first), text(last), misdated.map(text))
+        }
 
         var text: String {
             let end = firstEntry == lastEntry ? "" : " to \(lastTime)"
             return "\(firstTime)\(end), \((LogIndex(firstEntry)...LogIndex(lastEntry)).text)"
+                + (misdatedStart.map { "; a clock was wrong: the first is dated \($0)" } ?? "")
         }
     }
 
@@ -25,22 +58,10 @@ package struct BackupReport: Encodable {
     package let gaps: [String]
 
     package init(_ backups: BackupSet) {
-        func time(at index: LogIndex) -> String {
-            let snapshot = backups.snapshots.first { $0.index == index }
-            let time = snapshot?.head.time ?? backups.time(at: index)
-            return time.map { TimeText.text(milliseconds: $0) } ?? "unknown time"
-        }
         (directory, cluster) = (backups.path, backups.series.text)
         nodes = Set(backups.snapshots.map(\.head.node)).sorted()
         (snapshots, logFiles) = (backups.snapshots.count, backups.files.count)
-        restorable = backups.restorableSpans().map { span in
-            Span(
-                firstEntry: span.lowerBound.rawValue,
-                lastEntry: span.upperBound.rawValue,
-                firstTime: time(at: span.lowerBound),
-                lastTime: time(at: span.upperBound)
-            )
-        }
+        restorable = backups.restorableSpans().map { Span($0, of: backups) }
         gaps = backups.gaps.map(\.text) + (backups.missingLog.map { [$0] } ?? [])
     }
 

@@ -57,6 +57,7 @@ package struct ChainReplay {
             }
             if case .clientIndex(let index) = point, replay.summary.clientIndex > index { continue }
             try replay.advance(to: point, before: moment?.end)
+            try moment?.requireTrueDates(of: replay.summary, scratch: scratch)
             self = replay
             return
         }
