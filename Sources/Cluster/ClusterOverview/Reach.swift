@@ -83,6 +83,10 @@ package struct BackupReach: Equatable, Sendable {
     package var unbrokenSeconds: UInt64?
     /// Why backups fail; empty if they do not.
     package var failure = ""
+    /// The size of the backups of former servers and other clusters in the same directory.
+    package var leftoverBytes: UInt64 = 0
+    /// Of the volume; nil if it tells no size.
+    package var freeBytes: UInt64?
 
     package init() {}
 
@@ -95,6 +99,7 @@ package struct BackupReach: Equatable, Sendable {
         snapshotSeconds = json.number("SnapshotSeconds")
         unbrokenSeconds = json.number("UnbrokenSeconds")
         failure = json.text("Failure")
+        (leftoverBytes, freeBytes) = (json.number("LeftoverBytes") ?? 0, json.number("FreeBytes"))
     }
 
     func write(to json: inout JSONWriter) {
@@ -108,10 +113,18 @@ package struct BackupReach: Equatable, Sendable {
         ]
         for case (let name, let age?) in ages { json.member(name, age) }
         json.member("Failure", ByteString(failure))
+        json.member("LeftoverBytes", leftoverBytes)
+        if let freeBytes { json.member("FreeBytes", freeBytes) }
         json.endObject()
     }
 
-    var text: String {
+    var text: String { leftoverBytes >> 20 == 0 ? reachText : "\(reachText); also \(leftoverText)" }
+
+    private var leftoverText: String {
+        "\(leftoverBytes >> 20) MiB of former servers or other clusters"
+    }
+
+    private var reachText: String {
         if intervalSeconds == 0 { return "off" }
         let state = failure.isEmpty ? "" : "failing; "
         guard let oldestSeconds, let newestSeconds else { return state + "none found" }
@@ -150,7 +163,7 @@ package struct BackupReach: Equatable, Sendable {
                     + "--backup-directory responds."
             )
         }
-        guard hasLog, let unbrokenSeconds else { return nil }
+        guard hasLog, let unbrokenSeconds else { return leftoverFinding(of: member) }
         return Finding(
             "backup-short",
             .warning,
@@ -159,6 +172,19 @@ package struct BackupReach: Equatable, Sendable {
                 + "\(spanText(unbrokenSeconds)) only; their log has a gap before that.",
             advice: "If their volume is full, enlarge it or lower --backup-keep. This ends when "
                 + "the older snapshots expire; roost snapshot inspect lists what can be restored."
+        )
+    }
+
+    private func leftoverFinding(of member: String) -> Finding? {
+        guard let freeBytes, leftoverBytes > freeBytes else { return nil }
+        return Finding(
+            "backup-leftovers",
+            .warning,
+            member: member,
+            text: "The backup directory of \(member) holds \(leftoverText), and only "
+                + "\(freeBytes >> 20) MiB are free.",
+            advice: "This cluster never deletes those files. Delete the ones that you no longer "
+                + "need, or enlarge the volume; roost snapshot inspect names their owners."
         )
     }
 

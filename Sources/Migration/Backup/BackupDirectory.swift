@@ -107,6 +107,25 @@ package struct BackupDirectory: Sendable {
         return (own, foreignCount)
     }
 
+    /// The size of the backups here that no member will delete: those of former servers and of
+    /// other clusters. Files that this user cannot examine are not counted. Call `snapshots` first.
+    /// - Parameter members: the names of the cluster's servers.
+    package func leftoverBytes(members: [String]) throws -> Int {
+        let owners = [self] + members.map { Self(directory: directory, node: $0, series: series) }
+        var files: [String] = []
+        for name in try FileSystem.list(directory) {
+            let path = "\(directory)/\(name)"
+            if name.hasSuffix(Self.folderEnding), !owners.contains(where: { $0.log.path == path }) {
+                let names = (try? FileSystem.list(path)) ?? []
+                files += names.compactMap { LogFileName(path: "\(path)/\($0)")?.path }
+            } else if name.hasSuffix(Self.ending), Self.clientIndex(ofSnapshotAt: name) != nil {
+                let isForeign = heads[path].map { $0.head.series != series } ?? false
+                if isForeign || !owners.contains(where: { $0.isOwn(name) }) { files.append(path) }
+            }
+        }
+        return files.reduce(0) { $0 + ((try? FileSystem.status($1).size) ?? 0) }
+    }
+
     private func isOwn(_ name: String) -> Bool {
         guard name.hasPrefix(prefix), name.hasSuffix(Self.ending) else { return false }
         return Self.clientIndex(in: name.dropFirst(prefix.count).dropLast(Self.ending.count)) != nil

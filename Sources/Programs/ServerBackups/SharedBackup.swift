@@ -44,6 +44,9 @@ final class SharedBackup: Sendable {
         var needsRoom = false
         /// Of the log's files, when they were last counted.
         var logBytes = 0
+        /// See `BackupDirectory.leftoverBytes`; and the volume's free space at that count.
+        var leftoverBytes = 0
+        var freeBytes: Int?
 
         /// Whether a snapshot and the log lead to the log's end.
         var isWhole: Bool {
@@ -97,6 +100,8 @@ final class SharedBackup: Sendable {
         if coverage.newestSnapshot != nil {
             reach.newestSeconds = lagMilliseconds.map { UInt64(clamping: $0) / 1_000 }
         }
+        reach.leftoverBytes = UInt64(clamping: progress.leftoverBytes)
+        reach.freeBytes = progress.freeBytes.map { UInt64(clamping: $0) }
         reach.failure = Duty.allCases.compactMap { progress.failures[$0] }.first ?? ""
         return reach
     }

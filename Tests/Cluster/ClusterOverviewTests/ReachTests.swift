@@ -29,6 +29,12 @@ import Testing
         #expect(kinds { history, _ in history.isPaused = true } == ["history-paused"])
     }
 
+    @Test func `the backups of former servers are a problem before the volume is full`() {
+        #expect(kinds { ($1.leftoverBytes, $1.freeBytes) = (9, 8) } == ["backup-leftovers"])
+        #expect(kinds { ($1.leftoverBytes, $1.freeBytes) = (9, 9) } == [])
+        #expect(kinds { $1.leftoverBytes = 9 } == [])
+    }
+
     /// After 868 failed backups and no good one, the status was healthy.
     @Test func `backups that fail, are old or have a gap are a problem`() {
         #expect(kinds { $1.failure = "no room" } == ["backup-failing"])

@@ -85,6 +85,17 @@ import Testing
         #expect(try BackupSet(path).gaps.count == 1)
     }
 
+    @Test func `the files that no member will delete are counted`() throws {
+        let files = [try snapshot("n-1", at: 10), try log("n-1", 10...20)]
+        let size = try files.reduce(0) { try $0 + FileSystem.status($1).size }
+        #expect(try directory("n").leftoverBytes(members: ["n", "n-1"]) == 0)
+        #expect(try directory("n").leftoverBytes(members: ["n"]) == size)
+        var restored = directory("n-1")
+        restored.series = BackupSeries(clusterID: [8])
+        _ = try restored.snapshots()
+        #expect(try restored.leftoverBytes(members: ["n-1"]) == size)
+    }
+
     @Test func `files that are cut off later no longer count`() throws {
         try snapshot("n-1", at: 10)
         let (file, newest) = (try log("n-1", 10...20), try snapshot("n-1", at: 25))
