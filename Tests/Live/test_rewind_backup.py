@@ -6,6 +6,7 @@ import os
 import pty
 import shlex
 import subprocess
+from datetime import datetime, timezone
 from pathlib import Path
 
 import pytest
@@ -44,6 +45,30 @@ def test_a_folder_and_a_subtree_return_from_a_directory_without_history(tmp_path
     assert client.get(job)[0] == b"1" and client.create("/q/job-", sequence=True) > job
 
 
+def test_a_restore_warns_if_the_backup_ends_before_its_time(tmp_path, request) -> None:
+    backups = tmp_path / "backups"
+    process = start_server(tmp_path, request, arguments=[*DENYING, "--backup-directory", str(backups)])
+    eventually(lambda: list(backups.glob("*.snap")), 60)
+    put(process, "a", "1")
+    written = json.loads(printed(process, "history", "a", "--json"))["Time"]
+    process.stop()
+    for moment, warns in ((written, False), (datetime.now(timezone.utc).isoformat(), True)):
+        result = roost(process, "snapshot", "restore", backups, "--to", moment, "--data-dir", tmp_path / str(warns))
+        assert (result.returncode, "the backup ends earlier" in result.stderr) == (0, warns), result
+
+
+def test_a_deletion_that_only_a_backup_can_undo_is_counted_in_the_history(server) -> None:  # noqa: F811
+    entries = [{"key": f"app/{number:04}{'x' * 4_000}", "value": ""} for number in range(2_200)]
+    subprocess.run(command(server, "kv", "import", "-"), input=json.dumps(entries), text=True, check=True, timeout=120)
+    assert call(server, "DELETE", "kv/app/", None, ROOT, recurse="").ok
+    put(server, "app/later", "1")
+    words = ("history", "app/", "--prefix", "--limit", 2)
+    assert "2200 keys, too many to keep" in printed(server, *words)
+    later, deletion, *earlier = map(json.loads, printed(server, *words, "--json").splitlines())
+    assert [deletion.get(name) for name in ("Kind", "Action", "Folder", "Count")] == ["folder", "delete", "app/", 2_200]
+    assert later["Key"] == "app/later" and {line["Action"] for line in earlier} == {"set"}
+
+
 def test_a_large_folder_returns_in_parts_for_who_may_write_all_of_it(server, agent_of, tmp_path) -> None:  # noqa: F811
     for number in range(40):
         put(server, f"app/{number}", base64.b64encode(bytes([number]) * 360_000))
@@ -65,6 +90,10 @@ def test_a_typed_restore_asks_and_a_script_does_not(server, tmp_path) -> None:  
     put(server, "a", "1")
     preview = json.loads(printed(server, "snapshot", "restore", file, "--dry-run", "--json"))
     assert (preview["counts"]["Keys"], len(keys(server, ""))) == (0, 1) and "Keys" in preview["currentCounts"]
+    token = token_with(server, "operator", 'operator = "write" key_prefix "" { policy = "write" }')
+    denied = subprocess.run([*command(server, "snapshot", "restore", file, "--dry-run")[:-1], token],
+                            capture_output=True, text=True, timeout=120)
+    assert denied.returncode != 0 and "403" in denied.stderr and denied.stdout == ""
     restore = shlex.join(map(str, command(server, "snapshot", "restore", file)))
     for script, answer, code in ((f"exec {restore}", b"n\n", 1), (f"exec {restore}", b"y\n", 0),
                                  (f"exec {restore} --yes", b"n\n", 0), (f"{restore}; exit $?", b"n\n", 0)):

@@ -38,7 +38,7 @@ extension Version {
 }
 
 /// The changes of one entry that the server has counted but not listed.
-struct Omission: Decodable {
+struct Omission: Codable {
     var index: UInt64
     var time: String
     var count: UInt64
@@ -53,6 +53,23 @@ struct Omission: Decodable {
         case deletions = "Deletions"
         case folder = "Folder"
         case who = "Who"
+    }
+}
+
+/// The line of `--json` for a deletion whose names were too many for the history.
+struct CountedDeletion: Encodable {
+    let omission: Omission
+
+    enum CodingKeys: String, CodingKey {
+        case kind = "Kind"
+        case action = "Action"
+    }
+
+    func encode(to encoder: any Encoder) throws {
+        try omission.encode(to: encoder)
+        var members = encoder.container(keyedBy: CodingKeys.self)
+        try members.encode("folder", forKey: .kind)
+        try members.encode("delete", forKey: .action)
     }
 }
 

@@ -12,7 +12,9 @@ struct HistoryCommand: AsyncParsableCommand {
             Lists the changes that the server keeps, newest first. A version is named by its \
             index. WHO, --client, --accessor and --session need a token with a rule for \
             operator read, and other tokens' accessors also acl read. Of a large change the \
-            table has the first names and the count; --json has all names.
+            table has the first names and the count; --json has all names. A deletion of over \
+            8 MiB of names is only counted: its line has the Kind "folder", and roost-log diff \
+            finds the names in a backup.
 
             --restore rewinds one key or znode without asking, unless somebody else writes at the \
             same moment. With --cas it also fails if the value has changed since you looked. A \
@@ -172,18 +174,33 @@ struct HistoryCommand: AsyncParsableCommand {
         var oldest: UInt64 = 0
         history.listsRestores = authors.isEmpty
         history.authors = authors
-        if !options.json { history.perEntry = max(HistoryTable.entryRowsMin, pageItems / 2) }
+        // Only a request with this limit gets the counts of deletions that were not kept.
+        history.perEntry =
+            options.json ? Int(Int32.max) : max(HistoryTable.entryRowsMin, pageItems / 2)
         var omissions: [Omission] = []
         history.onPage = { page, omitted in
             oldest = page.oldestIndex ?? 0
             omissions += omitted
         }
+        var printedCount = 0
+        func printDeletions(after index: UInt64) throws {
+            for omission in omissions[printedCount...].prefix(while: { $0.index > index }) {
+                try Terminal.json(CountedDeletion(omission: omission))
+                printedCount += 1
+            }
+        }
         let isComplete = try await history.scan(before: before, pageItems: pageItems) { change in
             guard count < limit || change.index == last else { return false }
-            if options.json { try Terminal.json(change) } else { table.add(change) }
+            if options.json {
+                try printDeletions(after: change.index)
+                try Terminal.json(change)
+            } else {
+                table.add(change)
+            }
             (count, last) = (count + 1, change.index)
             return true
         }
+        if options.json, isComplete { try printDeletions(after: 0) }
         guard let last = last ?? omissions.last?.index else {
             let reach = oldest == 0 ? "" : ", which begins after index \(oldest),"
             let subject = "\(target.subject)" + (authors.isEmpty ? "" : " by that client")

@@ -14,7 +14,7 @@ struct RestoreConsent: ParsableArguments {
     ///   - name: the snapshot as the user named it.
     ///   - state: what it holds, if it was made from a directory of backups.
     /// - Returns: false after a dry run.
-    /// - Throws: if the user declines.
+    /// - Throws: if the user declines, or may not restore.
     func isGiven(
         for name: String,
         state: RebuiltState? = nil,
@@ -22,6 +22,7 @@ struct RestoreConsent: ParsableArguments {
         asJSON: Bool
     ) async throws -> Bool {
         guard dryRun || !yes && Prompt.isCommandTyped else { return true }
+        try await Self.requireRight(at: client)
         var preview = Preview(file: name, address: client.address)
         if let state {
             (preview.time, preview.counts) = (state.time, state.counts)
@@ -33,6 +34,19 @@ struct RestoreConsent: ParsableArguments {
         if asJSON { try Terminal.json(preview) } else { preview.show() }
         if !dryRun { try Prompt.confirm() }
         return !dryRun
+    }
+
+    /// Sends a stale restore without a snapshot. A server checks the right to restore first, and
+    /// then refuses every stale restore with 500.
+    private static func requireRight(at client: ConsulClient) async throws {
+        let what = "checking the right to restore"
+        _ = try await client.send(
+            .put,
+            "/v1/snapshot",
+            [("stale", nil)],
+            what: what,
+            accepted: [500]
+        )
     }
 
     /// Nil for a file that is not Roost's, and for a pipe that is still to be sent.
