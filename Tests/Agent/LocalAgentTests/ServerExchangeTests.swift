@@ -102,6 +102,8 @@ private final class StreamResponder: ChannelInboundHandler {
         case resetsStream
         case closes
         case saysNothing
+        /// It responds only to the agent's own requests.
+        case blocks
     }
 
     private let behavior: Behavior
@@ -117,13 +119,14 @@ private final class StreamResponder: ChannelInboundHandler {
         guard case .headers(let head) = frame.payload else { return }
         if head.headers.first(name: ":path")?.hasPrefix(ownPath) != true {
             server.whenSuccess { $0.requests.wrappingAdd(1, ordering: .relaxed) }
+            if behavior == .blocks { return }
         }
         func send(_ payload: HTTP2Frame.FramePayload, on id: HTTP2StreamID) {
             let frame = HTTP2Frame(streamID: id, payload: payload)
             context.writeAndFlush(wrapOutboundOut(frame), promise: nil)
         }
         switch behavior {
-        case .responds:
+        case .responds, .blocks:
             send(.headers(.init(headers: [":status": "200"])), on: frame.streamID)
             let body = IOData.byteBuffer(ByteBuffer(string: "true"))
             send(.data(.init(data: body, endStream: true)), on: frame.streamID)
@@ -405,6 +408,11 @@ private final class StreamResponder: ChannelInboundHandler {
 
     @Test func `a read keeps waiting at a server that answers pings`() async throws {
         #expect(try await failures(at: [waiting(), hanging()], pingTicks: 5) == [])
+    }
+
+    @Test func `an agent with only blocking queries notices that a server is back`() async throws {
+        let ticks = try await failures(at: [MockServer.start(.blocks, on: loop), hanging()])
+        #expect(ticks.count < 10, "without a probe, a read fails at every second tick")
     }
 
     @Test func `a read keeps waiting at the only server`() async throws {

@@ -30,6 +30,7 @@ final class ServerPool {
     /// instead of time, so that a pause of the agent itself fails no read.
     private var silentTicks = 0
     private var isTicking = false
+    private var isProbing = false
     /// When the agent's own server is asked next, if another one is used.
     private var returnAt: Int64 = 0
     /// This machine's address, as the servers see it; nil before the first connection.
@@ -216,7 +217,6 @@ final class ServerPool {
 
     /// Fails the reads of an agent that is cut off. Go's lock tells its holder only after several
     /// reads have failed, and trying every server for each of them would outlast the lock-delay.
-    /// The attempts to connect continue, and so find a server that is back.
     private func tick() {
         isTicking = false
         guard !isStopped, links.values.contains(where: \.isAwaited) else { return }
@@ -226,6 +226,16 @@ final class ServerPool {
         // No lock changes hands while the only server hangs, and TCP notices if it is unreachable.
         let sent = list.addresses.count > 1 ? links.values.flatMap(\.sentExchanges) : []
         for exchange in sent + links.values.flatMap(\.unsentExchanges) { exchange.tickCutOff() }
+        probe()
+    }
+
+    /// Looks for a server that is back. The reads fail too soon to try a second server, and a
+    /// blocking query would get no response from the first one either.
+    private func probe() {
+        guard !exchange(&isProbing, with: true) else { return }
+        ask(inquiry("/v1/status/leader", at: nil), bytesMax: limits.responseBytesMax) { [self] _ in
+            isProbing = false
+        }
     }
 
     // MARK: The cluster
