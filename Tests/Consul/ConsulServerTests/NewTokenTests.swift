@@ -60,7 +60,9 @@ import VirtualReplica
         #expect(TestAnswer(try client.received()).status == 500)
     }
 
-    @Test(arguments: ["kv/a", "kv/a?stale&token=wrong", "agent/self?token=new"])
+    @Test(arguments: [
+        "kv/a", "kv/a?stale&token=wrong", "agent/self?token=new", "internal/acl/rights?token=gone",
+    ])
     func `a denial that needs no leader does not wait`(path: String) throws {
         try createToken(policies: [])
         beginTerm(asLeader: false)

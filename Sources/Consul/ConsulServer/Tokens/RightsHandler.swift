@@ -14,7 +14,9 @@ enum RightsHandler {
     static func rights(_ request: Request, on loop: ConsulLoop) throws(StateError) -> HandlerAction
     {
         guard let accessor = try Authorizer.resolve(request, on: loop)?.accessor else {
-            return request.deny(with: .text(403, ErrorTexts.unknownToken), on: loop)
+            // After a 500, an agent would grant a revoked token the rights that it has cached.
+            let denial = Response.text(403, ErrorTexts.unknownToken)
+            return loop.status.knowsLeader ? request.deny(with: denial, on: loop) : .respond(denial)
         }
         do throws(Response) {
             let subject = ACLQuery.Subject.ownRights(accessor: accessor)
