@@ -238,7 +238,7 @@ final class ZooKeeperConnection {
     private func revoke() {
         guard !state.isEnding else { return }
         client.audit.authentication("reload", code: .authFailed)
-        closeWhenSent(.authentication, ["error": "the rules of client.authentication have changed"])
+        closeWhenSent(.authentication, ["error": "the rules of authentication have changed"])
     }
 
     func connect(_ request: ConnectRequest) {
