@@ -220,7 +220,10 @@ package enum LinkMutant: String, CaseIterable, Sendable {
         if self == .probesWithData { limits.probeBytesMax = limits.payloadBytesMax }
         if self == .keepsTimeout { limits.electionGrowthMax = 1 }
         if self == .ignoresBrokenTransfers { limits.brokenTransfersMax = .max }
-        if self == .keepsNarrowLeader { limits.transitTimeouts = 1_000 }
+        // Entries that never arrive are late too, so the timer would hide the first of these bugs.
+        if self == .ignoresBrokenTransfers || self == .keepsNarrowLeader {
+            limits.transitTimeouts = 1_000
+        }
         if self == .forgetsStepDowns { limits.narrowLinkMemoryTicks = 0 }
         return limits
     }

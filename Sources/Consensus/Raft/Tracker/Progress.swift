@@ -115,6 +115,7 @@ struct Progress {
     mutating func connectionBroke(last: LogIndex) {
         if isConnectionWorking, match < last { brokenTransfers += 1 }
         isConnectionWorking = false
+        transit.retain(inflights.messages)
         probeMatch()
     }
 
@@ -203,6 +204,6 @@ struct Progress {
 
     private mutating func forgetInflights() {
         inflights.removeAll()
-        transit = TransitTimer()
+        transit.windowWasEmptied()
     }
 }

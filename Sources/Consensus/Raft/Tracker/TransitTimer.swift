@@ -7,6 +7,18 @@ struct TransitTimer {
     private var sample: (last: LogIndex, bytes: Int, tick: UInt64)?
     /// How many times the sample has used up its allowance; 0 on a good link.
     private(set) var overrun = 0
+    /// The messages that were in transit when the connection broke. A full link drops packets until
+    /// its connection breaks, and would never look narrow if each break began a new sample.
+    private var retained: [Inflights.Slot] = []
+
+    /// Keeps timing these messages until their entries arrive, unless earlier ones are still due.
+    mutating func retain(_ messages: [Inflights.Slot]) {
+        if retained.isEmpty { retained = messages }
+    }
+
+    mutating func windowWasEmptied() {
+        if retained.isEmpty { self = TransitTimer() }
+    }
 
     mutating func update(
         received: LogIndex,
@@ -14,7 +26,8 @@ struct TransitTimer {
         at tick: UInt64,
         limits: RaftLimits
     ) {
-        let missing = inflights.messages.drop { $0.last <= received }
+        retained.removeAll { $0.last <= received }
+        let missing = (retained.isEmpty ? inflights.messages : retained).drop { $0.last <= received }
         guard let sample, let arriving = missing.first, arriving.last <= sample.last else {
             let bytes = missing.reduce(0) { $0 + $1.bytes }
             (sample, overrun) = (missing.last.map { ($0.last, bytes, tick) }, 0)
