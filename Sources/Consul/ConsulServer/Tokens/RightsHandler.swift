@@ -5,6 +5,7 @@ import GoFormats
 import HTTP
 import JSON
 import LogCommands
+import Replica
 import StateMachine
 
 /// /v1/internal/acl/: what the client's own token allows. Any valid token may ask, since it could
