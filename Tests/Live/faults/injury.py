@@ -16,6 +16,8 @@ HANDOVER_SECONDS = 10
 # 0.2 Mbit/s, and how long a leader with such links may keep writes from succeeding: the promised
 # 20 s, and the timeouts of two writes.
 NARROW_BYTES_PER_SECOND, NARROW_SECONDS = 25_000, 30
+# The promised time doubles if the same leader's links narrow again within this time.
+RECURRENCE_SECONDS = 600
 SHORT_CUTS_SECONDS = [0.4, 0.7, 1.4, 1.4]
 
 
@@ -173,12 +175,15 @@ class Injury:
         for other in self.others(narrow):
             self.network.narrow(narrow.number, other, NARROW_BYTES_PER_SECOND)
         began = time.monotonic()
+        earlier = narrow.narrowings if began - narrow.narrowed_at < RECURRENCE_SECONDS else 0
+        seconds = NARROW_SECONDS << earlier
         for _ in polls(math.inf):
-            if self.cluster.stalls.exceeds(NARROW_SECONDS, began, time.monotonic()):
+            if self.cluster.stalls.exceeds(seconds, began, time.monotonic()):
                 raise AssertionError(f"Write progress: no large write succeeded within "
-                                     f"{NARROW_SECONDS} s after the links of {narrow.name} narrowed")
+                                     f"{seconds} s after the links of {narrow.name} narrowed")
             if request(self.cluster.node(other), "PUT", "/v1/kv/large", LARGE_VALUE) == 200:
                 break
+        narrow.narrowed_at, narrow.narrowings = time.monotonic(), earlier + 1
         return f"{narrow.name}: a large write after {time.monotonic() - began:.1f} s"
 
     def isolate_one(self) -> str:

@@ -107,6 +107,8 @@ class Node(Server):
         self.trigger = directory / f"{name}.trigger"
         self.ballast = self.disk / "ballast"
         self.zookeeper = (self.host, 2181)
+        # When it was last replaced for narrow links, and how often in a row.
+        self.narrowed_at, self.narrowings = 0.0, 0
         self.environment |= {"LD_PRELOAD": str(library), "SYNCFAULT_TRIGGER": str(self.trigger)}
         self._mount(directory / f"{name}.image", "tmpfs" if self.number % 3 == 2 else "ext4",
                     mebibytes)
