@@ -111,10 +111,10 @@ struct BackupSchedule {
         // A listing may lag behind, so the pauses between extra snapshots also apply to this.
         if let expected { hasLostSnapshot = coverage.newestSnapshot?.index ?? .zero < expected }
         if let damage = coverage.damage { note(damage.flaw, through: damage.through) }
+        if let conflict = coverage.conflict { throw conflict }
         let leftover = try backups.leftoverBytes(members: shared.status.servers.map(\.name))
         let free = try BackupVolume.space(at: backups.directory)?.freeBytes
         shared.progress.withLock { ($0.leftoverBytes, $0.freeBytes) = (leftover, free) }
-        if let conflict = coverage.conflict { throw conflict }
     }
 
     /// A snapshot follows if the newest state depends on the damaged file.
