@@ -33,8 +33,8 @@ extension RaftNode {
         if isStorageStalled && !isOnlyVoter || isStorageFailed || isUnfitToLead {
             return transferToBestVoter()
         }
-        if !checkQuorum() { return stepDownWithoutQuorum() }
         if shouldStepDownForNarrowLinks { return stepDownForNarrowLinks() }
+        if !checkQuorum() { return stepDownWithoutQuorum() }
         guard heartbeatElapsed >= limits.heartbeatTicks else { return }
         sendHeartbeats(beginningRound: reads.wantsRound || limits.leaseTicks != nil)
         reports.queueAll()

@@ -5,7 +5,7 @@ extension RaftNode {
     /// Whether this node has just stepped down for narrow links. It has the longest log and would
     /// win again, so it does not campaign until the others' timeouts have passed, however grown.
     package var avoidsLeading: Bool {
-        let ticks = UInt64(2 * limits.electionGrowthMax * limits.electionTicks)
+        let ticks = UInt64(3 * limits.electionGrowthMax * limits.electionTicks)
         return narrowStepDown.map { now - $0.tick < ticks } ?? false
     }
 
@@ -18,8 +18,16 @@ extension RaftNode {
         let hasWideQuorum = memberships.current.isQuorum { node in
             node == id || heardPeer(node).map { $0.transit.overrun < overrunMax } == true
         }
-        return !hasWideQuorum
-            && memberships.current.isQuorum { heardPeer($0)?.fitness?.mayLead == true }
+        return !hasWideQuorum && canOthersElect
+    }
+
+    /// Full links break and return in turn, so the followers need not be heard at the same moment.
+    /// They also fall behind by different amounts, so it is enough that one of them may lead.
+    private var canOthersElect: Bool {
+        let silenceMax = 2 * limits.transitTimeouts * limits.electionTicks
+        let alive = tracker.peers.filter { $0.fitness != nil && now - $0.contactTick < silenceMax }
+        return alive.contains { $0.fitness?.mayLead == true }
+            && memberships.current.isQuorum { node in alive.contains { $0.id == node } }
     }
 
     /// The entries that are still on their way would count as contact with a leader, and delay the

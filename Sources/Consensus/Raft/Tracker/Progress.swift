@@ -93,6 +93,7 @@ struct Progress {
         invariant(mayProbe() || state == .replicate, "a follower gets one snapshot at a time")
         invariant(index >= match, "a snapshot is not behind the follower")
         forgetInflights()
+        transit = TransitTimer()
         state = .snapshot(index)
     }
 

@@ -27,7 +27,8 @@ struct TransitTimer {
         limits: RaftLimits
     ) {
         retained.removeAll { $0.last <= received }
-        let missing = (retained.isEmpty ? inflights.messages : retained).drop { $0.last <= received }
+        let timed = retained.isEmpty ? inflights.messages : retained
+        let missing = timed.drop { $0.last <= received }
         guard let sample, let arriving = missing.first, arriving.last <= sample.last else {
             let bytes = missing.reduce(0) { $0 + $1.bytes }
             (sample, overrun) = (missing.last.map { ($0.last, bytes, tick) }, 0)

@@ -1,0 +1,43 @@
+import Testing
+
+@testable import Raft
+
+/// A leader whose full links broke in turn never heard both followers at once, and so it stayed.
+@Suite struct NarrowLinkTests {
+    /// The entries of both followers are late. The first follower has just been heard.
+    private func stepsDown(secondSilentTicks: UInt64, mayLead: [Bool]) throws -> Bool {
+        let (limits, index, now) = (RaftLimits(), LogIndex(1), UInt64(1_000))
+        let voters = Membership(voters: [NodeID(1), NodeID(2), NodeID(3)])
+        let leader = try Member(id: NodeID(1), restored: .bootstrap(voters), limits: limits)
+        let append = Message.Append(
+            previousIndex: .zero,
+            previousTerm: .zero,
+            commit: .zero,
+            entries: [Entry(index: index, term: Term(1))]
+        )
+        return try leader.change { node in
+            node.now = now
+            node.tracker.follow(voters, without: NodeID(1), last: .zero, tick: 0)
+            for (position, heardAt) in [now, now - secondSilentTicks].enumerated() {
+                var peer = node.tracker[position]
+                _ = peer.accepted(.zero)
+                peer.sent(append, bytes: 100)
+                for tick in [0, heardAt] { peer.received(.zero, at: tick, limits: limits) }
+                peer.heard(at: heardAt)
+                peer.fitness = Fitness(hasSpace: true, mayLead: mayLead[position], entryBytesMax: 1)
+                node.tracker[position] = peer
+            }
+            return node.shouldStepDownForNarrowLinks
+        }
+    }
+
+    @Test func `a leader steps down while one follower reconnects or lags`() throws {
+        #expect(try stepsDown(secondSilentTicks: 100, mayLead: [true, true]))
+        #expect(try stepsDown(secondSilentTicks: 0, mayLead: [true, false]))
+    }
+
+    @Test func `a leader stays if the others could elect nobody`() throws {
+        #expect(try !stepsDown(secondSilentTicks: 200, mayLead: [true, true]))
+        #expect(try !stepsDown(secondSilentTicks: 0, mayLead: [false, false]))
+    }
+}
