@@ -77,7 +77,7 @@ struct CursorPosition: ~Copyable {
 /// stay valid after further moves, until the transaction ends or writes.
 public struct Cursor: ~Copyable, ~Escapable {
     private var position: CursorPosition
-    /// Nil if no layer has changed the table.
+    /// The position in the buffer's layers; nil if no layer has changed the table.
     private var overlay: OverlayCursor?
 
     @_lifetime(borrow owner)

@@ -44,7 +44,8 @@ public struct EnvironmentOptions: Hashable, Sendable {
 @safe
 public final class Environment: @unchecked Sendable {
     let handle: OpaquePointer
-    /// That of the machine which created the file; this one's may differ.
+    /// The file's page size. It comes from the machine that created the file, and may differ from
+    /// this machine's.
     public let pageBytes: Int
     let overlay: Overlay?
     /// The plain environment below the overlay.
@@ -53,7 +54,7 @@ public final class Environment: @unchecked Sendable {
     let isReadOnly: Bool
     let commitCount: CommitCount
     let openedTables: Mutex<[NamedTable]>
-    /// Of the copies that are under way.
+    /// One journal for each copy that is under way.
     let journals = Mutex<[RowJournal]>([])
 
     private static let openAttemptsMax = 200
@@ -72,7 +73,7 @@ public final class Environment: @unchecked Sendable {
         pageBytes = Int(raw.ms_psize)
     }
 
-    /// - Parameter tables: all that it shows.
+    /// - Parameter tables: all tables that the new environment exposes.
     init(over file: Environment, tables: [NamedTable], overlay: Overlay) {
         unsafe handle = file.handle
         (pageBytes, isReadOnly, commitCount) = (file.pageBytes, file.isReadOnly, file.commitCount)

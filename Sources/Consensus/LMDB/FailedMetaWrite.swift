@@ -13,7 +13,7 @@ extension Environment {
     private static let readerPauseMicroseconds: UInt32 = 1_000
 
     /// Call after a commit has found the disk full. The pages that it wrote are free ones.
-    /// - Parameter id: of the failed transaction.
+    /// - Parameter id: the number of the failed transaction.
     /// - Throws: `panicked` if its meta page shows, or if the refusal is that of an unknown LMDB.
     func settleFailedCommit(id: UInt64) throws(LMDBError) {
         guard LibraryVersion.loaded.isKnown else {

@@ -8,7 +8,8 @@ extension Reader {
         return count
     }
 
-    /// Those pages, as ascending runs. Readers of older snapshots may still use them.
+    /// The pages that this snapshot does not use, as ascending ranges. Readers of older snapshots
+    /// may still use them.
     public func freePages() throws(LMDBError) -> [Range<Int>] {
         var pages: [Int] = []
         try forEachFreeList { list in

@@ -22,7 +22,7 @@ public struct Table: Hashable, Sendable {
 }
 
 package struct NamedTable: Hashable, Sendable {
-    /// Nil for the main table.
+    /// The table's name; nil for the main table.
     package let name: String?
     package let table: Table
 }

@@ -34,7 +34,7 @@ public enum LMDBError: Error, Hashable, Sendable {
     case tablesUnopened
     /// All reader slots are in use.
     case readersFull(Operation)
-    /// A reader of another process with the same ID holds its place: one in another container.
+    /// A reader in another container has the same process ID, and holds LMDB's lock for that ID.
     case sameProcessID
     /// The transaction changed too many pages.
     case transactionTooBig(Operation)
@@ -113,8 +113,8 @@ func check(_ code: Int32, _ operation: LMDBError.Operation) throws(LMDBError) {
     guard code == 0 else { throw LMDBError(code, operation) }
 }
 
-/// For a call that may write pages, before which `errno` was cleared. `mdb_page_flush` makes EIO of
-/// a write that a full disk cut short; no system call has failed then.
+/// Checks the result of a call that may write pages; clear `errno` before that call.
+/// `mdb_page_flush` reports a short write on a full disk as EIO, and leaves `errno` at 0.
 func checkWrite(_ code: Int32, _ operation: LMDBError.Operation) throws(LMDBError) {
     try check(code == EIO && errno == 0 ? ENOSPC : code, operation)
 }

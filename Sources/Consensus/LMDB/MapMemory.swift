@@ -3,16 +3,16 @@ internal import Glibc
 
 /// How the kernel reads a map's pages.
 public enum MapPaging: Sendable {
-    /// With their neighbours, which helps if the map fits into memory.
+    /// Pages are read with their neighbours, which helps if the map fits into memory.
     case readAhead
-    /// One by one, so that no page in use is evicted for another's neighbours.
+    /// Pages are read one by one, so that read-ahead evicts no page that is in use.
     case singlePages
 }
 
 /// Advice to the kernel about the map's pages. All of it is safe beside running transactions: the
 /// map is shared, so pages removed from the process stay in the page cache.
 extension Environment {
-    /// Counts for the pages that are not in memory yet.
+    /// Sets how the kernel reads the pages that are not in memory yet.
     public func setPaging(_ paging: MapPaging) throws(LMDBError) {
         try advise(paging == .readAhead ? MADV_NORMAL : MADV_RANDOM)
     }
@@ -37,7 +37,7 @@ extension Environment {
         }
     }
 
-    /// Empty if the file has no table.
+    /// The address range of the map; empty if the file has no table.
     func mapAddresses() throws(LMDBError) -> Range<Int> {
         guard let start = unsafe try mapStart() else { return 0..<0 }
         return Int(bitPattern: start)..<(Int(bitPattern: start) + (try information().mapBytes))

@@ -94,12 +94,13 @@ public struct ReadTransaction: ~Copyable, @unchecked Sendable {
         guard environment.isReadOnly else {
             return environment.commitCount.value == commitCountBefore
         }
-        // The newer meta page shows while its flush lasts, for which only a tool may wait.
+        // Another process may commit, so ask the meta page. That can mean waiting for the writer's
+        // flush, which is acceptable only for a tool.
         return try UInt64(unsafe mdb_txn_id(handle)) == environment.information().lastTransaction
     }
 
-    /// Reached only if another process is slow between the two steps by which it makes a commit
-    /// visible, or died there. No later commit has begun then.
+    /// The limit of attempts in `openNewest`. It is reached only if another process stalls or dies
+    /// between the two steps that make its commit visible. No later commit has begun then.
     private static let renewalsMax = 100_000
 
     /// Commits the transaction, which makes table handles opened in it valid for others.

@@ -6,7 +6,7 @@ package struct RowImage: Hashable, Sendable {
     /// The table's place in `RowJournal.tables`.
     package var table: Int
     package var key: [UInt8]
-    /// Nil if there was no such row, and in a journal of the rows behind a copy.
+    /// The old value; nil if the row did not exist, or if the journal's side is `behind`.
     package var value: [UInt8]?
 
     package init(table: Int, key: [UInt8], value: [UInt8]?) {
@@ -15,14 +15,14 @@ package struct RowImage: Hashable, Sendable {
         self.value = value
     }
 
-    /// With the arrays' own memory.
+    /// The image's size in memory, including the overhead of its arrays.
     var byteCount: Int { 96 + key.count + (value?.count ?? 0) }
 }
 
 /// How far a copy has come: it has the earlier tables, and the rows up to `key` of this one.
 package struct CopyPosition: Hashable, Sendable {
     package var table = 0
-    /// Empty before the table's first row.
+    /// The last key copied; empty before the table's first row.
     package var key: [UInt8] = []
 
     package init(table: Int = 0, key: [UInt8] = []) {
@@ -54,15 +54,15 @@ package final class HeldSnapshot: Sendable {
 package final class RowJournal: Sendable {
     /// Which rows are wanted.
     package enum Side: Sendable {
-        /// Those that are not copied yet, with their values: for a copy as of its beginning.
+        /// Keeps the old values of rows that are not copied yet, for a copy as of its beginning.
         case ahead
-        /// The keys of those that are copied: for a copy as of its end.
+        /// Keeps the keys of rows that are already copied, for a copy as of its end.
         case behind
     }
 
     /// What `take` returns.
     package struct Taken: Sendable {
-        /// In the order of the writes.
+        /// The changed rows, in the order of the writes.
         package var images: [RowImage] = []
         /// Set once a transaction has emptied a table, or changed more than the journal holds: the
         /// last snapshot before it. The journal has no rows of that transaction or of later ones.
@@ -75,7 +75,7 @@ package final class RowJournal: Sendable {
         var byteCount = 0
     }
 
-    /// In the order of their names.
+    /// The tables to copy, sorted by name.
     package let tables: [NamedTable]
     /// `Reader.highestKey` of each table when the journal began.
     package let lastKeys: [[UInt8]]
@@ -102,19 +102,19 @@ package final class RowJournal: Sendable {
         }
     }
 
-    /// Counts from the next write transaction on.
+    /// Records how far the copy has come. It takes effect with the next write transaction.
     package func advance(to position: CopyPosition) {
         contents.withLock { $0.position = position }
     }
 
-    /// Also releases the snapshot of its end.
+    /// Drops all rows, and releases the snapshot in `Taken.end`.
     func clear() { contents.withLock { $0 = Contents() } }
 
     func place(of table: Table) -> Int? {
         Int(table.handle) < places.count ? places[Int(table.handle)] : nil
     }
 
-    /// For a write transaction that begins; nil if the journal has ended.
+    /// Returns the draft for a new write transaction; nil if the journal has ended.
     func makeDraft() -> JournalDraft? {
         contents.withLock { contents in
             guard contents.taken.end == nil else { return nil }
@@ -176,7 +176,7 @@ struct JournalDraft {
 extension Environment {
     /// Begins a journal between two write transactions. It covers this process's writes, and the
     /// tables that it has opened, which must be all. Call `endJournal` afterwards.
-    /// - Parameter bytesMax: of rows that were not taken yet.
+    /// - Parameter bytesMax: the most memory for rows that were not taken yet.
     package func beginJournal(
         of side: RowJournal.Side,
         bytesMax: Int

@@ -59,7 +59,7 @@ extension Environment {
 }
 
 extension Reader {
-    /// Of the file, without an overlay.
+    /// The table's statistics in the file. Rows in an overlay are not counted.
     public func statistics(of table: Table) throws(LMDBError) -> TableStatistics {
         var raw = MDB_stat()
         try check(unsafe mdb_stat(transaction, table.handle, &raw), .statistics)

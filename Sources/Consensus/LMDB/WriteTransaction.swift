@@ -16,9 +16,9 @@ public struct WriteTransaction: ~Copyable {
     public let environment: Environment
     /// Whether LMDB has freed the handle.
     private var isFinished = false
-    /// One for each copy that is under way.
+    /// The rows that this transaction has noted for each copy that is under way.
     private var drafts: [JournalDraft]
-    /// Nil if it writes to the file.
+    /// The write to the buffer; nil if the transaction writes to the file.
     private let buffered: BufferedWrite?
 
     /// Waits until no other write transaction is open.

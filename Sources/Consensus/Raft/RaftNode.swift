@@ -63,7 +63,7 @@ package struct RaftNode: ~Copyable {
 
     /// Ticks since start.
     var now: UInt64 = 0
-    /// Ticks since the election timer was reset, and those by which it exceeds the timeout.
+    /// Ticks since the election timer was reset. It expires at the timeout plus `electionJitter`.
     var electionElapsed = 0
     var electionJitter = 0
     /// Elections in which this node still lets the others campaign first.
@@ -81,7 +81,7 @@ package struct RaftNode: ~Copyable {
     /// A peer with a newer log reported this node as removed: it no longer starts elections.
     var isRemoved = false
     var isStorageFailed = false
-    /// See `setUnfitToLead`.
+    /// Whether this node's state is corrupt; see `setUnfitToLead`.
     var isUnfitToLead = false
     /// Whether the disks have space for every kind of write; reported to the leader.
     package var hasSpace = true
@@ -89,7 +89,7 @@ package struct RaftNode: ~Copyable {
     package var entryBytesMax = Int.max
 
     var reports = ReportQueue()
-    /// Since the start.
+    /// Whether any leader has been heard since this node started.
     var hasHeardLeader = false
     /// The newest committed entry that a peer has reported.
     var knownCommitted = LogPosition.zero
@@ -100,11 +100,12 @@ package struct RaftNode: ~Copyable {
     /// that have them. The caller stores every change, and passes it in `RestoredState`.
     package internal(set) var forgotten: LogPosition?
 
-    /// Used only by the leader.
+    /// The followers' progress. Like `reads` and `transfer`, it is empty unless this node leads.
     var tracker = Tracker()
     var reads = ReadQueue()
     var transfer: Transfer?
-    /// The first entry of this leader's term.
+    /// The first entry of this leader's term. Only entries from here on commit by counting copies,
+    /// and reads and membership changes need this one to be committed.
     var termStart = LogIndex.zero
     var uncommittedBytes = 0
 

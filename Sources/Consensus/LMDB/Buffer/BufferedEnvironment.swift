@@ -11,12 +11,12 @@ package struct BufferUse: Equatable, Sendable {
     /// The number of the newest commit.
     package var id: UInt64 = 0
     package var active = LayerSize()
-    /// Nil unless a merge is under way.
+    /// The size of the frozen layer; nil unless a merge is under way.
     package var frozen: LayerSize?
 
     package init() {}
 
-    /// What the rows take in pages.
+    /// The estimated size of both layers' rows in the file's pages.
     package var byteCount: Int { active.byteCount + (frozen?.byteCount ?? 0) }
 
     /// The room that the file must still have for the rows. A layer that replaces whole tables
@@ -30,7 +30,7 @@ package struct BufferUse: Equatable, Sendable {
 extension Environment {
     var buffer: ChangeBuffer? { if case .buffer(let buffer) = overlay { buffer } else { nil } }
 
-    /// Empty unless it is the environment of a `Checkpointer`.
+    /// The sizes of the buffer's layers. Only a `Checkpointer`'s environment has a buffer.
     package var bufferUse: BufferUse {
         var use = BufferUse()
         guard let moment = buffer?.moment else { return use }
@@ -38,8 +38,8 @@ extension Environment {
         return use
     }
 
-    /// For reading a file that a `Checkpointer` has written, or writes in another process: without
-    /// its runs, its tables are not those of any one moment.
+    /// Returns a view of the file with its runs on top. Use it to read a file that a `Checkpointer`
+    /// has written, or writes in another process: the tables alone may mix old and new rows.
     package func withRuns() throws(LMDBError) -> Environment {
         guard let table = try CheckpointTable(in: self, creating: nil) else { return self }
         return Environment(over: self, tables: table.tables, overlay: .runs(table))

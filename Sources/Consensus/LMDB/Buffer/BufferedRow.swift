@@ -16,7 +16,7 @@ struct BufferedRow {
 
     private enum Kind: UInt8 {
         case deleted, written
-        /// An earlier run has a version of it.
+        /// The row was written, and an earlier run may hold an older version of it.
         case writtenOverSaved
     }
 
@@ -59,11 +59,11 @@ struct BufferedRow {
     private var keyBytes: Int { Int(unsafe header.pointee.keyBytes) }
 
     var isDeleted: Bool { unsafe header.pointee.kind == .deleted }
-    /// That of the draft which put it.
+    /// The transaction number of the draft that put the row.
     var transaction: UInt32 { unsafe header.pointee.transaction }
     /// The run that saves this version of the row; see `Checkpointer`.
     var run: UInt32 { unsafe header.pointee.run }
-    /// About what the row takes in a page.
+    /// The estimated size of the row in a page of the file.
     var byteCount: Int { unsafe 10 + keyBytes + Int(header.pointee.valueBytes) }
 
     /// Whether a run before `current` may have a version of the row, so that its deletion must be
@@ -72,12 +72,12 @@ struct BufferedRow {
         unsafe run != current || header.pointee.kind != .written
     }
 
-    /// Only before the row is published.
+    /// Marks the row as `writtenOverSaved`. Call this only before readers can see the row.
     func noteThatItReplacesSaved() {
         if !isDeleted { unsafe header.pointee.kind = .writtenOverSaved }
     }
 
-    /// Only before the row is published.
+    /// Replaces the value in place. Call this only before readers can see the row.
     /// - Returns: false, without a change, unless its value has the same length.
     func overwrite(with value: RawSpan) -> Bool {
         guard !isDeleted, unsafe header.pointee.valueBytes == value.byteCount else { return false }
@@ -97,7 +97,7 @@ struct BufferedRow {
         }
     }
 
-    /// Nil for the mark of a deleted row.
+    /// The row's value; nil for the mark of a deleted row.
     var value: RawSpan? {
         @_lifetime(immortal)
         get {
@@ -119,8 +119,8 @@ struct BufferedRow {
         return found == 0 ? keyBytes - other.byteCount : Int(found)
     }
 
-    /// As `memcmp`, whose call costs more than a few words. Each word begins at `count - 8` or
-    /// before, so the last may overlap the one before it.
+    /// Compares like `memcmp`, but inline for short keys, where the call would cost more than the
+    /// comparison. The last word may overlap the one before it, so no load passes `count`.
     @inline(__always)
     private static func compare(
         _ left: UnsafeRawPointer,

@@ -10,7 +10,7 @@ final class BufferedWrite {
     private let before: Moment
     private let frozen: Layer
     private var draft: LayerDraft
-    /// Nil once the transaction has ended.
+    /// The snapshot of the file below the layers; nil once the transaction has ended.
     private var file: ReadTransaction?
     /// LMDB's handle of `file`.
     let fileHandle: OpaquePointer
@@ -34,7 +34,7 @@ final class BufferedWrite {
 
     func commit() { buffer.commit(draft, after: before) }
 
-    /// Call once, after `commit` or instead of it.
+    /// Releases the write lock. Call this once, after `commit` or instead of it.
     func end() { buffer.end(file.take()) }
 
     func put(_ key: RawSpan, _ value: RawSpan, in table: Table) throws(LMDBError) {

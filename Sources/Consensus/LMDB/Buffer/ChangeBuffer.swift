@@ -9,7 +9,7 @@ final class Moment: @unchecked Sendable {
     /// The number of the commit.
     let id: UInt64
     let active: OwnedLayer
-    /// Below `active`; being merged into the file.
+    /// The layer below `active`, which is being merged into the file.
     let frozen: OwnedLayer?
 
     init(id: UInt64, active: OwnedLayer, frozen: OwnedLayer?) {
@@ -53,8 +53,8 @@ final class ChangeBuffer: @unchecked Sendable {
     /// Held from the beginning of a transaction to its end, which no closure can span.
     private let writeLock: UnsafeMutablePointer<pthread_mutex_t>
     private let options: BufferOptions
-    /// Earlier moments of the active layer, oldest first, and how many of `retired` each is the
-    /// last to have.
+    /// Earlier moments of the active layer, oldest first. `retiredCount` is the number of nodes in
+    /// `retired` that can be reused once no reader holds that moment or an older one.
     private var earlier: [(moment: Moment, retiredCount: Int)] = []
     private var retired: [RowNode] = []
     /// The writer's view of the file, between two transactions.
@@ -128,7 +128,8 @@ final class ChangeBuffer: @unchecked Sendable {
         earlier.append((newest.withLock { exchange(&$0, with: next) }, retiredCount))
     }
 
-    /// No reader can get an earlier moment, so one that only `earlier` holds is read no more.
+    /// Returns to the arena the nodes that no reader can reach. New readers get only the newest
+    /// moment, so a moment that only `earlier` holds will never be read again.
     private func reclaim() {
         var (momentCount, nodeCount) = (0, 0)
         while momentCount < earlier.count, isKnownUniquelyReferenced(&earlier[momentCount].moment) {
@@ -176,7 +177,8 @@ final class ChangeBuffer: @unchecked Sendable {
             let active = try OwnedLayer(options, rowCount: joined.owned.size.rowCount)
             let next = Moment(id: last.id, active: active, frozen: joined.owned)
             publish(next, retiredCount: 0)
-            // Those nodes are of the frozen layer's arena.
+            // The retired nodes belong to the frozen layer's arena, so the new layer cannot reuse
+            // them.
             (earlier, retired) = ([], [])
             return next
         }

@@ -3,15 +3,15 @@
 struct Layer {
     static var none: Layer { Layer() }
 
-    /// Nil if it has never had a row.
+    /// The node that holds each table's root; nil until the layer is first changed.
     var top: RowNode?
     var index: KeyIndex?
     /// Tables in which nothing below this layer counts.
     var emptied = TableSet()
-    /// That of the draft which made this version.
+    /// The transaction number of the draft that made this version.
     var transaction: UInt32 = 0
-    /// The index may still name rows of earlier transactions that were rolled back, or whose table
-    /// was emptied.
+    /// The first transaction whose rows in `index` can be trusted. Rows of earlier ones may have
+    /// been rolled back, or their table emptied.
     var firstIndexed: UInt32 = 0
 
     func root(of table: Table) -> RowNode? { top?[root: table] }
@@ -26,7 +26,7 @@ struct Layer {
         return root.find(key)
     }
 
-    /// As `find`, but nil also if only the tree could tell.
+    /// Looks the key up in the index alone, so nil does not prove that the layer lacks the row.
     func newestRow(_ key: RawSpan, hash: UInt64, in table: Table) -> BufferedRow? {
         guard case .maybe(let last?)? = index?[hash] else { return nil }
         return isCurrent(last, for: key, in: table) ? last : nil
@@ -38,7 +38,7 @@ struct Layer {
         row.transaction <= transaction && row.transaction >= firstIndexed && row.has(key, in: table)
     }
 
-    /// At the first row that is not below the key.
+    /// Returns a cursor on the first row whose key is `key` or above.
     func cursor(in table: Table, from key: RawSpan = RawSpan()) -> LayerCursor {
         var cursor = LayerCursor(root: root(of: table))
         cursor.seek(atOrAfter: key)
@@ -64,7 +64,7 @@ struct LayerCursor {
 
     init(root: RowNode?) { self.root = root }
 
-    /// Nil behind the last one.
+    /// The current row; nil after the last one.
     var row: BufferedRow? { position.map { $0.leaf[row: $0.place] } }
 
     mutating func seek(atOrAfter key: RawSpan) {

@@ -1,16 +1,16 @@
 /// How much a layer holds.
 package struct LayerSize: Equatable, Sendable {
-    /// With the marks of deleted rows.
+    /// The number of rows, including the marks of deleted ones.
     package var rowCount = 0
     package var deletedCount = 0
-    /// What the rows take in pages.
+    /// The estimated size of the rows in the file's pages.
     package var byteCount = 0
     /// Rows that changed since the last run began.
     package var unsavedCount = 0
     package var unsavedBytes = 0
     /// What the layer's runs take in the file.
     package var savedBytes = 0
-    /// With rows that were replaced since.
+    /// The bytes used in the arena, including rows that have since been replaced.
     package var memoryBytes = 0
     package var hasEmptiedTable = false
 
@@ -75,7 +75,8 @@ struct LayerDraft {
     mutating func put(_ key: RawSpan, _ value: RawSpan?, in table: Table) throws(LMDBError) {
         let hash = KeyIndex.hash(key, in: table)
         let newest = layer.newestRow(key, hash: hash, in: table)
-        // No reader has a row of this draft. So a parent gets many children for one walk.
+        // No reader sees this draft's rows, so they can change in place. That saves a walk down the
+        // tree when a batch updates one parent for many children.
         if let value, let newest, newest.transaction == transaction, newest.overwrite(with: value) {
             return
         }
@@ -119,7 +120,8 @@ struct LayerDraft {
         owned.size.memoryBytes = owned.arena.byteCount
     }
 
-    /// Adds what shows of a table of the layer below, so that this layer can take its place.
+    /// Copies the rows of a table from the layer below, except those that this layer hides, so that
+    /// this layer can replace both.
     mutating func absorb(_ table: Table, of below: Layer) throws(LMDBError) {
         guard !layer.emptied.contains(table) else { return }
         if below.emptied.contains(table) {

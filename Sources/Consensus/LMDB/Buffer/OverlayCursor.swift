@@ -65,7 +65,8 @@ struct OverlayCursor {
         return file.isPlaced
     }
 
-    /// Passes a row of the frozen layer that the active one hides.
+    /// Returns the lower of the two layers' next rows. If their keys are equal, the frozen layer's
+    /// row is skipped.
     private mutating func firstOfLayers() -> (row: BufferedRow, isActive: Bool)? {
         guard let lower = frozen.row else { return active.row.map { ($0, true) } }
         guard let upper = active.row else { return (lower, false) }

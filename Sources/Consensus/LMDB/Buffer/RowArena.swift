@@ -8,7 +8,7 @@ internal import Glibc
 @safe
 final class RowArena: @unchecked Sendable {
     let index: KeyIndex
-    /// Handed out so far, for rows that were replaced since too.
+    /// The bytes allocated so far, including those of rows that have since been replaced.
     private(set) var byteCount = 0
 
     private let options: BufferOptions
@@ -18,13 +18,13 @@ final class RowArena: @unchecked Sendable {
     private var freeNodes: [RowNode] = []
     private var transactionCount: UInt32 = 0
 
-    /// The largest are huge pages, since rows are read at random.
+    /// Chunks grow to the size of a huge page, since rows are read at random.
     private static let chunkBytes = (16 << 10)...(2 << 20)
     private static let indexWords = (1 << 9)...(1 << 21)
     /// MADV_POPULATE_WRITE, which the C library's headers may lack.
     private static let populate: Int32 = 23
 
-    /// - Parameter rowCount: as many as it is expected to get.
+    /// - Parameter rowCount: the expected number of rows, which sizes the index.
     init(_ options: BufferOptions, rowCount: Int) throws(LMDBError) {
         let wanted = max(2 * rowCount, min(options.memoryBytes / 4_096, 1 << 16))
         let words = min(max(wanted, Self.indexWords.lowerBound), Self.indexWords.upperBound)
@@ -73,7 +73,7 @@ final class RowArena: @unchecked Sendable {
         } else {
             unsafe rest = try Self.map(byteCount: bytes, flags: MAP_PRIVATE | MAP_ANONYMOUS)
             unsafe Self.adviseHugePages(for: rest)
-            // One call that maps all pages costs less than a fault for each. Only advice.
+            // One call that maps all pages costs less than a fault for each. A failure is harmless.
             _ = unsafe madvise(rest.baseAddress, rest.count, Self.populate)
         }
         unsafe chunks.append(rest)
@@ -91,7 +91,7 @@ final class RowArena: @unchecked Sendable {
         return unsafe try? Self.map(byteCount: bytes, flags: MAP_SHARED, descriptor: descriptor)
     }
 
-    /// Only advice, which a kernel without them refuses.
+    /// Asks for huge pages. A kernel without them refuses, which is harmless.
     private static func adviseHugePages(for memory: UnsafeMutableRawBufferPointer) {
         guard memory.count >= chunkBytes.upperBound else { return }
         _ = unsafe madvise(memory.baseAddress, memory.count, MADV_HUGEPAGE)

@@ -63,7 +63,7 @@ struct RowNode {
         nonmutating set { unsafe slots[Self.childrenMax + checked(place)] = newValue.start }
     }
 
-    /// `Layer` admits only tables whose handles are slots.
+    /// The root of a table, in a top node. `TableSet.admits` keeps the handles within the slots.
     subscript(root table: Table) -> RowNode? {
         get { unsafe slots[Int(table.handle)].map { unsafe RowNode(at: $0) } }
         nonmutating set { unsafe slots[Int(table.handle)] = newValue?.start }

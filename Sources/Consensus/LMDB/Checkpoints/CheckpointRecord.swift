@@ -31,7 +31,7 @@ package struct CheckpointRecord: Equatable, Sendable {
         return writer.bytes
     }
 
-    /// Nil if it is damaged, or of another version.
+    /// Fails if the record is damaged or has another version.
     package init?(_ bytes: RawSpan) {
         guard bytes.byteCount > 8 else { return nil }
         let body = bytes.extracting(first: bytes.byteCount - 8)

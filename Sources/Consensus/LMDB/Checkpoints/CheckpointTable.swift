@@ -20,7 +20,7 @@ struct CheckpointTable: Sendable {
     }
 
     let table: Table
-    /// The others of the file, in the order of their names.
+    /// All other tables of the file, sorted by name.
     let tables: [NamedTable]
     private let pieceBytes: Int
     private static let usualRowBytes = 200
@@ -42,11 +42,11 @@ struct CheckpointTable: Sendable {
         }
         table = opened.remove(at: own).table
         tables = opened
-        // LMDB's header of a page, and the checksum.
+        // A piece fills a page, less LMDB's page header and the checksum.
         pieceBytes = file.pageBytes - 16 - 8
     }
 
-    /// Nil if the table is new.
+    /// Reads the stored record; nil if no checkpoint has written one yet.
     func record(_ reader: Reader) throws(LMDBError) -> CheckpointRecord? {
         let key = CheckpointRecord.key
         guard let stored = try reader.get(key.rawSpan, in: table) else { return nil }
@@ -150,7 +150,7 @@ struct CheckpointTable: Sendable {
                 let page = unsafe UnsafeMutableRawPointer(
                     mutating: bytes.baseAddress?.advanced(by: -offset)
                 )
-                // Only advice: without it the page is read when it is needed.
+                // A failure is harmless: the page is then read when it is needed.
                 _ = unsafe madvise(page, offset + bytes.count, MADV_WILLNEED)
             }
         }

@@ -14,16 +14,16 @@ internal import Bytes
 /// Complete runs that are found at the start become the frozen layer. One thread at a time uses a
 /// checkpointer, which has no clock: its owner decides when to begin, and takes the steps.
 package final class Checkpointer {
-    /// For readers and for the writer; its commits are in memory.
+    /// The buffered view that readers and the writer use. Its commits go to memory.
     package let environment: Environment
-    /// Only this class may write to it.
+    /// The file below the buffer. Only this class may write to it.
     package let file: Environment
     /// The newest commit of `environment` that survives a crash.
     package private(set) var durableID: UInt64
 
     private struct Run {
         var walk: LayerWalk
-        /// Holds the layer's nodes.
+        /// Keeps the layer's nodes from being reused while the run reads them.
         let moment: Moment
         let isWhole: Bool
         /// Whether it is the last run of the frozen layer.
@@ -43,10 +43,10 @@ package final class Checkpointer {
     private let table: CheckpointTable
     private let labelRow: (table: Table, key: [UInt8])?
     private let map: Range<Int>
-    /// As committed, but for the sums of scans.
+    /// The last committed record, plus what scans have added to its sums since.
     private var record: CheckpointRecord
     private var run: Run?
-    /// Set while there is a frozen layer; it waits for that layer's run.
+    /// The merge of the frozen layer, if there is one. It begins when that layer's run is saved.
     private var merge: Merge?
     private var mayHaveGarbage = true
     /// Arenas of merged layers. Unmapping one takes milliseconds, which no reader should spend.
@@ -55,7 +55,7 @@ package final class Checkpointer {
     /// - Parameters:
     ///   - file: must not have opened a table yet.
     ///   - tables: are created if they are missing.
-    ///   - sums: of a file that has no record.
+    ///   - sums: the sums to start from if the file has no record.
     ///   - label: the row for `CheckpointRecord.labelKey`.
     package init(
         _ file: Environment,
@@ -102,7 +102,7 @@ package final class Checkpointer {
         (run, merge) = (old.run, old.merge)
     }
 
-    /// Of the file's tables. What a scan adds is stored with the next step.
+    /// The sums of the file's tables. What a scan adds is stored with the next step.
     package var sums: RowSums {
         get { record.sums }
         set { record.sums = newValue }
@@ -183,7 +183,7 @@ package final class Checkpointer {
             }
             return try save(run, bytesMax: bytesMax)
         }
-        // First, so that the merge can use the pages of earlier runs.
+        // Garbage is collected first, so that the merge can use the pages of earlier runs.
         if mayHaveGarbage, try collectGarbage(bytesMax: bytesMax) { return }
         if let merge { try advance(merge, bytesMax: bytesMax) }
     }
@@ -254,7 +254,8 @@ package final class Checkpointer {
         mayHaveGarbage = true
     }
 
-    /// - Returns: false if there was none.
+    /// Deletes some pieces that belong to no complete run.
+    /// - Returns: false if there were none.
     private func collectGarbage(bytesMax: Int) throws(LMDBError) -> Bool {
         var writing = try WriteTransaction(file)
         // Freeing a page writes 8 bytes, but reads its header.

@@ -1,8 +1,8 @@
 internal import Bytes
 internal import CLMDB
 
-/// The way of a checkpoint through the rows of a layer, table by table, in steps. It is a value, so
-/// a step whose commit fails is repeated from the copy that was kept.
+/// A checkpoint's position in the rows of a layer, which it visits table by table. It is a value,
+/// so a step whose commit fails is repeated from the copy that was kept.
 struct LayerWalk {
     /// Which changes a merge makes while it passes through all tables.
     private enum Pass {
@@ -16,12 +16,12 @@ struct LayerWalk {
     let owned: OwnedLayer
     private var pass = Pass.everything
     private let tables: [NamedTable]
-    /// The place in `tables`.
+    /// The index of the current table in `tables`.
     private var place = 0
-    /// Nil before that table is begun.
+    /// The position in the current table; nil until the walk enters that table.
     private var cursor: LayerCursor?
     private(set) var rowCount = 0
-    /// A row that a step only passes costs time too.
+    /// What a skipped row counts against a step's budget, since skipping takes time too.
     private static let passedRowBytes = 4
 
     init(_ owned: OwnedLayer, tables: [NamedTable]) {
@@ -172,7 +172,8 @@ private struct TableMerge: ~Copyable {
         return (RowSums.hash(row.key, value) &- old, byteCount)
     }
 
-    /// LMDB copies a page out of the map when the transaction first changes it.
+    /// Whether the cursor has reached a page that this transaction has not changed yet. Such a page
+    /// is still in the map: LMDB copies a page out when it first changes it.
     private mutating func isOnNewPage() -> Bool {
         let address = Int(bitPattern: unsafe writer.position.key.mv_data)
         guard map.contains(address), address / pageBytes != lastPage else { return false }

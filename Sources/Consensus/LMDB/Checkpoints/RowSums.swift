@@ -13,7 +13,7 @@ package struct RowSums: Equatable, Sendable {
         var sum: UInt64 = 0
     }
 
-    /// A table is missing until its first scan, if its rows came from a file without sums.
+    /// The sums by table name. A table from a file without sums is missing until its first scan.
     package internal(set) var byTable: [String: UInt64] = [:]
     /// The ID of the cluster whose rows these are; empty if that is unknown.
     package var owner: [UInt8] = []
@@ -30,7 +30,7 @@ package struct RowSums: Equatable, Sendable {
     }
 
     /// Notes that a scan has read the table's next rows, with no merge during that.
-    /// - Parameter sum: of these rows.
+    /// - Parameter sum: the sum of these rows' hashes.
     package mutating func scanned(_ table: String, through lastKey: [UInt8], sum: UInt64) {
         let before = scan?.table == table ? scan?.sum ?? 0 : 0
         scan = Scan(table: table, lastKey: lastKey, sum: before &+ sum)

@@ -17,7 +17,7 @@ struct CursorPath {
         static let indexes = 328
     }
 
-    /// C_INITIALIZED.
+    /// LMDB's cursor flag `C_INITIALIZED`.
     private static let placedFlag: UInt32 = 1
 
     private let start: UnsafeMutableRawPointer

@@ -18,7 +18,8 @@ internal import CLMDB
 /// Either costs one page, is part of the transaction, and leaves an ordinary tree.
 struct TableWriter: ~Copyable {
     private(set) var position: CursorPosition
-    /// Nil with an unknown LMDB whose cursors differ. The writer then leaves all splits to it.
+    /// The pages above the cursor. It is nil if this LMDB's cursors have an unknown layout; the
+    /// writer then leaves all splits to LMDB.
     private var path: CursorPath?
     private let pageBytes: Int
 
@@ -31,7 +32,7 @@ struct TableWriter: ~Copyable {
         self.pageBytes = pageBytes
     }
 
-    /// LMDB measures a page for a larger node than this.
+    /// The largest new node for which LMDB splits a page by the count of its nodes.
     private var countedBytesMax: Int { (pageBytes - TreePage.headerBytes) / 16 }
 
     /// Moves to the first row whose key is `key` or above. Each change of a row begins with this.

@@ -72,7 +72,8 @@ extension RaftNode {
         becomeFollower(term: term, leader: nil)
     }
 
-    /// What this node waited for in its term has arrived, even if it had given up meanwhile.
+    /// Records contact with the leader, a quorum or a voter. The gap since the last contact of this
+    /// term may lengthen the election timeout, even if that has already expired.
     mutating func recordContact(at tick: UInt64) {
         if let lastContact, lastContact.term == term {
             guard tick > lastContact.tick else { return }

@@ -3,7 +3,7 @@
 
 extension RaftNode {
     /// Whether this node has just stepped down for narrow links. It has the longest log and would
-    /// win again, so it does not campaign until the others' timeouts have passed, however grown.
+    /// win again, so it does not campaign until even the longest election timeout has passed.
     package var avoidsLeading: Bool {
         let ticks = UInt64(3 * limits.electionGrowthMax * limits.electionTicks)
         return narrowStepDown.map { now - $0.tick < ticks } ?? false
@@ -40,7 +40,8 @@ extension RaftNode {
         for follower in followers { send(to: follower, .staleTerm) }
     }
 
-    /// Doubles with each step down, so that the elections end if all links are equally narrow.
+    /// The overrun at which a link counts as narrow. It doubles with each step down, so that the
+    /// elections end if all links are equally narrow.
     private var overrunMax: Int {
         guard let last = narrowStepDown, now - last.tick < limits.narrowLinkMemoryTicks else {
             return 1

@@ -45,7 +45,7 @@ extension RaftNode {
 }
 
 extension Progress {
-    /// Higher is fitter. A member that has reported nothing counts as fit.
+    /// The member's rank as a successor; higher is better. A member without a report counts as fit.
     fileprivate var fitnessRank: Int {
         guard let fitness else { return 2 }
         return !fitness.mayLead ? 0 : fitness.hasSpace ? 2 : 1

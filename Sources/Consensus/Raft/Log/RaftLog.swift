@@ -41,7 +41,7 @@ struct RaftLog {
     var lastTerm: Term { tail.lastTerm }
     var end: LogPosition { LogPosition(term: lastTerm, index: last) }
 
-    /// The order of the indexes, as in the diagram.
+    /// Checks that the indexes are in the order of the type's diagram.
     func assertInvariants() {
         precondition(applied <= delivered, "only delivered entries are applied")
         precondition(delivered <= commit, "only committed entries are delivered")

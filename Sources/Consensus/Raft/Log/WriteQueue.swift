@@ -1,5 +1,9 @@
 /// Writes that are not reported durable yet, and the messages that wait for them: no vote, term or
 /// match index is sent before it would survive a power failure.
+///
+/// A node that forgot a vote could vote twice in one term, and one that forgot an acknowledged
+/// entry could leave a commit without its majority (thesis §3.8). Writes become durable in the
+/// order of their IDs, so `outstanding` holds exactly those after `durable`, up to `issued`.
 struct WriteQueue {
     private struct Outstanding {
         var id: WriteID

@@ -66,7 +66,8 @@ extension RaftNode {
 
     mutating func receiveReadResponse(_ read: ReadID, index: LogIndex?) {
         guard forwarded.remove(read) else {
-            // On a far link each repetition of the read would expire too.
+            // The read has expired before its response came. Lengthen the timeout, or on a slow
+            // link every retry would expire too.
             if index != nil { timeout.silenceEnded(afterTicks: UInt64(limits.electionTicks)) }
             return
         }

@@ -72,7 +72,7 @@ extension RaftNode {
         send(to: tracker[position].id, .append(append))
     }
 
-    /// Nil if the entries were compacted, which may happen between two reads.
+    /// Reads the entries for an append; nil if they were compacted, which can happen at any time.
     private func entriesToSend(
         from next: LogIndex,
         bytesMax: Int

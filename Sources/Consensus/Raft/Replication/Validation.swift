@@ -50,7 +50,7 @@ extension RaftNode {
         }
     }
 
-    /// Another leader in a term that this node leads.
+    /// Describes the fault if the sender claims to lead a term that this node leads.
     private func conflictingLeader(_ message: Message) -> String? {
         guard role == .leader, message.term == term else { return nil }
         return "claims to lead in term \(term.rawValue), which this node leads"

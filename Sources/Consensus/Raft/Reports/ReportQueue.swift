@@ -2,7 +2,7 @@
 struct ReportQueue {
     private var takers: [NodeID] = []
     private(set) var due: [NodeID] = []
-    /// Those that have sent one since the start.
+    /// The peers that have sent a report since this node started.
     private var senders: [NodeID] = []
 
     /// Whether a connected peer that satisfies the condition has not reported since the start.

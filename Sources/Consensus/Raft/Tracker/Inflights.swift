@@ -13,7 +13,7 @@ struct Inflights {
     private(set) var count = 0
     private(set) var bytes = 0
 
-    /// The oldest first.
+    /// The messages in flight, oldest first.
     var messages: [Slot] { (0..<count).map { ring[(head + $0) % ring.count] } }
 
     func isFull(countMax: Int, bytesMax: Int) -> Bool {

@@ -14,9 +14,15 @@ import Invariants
 ///           +--------> +----------+ <---------+
 ///                      | snapshot |
 ///                      +----------+
+///
+/// `match` < `next` always holds. Commits are counted from `match`, so only an acknowledgment
+/// raises it, and it falls only when the member is proven to have lost entries. `next` is a guess:
+/// it runs ahead while entries are streamed, and goes back after a rejection. `inflights` is empty
+/// in every state but `replicate`.
 struct Progress {
     enum State: Hashable {
-        /// One message at a time; `isPaused` until it or a heartbeat is acknowledged.
+        /// The leader searches for the last matching entry, one append at a time. It pauses after
+        /// each until the member responds to that append or to a heartbeat.
         case probe(isPaused: Bool)
         case replicate
         /// The snapshot is being sent, or sent and not yet confirmed by an append.
@@ -44,7 +50,7 @@ struct Progress {
     private(set) var confirmedRound: UInt64 = 0
     /// `match` before the member turned out to have lost entries; nil once it has them again.
     private(set) var forgotten: LogIndex?
-    /// From the member's last report.
+    /// The fitness in the member's last report.
     var fitness: Fitness?
 
     /// The last entry that the member has acknowledged, whether it still has it or not.
@@ -97,7 +103,8 @@ struct Progress {
         state = .snapshot(index)
     }
 
-    /// It needs a snapshot, and there is none yet: asked again with the next heartbeat.
+    /// Pauses a follower that needs a snapshot while there is none. The leader tries again after
+    /// the next heartbeat response.
     mutating func awaitSnapshot() {
         becomeProbe(after: match)
         state = .probe(isPaused: true)
@@ -112,7 +119,7 @@ struct Progress {
         transit.update(received: index, of: inflights, at: tick, limits: limits)
     }
 
-    /// Both ends of both directions report the same break, which counts once.
+    /// Records a broken connection. One break is reported several times, but counts only once.
     mutating func connectionBroke(last: LogIndex) {
         if isConnectionWorking, match < last { brokenTransfers += 1 }
         isConnectionWorking = false
@@ -184,7 +191,7 @@ struct Progress {
         state = .probe(isPaused: true)
     }
 
-    /// Messages may be lost, or entries of the follower: asks whether it has the entry `match`.
+    /// Goes back to probing at `match`, because messages or the follower's entries may be lost.
     mutating func probeMatch() {
         if state == .replicate { becomeProbe(after: match) }
     }

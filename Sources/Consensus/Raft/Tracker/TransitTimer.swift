@@ -3,7 +3,7 @@
 /// It goes by the end of the log in the follower's reports, which does not wait for the disk. And
 /// it allows time for each byte, so a flood that fills a good link does not count either.
 struct TransitTimer {
-    /// What was on its way at one tick.
+    /// The entries that were in transit at `tick`: their last index and their size.
     private var sample: (last: LogIndex, bytes: Int, tick: UInt64)?
     /// How many times the sample has used up its allowance; 0 on a good link.
     private(set) var overrun = 0

@@ -34,7 +34,8 @@ package struct HardState: Hashable, Sendable {
     package var term: Term
     /// The node's vote in `term`.
     package var vote: NodeID?
-    /// Committed at least up to here; only stored along with other writes.
+    /// An index that is known to be committed. It may lag, since it is stored only with other
+    /// writes.
     package var commit: LogIndex
 
     package init(term: Term = .zero, vote: NodeID? = nil, commit: LogIndex = .zero) {

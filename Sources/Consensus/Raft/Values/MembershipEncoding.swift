@@ -32,7 +32,7 @@ extension Membership {
         return bytes
     }
 
-    /// Nil unless `encoded()` of some membership gives exactly these bytes.
+    /// Fails unless `encoded()` of some membership gives exactly these bytes.
     package init?(encoded bytes: ArraySlice<UInt8>) {
         var reader = LittleEndianReader(bytes)
         guard reader.read(UInt8.self) == Membership.encodingVersion,
@@ -68,7 +68,7 @@ extension MembershipRecord {
         return bytes
     }
 
-    /// Nil if the bytes are not a complete, valid encoding.
+    /// Decodes the records; nil if the bytes are not a complete, valid encoding.
     package static func records(encoded bytes: ArraySlice<UInt8>) -> [MembershipRecord]? {
         var reader = LittleEndianReader(bytes)
         guard reader.read(UInt8.self) == Membership.encodingVersion,

@@ -44,7 +44,8 @@ package struct Message: Hashable, Sendable {
         case readResponse(ReadID, index: LogIndex?)
         /// The sender has a higher term: an old leader steps down.
         case staleTerm
-        /// Only for peers that take reports: see `RaftNode.setTakesReports`.
+        /// The state of the sender's log and disk. It is sent only to peers that understand it; see
+        /// `RaftNode.setTakesReports`.
         case report(Report)
     }
 
@@ -135,7 +136,8 @@ package struct Message: Hashable, Sendable {
     }
 
     package struct Heartbeat: Hashable, Sendable {
-        /// At most the receiver's match index.
+        /// The leader's commit index, capped at the receiver's match index: beyond that, the
+        /// receiver's entries may differ from the leader's.
         package var commit: LogIndex
         /// The newest read round; a response confirms it and all earlier ones.
         package var round: UInt64

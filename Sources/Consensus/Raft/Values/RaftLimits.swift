@@ -31,14 +31,16 @@ package struct RaftLimits: Hashable, Sendable {
     package var storageBytesPerTick = 64 << 10
     /// Ticks after its start for which a node may wait for other voters' reports before it votes.
     package var startReportTicks = 40
-    /// Pre-votes (thesis §9.6).
+    /// Whether a pre-vote precedes an election, so that a node which cannot win does not raise the
+    /// term (thesis §9.6).
     package var isPreVoteEnabled = true
 
-    /// Payload of one entry.
+    /// The largest payload of one entry.
     package var payloadBytesMax = 18 << 20
-    /// Entries in one append message; it has at least one.
+    /// The most bytes of entries in one append. A larger entry is sent alone.
     package var appendBytesMax = 1 << 20
-    /// Entries in a probe, which is repeated with each heartbeat until it is answered.
+    /// The most bytes of entries in a probe, which is repeated with each heartbeat until it is
+    /// answered.
     package var probeBytesMax = 4 << 10
     /// Append messages in flight to one follower.
     package var inflightCountMax = 256

@@ -1,8 +1,8 @@
 /// Work for the caller. The parts are independent, so it may send and apply while it writes.
 package struct Ready: Sendable {
-    /// To be stored and synced, in the order of the writes' IDs; then call `persisted(_:)`.
+    /// The write to store and sync, in the order of the IDs. Call `persisted(_:)` afterwards.
     package var write: LogWrite?
-    /// To be sent now. Messages that depend on a write are held back until it is durable.
+    /// The messages to send now. Those that depend on a write are held back until it is durable.
     package var messages: [Message] = []
     /// Committed, locally durable entries to apply in order; then call `applied(upTo:)`. Each is
     /// returned once, of every kind, so that the applied index has no gaps.
@@ -14,7 +14,7 @@ package struct Ready: Sendable {
     /// Whether a follower needs a snapshot, and there is none: a cluster that began at a higher
     /// index has no entry 1 for a new member.
     package var needsSnapshot = false
-    /// Set when role, leader or term changed since the last `Ready`.
+    /// The new role, term and leader, if any of them has changed since the last `Ready`.
     package var leadership: Leadership?
     /// Followers that turned out to lack entries that they had acknowledged; they get them again.
     package var losses: [EntryLoss] = []
@@ -108,12 +108,12 @@ package struct Proposal: Hashable, Sendable {
 /// The stored state that a node starts from.
 package struct RestoredState: Sendable {
     package var hardState: HardState
-    /// As stored from `LogWrite.memberships`; a single record with the snapshot's index after a
-    /// snapshot was restored by other means.
+    /// The records last stored from `LogWrite.memberships`. If a snapshot was restored by other
+    /// means, this is a single record with the snapshot's index.
     package var memberships: [MembershipRecord]
     /// The last entry that the state machine has applied.
     package var applied: LogIndex
-    /// As stored from `RaftNode.forgotten`.
+    /// The last stored value of `RaftNode.forgotten`.
     package var forgotten: LogPosition?
 
     package init(

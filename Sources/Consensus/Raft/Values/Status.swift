@@ -51,9 +51,9 @@ package struct PeerStatus: Hashable, Sendable {
     /// Ticks since the peer's last message in this term.
     package var ticksSinceContact: Int
     package var isCaughtUp: Bool
-    /// False for an older version, and while the peer is not connected.
+    /// Whether the peer is connected, and of a version that understands reports.
     package var takesReports: Bool
-    /// From the peer's last report in this term.
+    /// The fitness in the peer's last report of this term.
     package var fitness: Fitness?
     /// The peer has lost entries that it had acknowledged, and does not have them again yet.
     package var hasForgotten: Bool

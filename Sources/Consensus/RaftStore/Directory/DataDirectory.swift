@@ -16,7 +16,7 @@ package final class DataDirectory: Sendable {
 
     /// Creates the directory if needed, accessible only to its owner, and locks it.
     package init(_ given: String) throws(StoreError) {
-        // Without a trailing slash, so that `parentDirectory` finds the directory to sync.
+        // Trailing slashes are dropped, so that `parentDirectory` finds the directory to sync.
         let trimmed = String(given.reversed().drop { $0 == "/" }.reversed())
         let path = trimmed.isEmpty ? "/" : trimmed
         self.path = path

@@ -37,8 +37,8 @@ package struct ForgottenMarker: Sendable {
         return .position(LogPosition(term: Term(term), index: LogIndex(index)))
     }
 
-    /// Durable when it returns. Nil removes the file; one that survives a crash does no harm, since
-    /// the log has reached its position.
+    /// Stores the position durably. Nil removes the file; one that survives a crash does no harm,
+    /// since the log has reached its position.
     package func write(_ position: LogPosition?) throws(StoreError) {
         do throws(DiskError) {
             guard let position else {

@@ -45,7 +45,7 @@ package struct IntegrityMarker: Sendable {
     /// What a marker says.
     package struct Reading: Hashable, Sendable {
         package var verdict: Verdict
-        /// `open` also if the marker is missing or unreadable.
+        /// The recorded state; `open` if the marker is missing or unreadable.
         package var state: State
         package var lastWrite: UInt64?
 
@@ -59,7 +59,7 @@ package struct IntegrityMarker: Sendable {
     package let directory: String
     private let bootID: String
 
-    /// - Parameter bootID: the system's; a parameter for tests.
+    /// - Parameter bootID: identifies the system's present boot; tests pass their own.
     init(directory: String, bootID: String = SystemIdentity.bootID()) {
         self.directory = directory
         self.bootID = bootID
@@ -70,7 +70,7 @@ package struct IntegrityMarker: Sendable {
 
     package func verdict() throws(StoreError) -> Verdict { try read().verdict }
 
-    /// Nil if the marker is missing, and empty if it is unreadable.
+    /// The marker's lines; nil if it is missing, and empty if it is unreadable.
     private func lines() throws(StoreError) -> [Substring]? {
         let contents: [UInt8]?
         do { contents = try FileSystem.contents(path) } catch { throw StoreError(error) }
@@ -79,7 +79,7 @@ package struct IntegrityMarker: Sendable {
         return lines.count == 4 && lines[0] == "roost-trust 1" ? lines : []
     }
 
-    /// Nil if the marker is missing or unreadable.
+    /// The boot ID under which the marker was written; nil if it is missing or unreadable.
     func writersBootID() throws(StoreError) -> String? {
         try lines()?.dropFirst().first.map {
             String(Self.parts(of: $0).text.dropFirst("boot ".count))

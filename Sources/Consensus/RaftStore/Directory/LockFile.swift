@@ -11,7 +11,7 @@ struct LockFile {
 
     init(in directory: String) { self.directory = directory }
 
-    /// Nil if there is no such file.
+    /// The file's inode; nil if there is no such file.
     var identity: UInt64? {
         get throws(StoreError) {
             do { return try FileSystem.status(path).inode } catch {
@@ -43,7 +43,8 @@ struct LockFile {
         } catch { throw StoreError(error) }
     }
 
-    /// Not while the environment is open: closing the file would end LMDB's locks (fcntl(2)).
+    /// Whether the file exists and, on btrfs, is overwritten in place. Do not call this while the
+    /// environment is open: closing the file would release LMDB's locks (fcntl(2)).
     private func hasBlocks() throws(StoreError) -> Bool {
         guard FileSystem.exists(path) else { return false }
         do {

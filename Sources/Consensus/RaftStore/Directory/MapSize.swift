@@ -7,11 +7,11 @@ package enum MapSize {
     private static let growth = 4
     private static let bytesMin = 1 << 30
     private static let bytesMax = 1 << 43
-    /// Under a limit of virtual memory a state gets one part. The log gets three, since it reaches
-    /// back two snapshots, each after as much log as there is state. While a snapshot replaces the
-    /// state, it and two states are mapped. The last part is for the heap to grow.
+    /// Limited virtual memory is divided into this many parts. The log gets three, since it reaches
+    /// back two snapshots, each after as much log as there is state. Three more hold a snapshot and
+    /// two states while that snapshot replaces the state. The last lets the heap grow.
     private static let addressSpaceParts = 7
-    /// Set aside first, for the program, its threads' stacks and its heap.
+    /// The address space that is set aside first, for the program, its stacks and its heap.
     private static let programBytes = 512 << 20
     private static let logParts = 3
     /// Below this limit the program and its threads leave no room for the maps.

@@ -5,17 +5,17 @@ internal import Platform
 /// copies on write needs free blocks for each write. It is deleted when others fill the disk.
 package struct SpareSpace: Sendable {
     private static let pieceBytes = 1 << 20
-    /// With less free than this and a part of the state, deletes are about to fail. Other writes
-    /// are refused earlier.
+    /// The file is deleted when less than this is free, beyond the room for LMDB's list of pages.
+    /// Deletes are about to fail then; other writes are refused earlier.
     private static let freeBytesMin = 5 << 20
     private static let bytesMin = 16 << 20
-    /// What growing leaves free, beside a part of the state.
+    /// The file grows only if this much stays free, beyond the room for LMDB's list of pages.
     private static let leftFreeBytes = LogSettings().leftFreeBytes
 
     /// The data directory, and the log's if that is on another volume.
     private let directories: [String]
 
-    /// Nil unless a file system copies on write.
+    /// Fails if no spare file is needed, because neither volume copies on write.
     package init?(_ directory: DataDirectory) throws(StoreError) {
         var found: [String] = []
         do throws(DiskError) {
@@ -47,7 +47,7 @@ package struct SpareSpace: Sendable {
 
     private func adjust(in directory: String, stateBytes: Int) throws(StoreError) -> Bool {
         let path = "\(directory)/spare"
-        // LMDB's list of all pages, written twice.
+        // Deletes may have to write LMDB's list of all pages twice.
         let listBytes = stateBytes / 256
         let wanted = Self.bytesMin + 2 * listBytes
         do throws(DiskError) {
@@ -67,8 +67,8 @@ package struct SpareSpace: Sendable {
         }
     }
 
-    /// Has the blocks of deleted files counted as free. btrfs frees them with its next commit,
-    /// which does not come while nothing is written.
+    /// Makes the file system free the blocks of deleted files. btrfs does that with its next
+    /// commit, which does not come while nothing is written.
     package func reclaim() throws(StoreError) {
         for directory in directories {
             do { try File(directory, .readOnly).syncFileSystem() } catch {

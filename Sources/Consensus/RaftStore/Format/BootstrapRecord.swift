@@ -27,7 +27,7 @@ package struct BootstrapRecord: Hashable, Sendable {
     /// Sixteen random bytes, created with the directory. A node that returns with another directory
     /// has another ID, and must not vote as if it had kept its log.
     package var directoryID: [UInt8]
-    /// False: the node has not voted and has stored no entries.
+    /// Whether the node has entered its cluster. Until then it has not voted or stored entries.
     package var hasBegun: Bool
     package var members: [Member]
 

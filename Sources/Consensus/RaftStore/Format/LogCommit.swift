@@ -9,7 +9,7 @@ package struct LogCommit: Hashable, Sendable {
     package var firstIndex = LogIndex(1)
     /// The term of the entry before the first one.
     package var baseTerm = Term.zero
-    /// Below `firstIndex` if there are no entries.
+    /// The last entry's index; below `firstIndex` if there are no entries.
     package var lastIndex = LogIndex.zero
     package var lastTerm = Term.zero
     package var hardState = HardState()

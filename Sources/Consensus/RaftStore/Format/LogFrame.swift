@@ -30,14 +30,14 @@ struct LogFrame {
     /// No index or count comes near this, so that adding to one cannot overflow.
     static let numberMax: UInt64 = 3 << 61
 
-    /// Its place in the segment.
+    /// The frame's offset in its segment.
     var offset: Int
-    /// With the padding.
+    /// The frame's length, including the padding.
     var byteCount: Int
     var checksum: UInt64
     var previous: UInt64
     var commit: LogCommit
-    /// Replaces all memberships.
+    /// If present, these records replace all stored memberships.
     var memberships: [MembershipRecord]?
     var opening: SegmentOpening?
     var first: LogIndex
@@ -45,7 +45,7 @@ struct LogFrame {
     /// Where the entries begin in the frame.
     var entriesOffset: Int
 
-    /// Below `first` if it has no entries.
+    /// The index of the frame's last entry; below `first` if it has none.
     var last: LogIndex { LogIndex(first.rawValue + UInt64(count) - 1) }
 
     static func paddedBytes(_ count: Int) -> Int { (count + 7) & ~7 }

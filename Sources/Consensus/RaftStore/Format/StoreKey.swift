@@ -22,7 +22,7 @@ enum StoreKey {
     static let salt: [UInt8] = [0x07]
     static let logTag: UInt8 = 0x10
 
-    /// Of format 1.
+    /// The key of a membership record, which only format 1 keeps in the table.
     static func membership(_ number: Int) -> [UInt8] {
         [membershipTag, UInt8(truncatingIfNeeded: number >> 8), UInt8(truncatingIfNeeded: number)]
     }

@@ -12,14 +12,14 @@ package final class InspectedDirectory {
     /// Whether a server is running on it.
     package let isServed: Bool
     package let log: InspectedLog
-    /// Nil if there is no state yet.
+    /// The directory's state; nil if it has no state file.
     package let state: InspectedState?
     /// Whether the log's data file can be trusted without verification.
     package let logTrust: IntegrityMarker.Verdict
     private let firstTransaction: UInt64
     private let firstLockFile: UInt64?
 
-    /// - Parameter bootID: the system's; replaced in tests.
+    /// - Parameter bootID: identifies the system's present boot; tests pass their own.
     package init(
         _ path: String,
         bootID: String = SystemIdentity.bootID()
@@ -93,7 +93,7 @@ package final class InspectedDirectory {
 /// Reads the state's environment.
 package final class InspectedState {
     package let directory: String
-    /// A server rebuilds a state that may be torn.
+    /// How the file was left. A server rebuilds a state that may be torn.
     package let condition: StateCondition
     /// The last entry that a server has applied; the file may have only earlier ones.
     package let applied: AppliedMarker.Contents?
@@ -107,7 +107,7 @@ package final class InspectedState {
         do throws(StoreError) {
             condition = isServed ? .open : try StateFile.condition(in: directory)
         } catch {
-            // `verifyPages` reports it.
+            // Damage is left for `verifyPages` to report.
             guard !error.damage.isEmpty else { throw error }
             condition = .open
         }

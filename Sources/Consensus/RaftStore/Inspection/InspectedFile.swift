@@ -8,7 +8,8 @@ internal import Platform
 /// file, the only bytes that inspection changes.
 final class InspectedFile {
     let path: String
-    /// Nil if no server is running; then no file is opened for writing.
+    /// The environment that pins pages beside a running server. It is nil if no server runs, or if
+    /// the mount is read-only; no file is opened for writing then.
     let environment: Environment?
     /// A server is running, and cannot be told to keep the pages that are read.
     private var isUnprotected = false

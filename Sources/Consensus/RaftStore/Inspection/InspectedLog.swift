@@ -8,10 +8,10 @@ package final class InspectedLog {
     package let directory: String
     private let path: String
     private let isServed: Bool
-    /// Removed with this value.
+    /// The folder with the converted copy of a log of format 1. It is removed with this object.
     private let temporary: String?
 
-    /// A running server appends, and reuses dropped segments, while they are read.
+    /// Reads are retried, because a running server appends, and reuses dropped segments, meanwhile.
     private static let attemptsMax = 50
     private static let pauseNanoseconds: UInt64 = 5_000_000
 
@@ -50,7 +50,7 @@ package final class InspectedLog {
 
     private func read(_ evidence: LogEvidence? = nil) throws(StoreError) -> Moment {
         for attempt in 1...Self.attemptsMax {
-            // The last time, real damage is passed over.
+            // Damage that is still there at the last attempt is real, so that attempt skips it.
             let isLast = !isServed || attempt == Self.attemptsMax
             do throws(StoreError) {
                 let table = try LogTableContents.read(path)
@@ -124,7 +124,7 @@ package final class InspectedLog {
     // MARK: Checking
 
     /// Checks all pages and frames. It repairs nothing.
-    /// - Parameter applied: by the state; a log that lacks the entry is damaged.
+    /// - Parameter applied: the state's last entry; a log that lacks it is damaged.
     package func verify(applied: AppliedPosition? = nil) throws(StoreError) -> LogVerdict {
         var marker = try IntegrityMarker(directory: directory).read()
         if temporary != nil { marker.lastWrite = nil }
@@ -147,7 +147,7 @@ package final class InspectedLog {
             let all = segments.commit.firstIndex...segments.commit.lastIndex
             try forEachEntry(all) { item in verdict.add(item) }
         }
-        // Of writes without entries.
+        // Damage to a write without entries does not show while the entries are read.
         if verdict.damage.isEmpty { verdict.damage = found.log.damage }
         return verdict
     }
@@ -227,7 +227,7 @@ package struct LogVerdict: Sendable {
     package var damage: [Damage]
     /// The last write, if it is incomplete and nothing shows that it ever was whole.
     package var torn: Damage?
-    /// Nil if it is unreadable.
+    /// What the log holds after its last write; nil if the log is unreadable.
     package var commit: LogCommit?
     package var statistics = LogStatistics()
 
@@ -251,7 +251,7 @@ package struct LogVerdict: Sendable {
 
 /// Counts of a log's content.
 package struct LogStatistics: Hashable, Sendable {
-    /// Frames.
+    /// The number of frames.
     package var records = 0
     package var entries = 0
     package var payloadBytes = 0

@@ -9,10 +9,10 @@ package struct InspectedSnapshot: Sendable {
     package var name: String
     /// The path of the copied state.
     package var path: String
-    /// Nil if it is unreadable; `damage` has the reason.
+    /// The decoded manifest; nil if it is unreadable, and `damage` then has the reason.
     package var manifest: SnapshotManifest?
     package var damage: [Damage] = []
-    /// Nil if the copy is missing.
+    /// The size of the copied state; nil if that file is missing.
     package var fileBytes: Int?
 
     /// All snapshots with a manifest, newest first. Copies without one are leftovers.
@@ -52,7 +52,7 @@ package struct InspectedSnapshot: Sendable {
         }
     }
 
-    /// Nil if it was removed meanwhile.
+    /// Fails if the manifest does not exist; a running server may just have removed it.
     private init?(_ name: String, _ directory: String) throws(StoreError) {
         self.name = name
         path = "\(directory)/\(name).mdb"

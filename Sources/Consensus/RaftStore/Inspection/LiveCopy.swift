@@ -19,7 +19,7 @@ extension InspectedDirectory {
                 "\(path): no server is running; copy it with cp -a --reflink=never"
             )
         }
-        // Before anything is created, since it may refuse.
+        // Opening the state can fail, so it comes before anything is created.
         _ = try state?.open()
         let isFresh: Bool
         do {
@@ -34,7 +34,7 @@ extension InspectedDirectory {
             progress("state")
             // Read before and after: the state may be marked as corrupt or replaced meanwhile.
             let before = try divergence
-            // The copy of the log reports if that is unreadable.
+            // An unreadable log is reported later, when it is copied.
             let owner = (try? log.contents())?.identity?.clusterID ?? []
             try state.copy(to: "\(target)/state", owner: owner)
             if let found = try divergence ?? before {
@@ -51,7 +51,8 @@ extension InspectedDirectory {
         do { try FileSystem.syncDirectory(target) } catch { throw StoreError(error) }
     }
 
-    /// Reached only if snapshots are replaced faster than one is copied.
+    /// The limit of attempts to copy the log. It is reached only if snapshots are replaced faster
+    /// than one is copied.
     private static let logCopiesMax = 20
 
     private func copyLog(to target: String, _ progress: (String) -> Void) throws(StoreError) {

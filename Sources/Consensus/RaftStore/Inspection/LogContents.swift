@@ -8,10 +8,10 @@ package struct LogContents: Sendable {
     package var memberships: [MembershipRecord] = []
     /// The recorded snapshots, oldest first.
     package var manifests: [SnapshotManifest] = []
-    /// Of the records that are unreadable.
+    /// The damage that was found while the records were decoded.
     package var damage: [Damage] = []
 
-    /// - Parameter records: of the log's table; only those of format 1 have memberships.
+    /// - Parameter records: the rows of the log's table. Only format 1 has memberships there.
     init(_ commit: LogCommit, _ records: StateRecords, path: String) throws(StoreError) {
         self.commit = commit
         if let record = records[StoreKey.identity] {

@@ -19,7 +19,7 @@ struct ReadSegment {
     private var damage: Damage?
     private(set) var frameCount = 0
 
-    /// Whether it holds another segment than it did.
+    /// Whether no frame of this segment was found, as happens when its slot is reused.
     var isReused: Bool { frameCount == 0 }
 
     init(_ segment: Segment, _ file: SegmentFile) throws(StoreError) {

@@ -25,7 +25,7 @@ package enum FirstFormat {
         try transaction.put(key.rawSpan, sealed.rawSpan, in: table)
     }
 
-    /// Covers the records in the log's table.
+    /// The digest of the records in the log's table, without the commit record and the slots.
     private static func digest(
         _ transaction: borrowing WriteTransaction,
         _ table: Table
@@ -222,7 +222,7 @@ package enum FirstFormat {
 /// What was carried over.
 package struct CarriedLog: Hashable, Sendable {
     var entries: Int
-    /// Of the newest commit, if it was torn.
+    /// The damage of the newest commit, if it was torn and the one before it was used.
     var damage: [Damage]
 }
 
@@ -230,7 +230,7 @@ package struct CarriedLog: Hashable, Sendable {
 struct FirstLog {
     let path: String
     let contents: LogContents
-    /// Of the whole file.
+    /// The approximate size of the data file.
     let byteCount: Int
     private let meta: MetaPage
     private let commit: CommitRecord

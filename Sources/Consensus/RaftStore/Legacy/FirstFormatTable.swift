@@ -13,7 +13,7 @@ extension LogTableContents {
 }
 
 extension StateRecords {
-    /// Of the log's commit record in format 1.
+    /// The digest of all other records, which format 1 stores in its commit record.
     var digest: UInt64 {
         var digest: UInt64 = 0
         for record in all where record.key != StoreKey.commit {

@@ -17,7 +17,7 @@ struct LogKey: Hashable {
         self.chunk = chunk
     }
 
-    /// Nil unless the key is that of a log record of format 1.
+    /// Fails unless the key is that of a log record of format 1.
     init?(_ span: RawSpan) {
         guard span.byteCount == LogKey.byteCount, span[byte: 0] == StoreKey.logTag else {
             return nil

@@ -31,7 +31,7 @@ enum LogRecord {
     static let bodyBytesMax = bytesMax - headerBytes
     /// Upper limit of entries in a record: each takes at least two bytes.
     static let entriesMax = bodyBytesMax / 2
-    /// Limited by the chunk number in the key.
+    /// The largest payload, which the chunk number in the key limits.
     static let payloadBytesMax = bodyBytesMax * 65_000
 
     /// Checks the record's shape and checksum.

@@ -8,7 +8,7 @@ package struct CommittedLog: Sendable {
     private var segments: SegmentList
     private let file: SegmentFile
     package let range: LogRange
-    /// That of the newest snapshot; the next compaction may drop the entries up to it.
+    /// The newest snapshot's index. The next compaction may drop the entries up to it.
     package let snapshotIndex: LogIndex
 
     init(_ segments: SegmentList, in file: SegmentFile, last: LogIndex, snapshotIndex: LogIndex) {

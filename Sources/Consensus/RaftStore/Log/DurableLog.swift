@@ -12,7 +12,7 @@ package protocol DurableLog: LogStorage {
     var room: Room { get }
     /// Grows with each part of a write that the disk has finished.
     var progress: UInt64 { get }
-    /// Of the segments that hold entries.
+    /// The bytes written to the segments that are in use.
     var byteCount: Int { get }
     /// Whether dropped entries still use space.
     var hasGarbage: Bool { get }
@@ -40,7 +40,7 @@ package protocol DurableLog: LogStorage {
 
 /// A change of the log that needs a flush, and that Raft does not wait for.
 package enum LogUpkeep: Sendable {
-    /// As `DurableLog.record`.
+    /// Records a snapshot, as `DurableLog.record` does.
     indirect case record(SnapshotManifest, keeping: Int)
     /// Frees the room of dropped entries, which any write does too.
     case collectGarbage

@@ -3,7 +3,7 @@ internal import Raft
 
 /// Writes a new log with the contents of another.
 enum LogCopy {
-    /// The caller syncs it.
+    /// Writes the new log without flushing it; the caller must do that.
     /// - Parameters:
     ///   - target: a directory without a log.
     ///   - forEachEntry: passes the entries of `contents.commit` on in order.

@@ -2,9 +2,9 @@
 package protocol LogReading: AnyObject, Sendable {
     var path: String { get }
 
-    /// Fewer bytes at the end of the file.
+    /// Reads `count` bytes, or fewer if the file ends before.
     func read(at place: Int, count: Int) throws(StoreError) -> [UInt8]
-    /// Has the next reads come from the disk.
+    /// Drops the file's cached pages, so that the next reads come from the disk.
     func dropCache() throws(StoreError)
 }
 
@@ -15,7 +15,7 @@ package protocol LogDisk: AnyObject, Sendable {
     /// Writes into a slot, with zeros up to the end of the last block. Durable when it returns.
     /// After an error, whichever it is, any of the sectors may be written.
     func write(_ bytes: RawSpan, at place: Int) throws(StoreError)
-    /// False if such a write would need blocks that the disk does not have.
+    /// Whether the disk has the blocks that a write of this size to the slot needs.
     func canWrite(byteCount: Int, in slot: Slot) throws(StoreError) -> Bool
     /// Allocates the blocks that slots of a sparse copy lack, while `freeBytes` stay free; those
     /// of `first` also with less.

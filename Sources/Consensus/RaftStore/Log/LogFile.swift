@@ -27,7 +27,7 @@ final class UncachedLogReader: LogReading {
     private static let aheadBytes = 256 << 10
 
     private let cached: any LogReading
-    /// Nil where the file system has no direct reads.
+    /// The file opened for direct I/O; nil if the file system does not support that.
     private let direct: Mutex<DirectFile?>
 
     var path: String { cached.path }
@@ -59,8 +59,8 @@ final class LogFile: LogDisk {
     /// What a write needs on top of its bytes where it takes new blocks: the file system's own
     /// trees are copied too.
     private static let marginBytes = 256 << 10
-    /// The slot that is written to may take the rest of the reserve: the state would otherwise, and
-    /// not even a vote or a delete could be stored.
+    /// What filling the current slot's holes must leave free. That slot may use up the rest of the
+    /// reserve: otherwise the state would take it, and not even a vote could be stored.
     private static let leftByFirstBytes = 1 << 20
     /// How long a write waits for blocks that were gone when it came, and between its attempts.
     private static let blockWaitNanoseconds: UInt64 = 5_000_000_000
@@ -69,7 +69,7 @@ final class LogFile: LogDisk {
     private let table: LogTable
     private let marker: IntegrityMarker
     private let file: File
-    /// Nil where the file system has no direct writes, and for a copy.
+    /// The file opened for direct I/O; nil if the file system lacks that, or if this is a copy.
     private let direct: Mutex<DirectFile?>
     private let isSynced: Bool
     private let keepsBlocks: Bool
@@ -137,7 +137,7 @@ final class LogFile: LogDisk {
 
     private func attemptWrite(_ bytes: RawSpan, at place: Int) throws(DiskError) {
         guard try !writeDirectly(bytes, at: place) else { return }
-        // In one write, so that no sector has the frame's end without the zeros.
+        // Frame and padding are one write, so that no sector has the frame's end without the zeros.
         let end = place + bytes.byteCount
         var padded = bytes.copiedBytes()
         padded += repeatElement(0, count: DiskUnits.blockBoundary(from: end) - end)
@@ -183,10 +183,11 @@ final class LogFile: LogDisk {
         return found
     }
 
-    /// Not beside a write: where the file system cannot allocate, glibc writes zeros.
+    /// Must not run during a write: where the file system cannot allocate, glibc writes zeros.
     func fillHoles(first: Slot, leaving freeBytes: Int) throws(StoreError) {
         while let slot = sparse.withLock({ $0.contains(first) ? first : $0.first }) {
-            // Asked before: ext4 keeps the blocks that a failed allocation got.
+            // The space is checked first, because ext4 keeps the blocks that a failed allocation
+            // got.
             let kept = slot == first ? min(freeBytes, Self.leftByFirstBytes) : freeBytes
             guard try space().freeBytes - slot.byteCount >= kept else { return }
             do throws(DiskError) { try file.allocate(at: slot.place, count: slot.byteCount) } catch

@@ -43,7 +43,7 @@ struct NewLog {
         try records.seal(bootstrapRecord.body, under: StoreKey.bootstrapRecord)
         try records.seal(saltBody.bytes, under: StoreKey.salt)
         for manifest in manifests { try records.seal(manifest.body, under: manifest.key) }
-        // First: a commit with records and no slot is one of format 1.
+        // The slot comes first: a commit with records and no slot would be taken for format 1.
         let slot = try disk.addSlot(key: 0, byteCount: settings.segmentBytes)
         try disk.store(records, replacing: StateRecords())
         var writer = LogFrameWriter()
@@ -149,7 +149,7 @@ extension WriteAheadLog {
         if let snapshot { new.begin(behind: snapshot) }
         try fill(temporary, with: new, settings)
         do {
-            // The marker first: that of a lost log must not be read as this one's.
+            // The marker moves first, so that a lost log's marker is never read as this one's.
             for name in ["trust", "data.mdb"] {
                 try FileSystem.rename("\(temporary)/\(name)", to: "\(directory)/\(name)")
                 try FileSystem.syncDirectory(directory)
@@ -191,7 +191,7 @@ extension WriteAheadLog {
 
     /// Opens the log, and drops a last write that is incomplete. A log of format 1 is carried over
     /// first.
-    /// - Parameter applied: by the state; a log that lacks the entry is damaged.
+    /// - Parameter applied: the state's last entry; a log that lacks it is damaged.
     package static func open(
         _ directory: String,
         settings: LogSettings = .init(),

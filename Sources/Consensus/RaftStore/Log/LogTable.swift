@@ -18,10 +18,11 @@ final class LogTable: Sendable {
     }
 
     private struct State {
-        /// Nil after a commit that found the disk full: if its meta page failed, LMDB refuses all
-        /// transactions until it is opened again (`mdb_env_write_meta`).
+        /// The open environment. It is dropped after a commit that found the disk full: if the meta
+        /// page failed, LMDB refuses all transactions until it is opened again
+        /// (`mdb_env_write_meta`).
         var handles: Handles?
-        /// The last one that was committed.
+        /// The number of the last committed transaction.
         var transaction: UInt64
     }
 
@@ -59,7 +60,7 @@ final class LogTable: Sendable {
     /// Adds a slot, written with zeros, that takes `byteCount` bytes of the file.
     func addSlot(_ key: UInt32, _ byteCount: Int) throws(StoreError) -> Slot {
         try change { transaction, table throws(LMDBError) in
-            // Whole pages, one of which begins with LMDB's header.
+            // The value and LMDB's page header together fill whole pages.
             let valueBytes = byteCount - PageBytes.headerBytes
             try transaction.put(StoreKey.slot(key).rawSpan, zeros: valueBytes, in: table)
         }
@@ -128,7 +129,7 @@ struct LogTableContents {
     private(set) var slots: [Slot] = []
     private(set) var damage: [Damage] = []
 
-    /// The newest commit's.
+    /// Reads the table as of the newest commit, and throws at any damage.
     static func read(_ path: String) throws(StoreError) -> LogTableContents {
         let (metas, torn) = try PageFile.metas(path)
         guard let newest = metas.first, torn.isEmpty else { throw .damaged(path: path, torn) }

@@ -9,6 +9,13 @@ package import Raft
 ///
 /// Used by one thread. A write goes to the place behind the last one, in blocks that exist, and
 /// needs one flush.
+///
+/// Invariants:
+/// - A frame is written only when all earlier ones are durable, so a crash can tear only the last.
+/// - Each frame carries the hard state and the log's first and last index, so these change
+///   atomically with the entries.
+/// - A slot is reused only after the frame that drops its entries is durable.
+/// - Nothing is written after a failed flush, since the disk's content is unknown then.
 package final class WriteAheadLog {
     package let directory: String
     package let settings: LogSettings
@@ -28,7 +35,7 @@ package final class WriteAheadLog {
     private var segments: SegmentList
     private var writer = LogFrameWriter()
     private var compactionTarget = LogIndex.zero
-    /// That of the write under way.
+    /// Is told whenever the current write waits for the disk; nil between writes.
     private var diskWait: (any DiskWait)?
 
     package private(set) var progress: UInt64 = 0
@@ -213,7 +220,7 @@ package final class WriteAheadLog {
         updateSizes()
     }
 
-    /// A write that finds no space may end the process, so it is refused before.
+    /// Refuses a write that would find no space, since a failed write ends the process.
     private func requireBlocks(byteCount: Int, in slot: Slot) throws(StoreError) {
         try disk.fillHoles(first: slot, leaving: settings.leftFreeBytes)
         guard try disk.canWrite(byteCount: byteCount, in: slot) else {

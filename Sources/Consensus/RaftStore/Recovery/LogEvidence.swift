@@ -2,8 +2,8 @@ package import Raft
 
 /// The last entry that the state has applied. The log had it on disk before.
 package struct AppliedPosition: Hashable, Sendable {
-    /// What a torn state names may be other bytes of its page: it is trusted only this far beyond
-    /// the log.
+    /// An index read from a torn state may be garbage, so it is believed only if it is at most this
+    /// far beyond the log.
     private static let entriesAheadMax = 1 << 20
     private static let termsAheadMax: UInt64 = 1 << 10
 

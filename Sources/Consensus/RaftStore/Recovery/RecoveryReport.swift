@@ -23,7 +23,7 @@ package struct RecoveryReport: Hashable, Sendable {
     package private(set) var nanoseconds: UInt64 = 0
     /// Whether the log is small enough for a check to read all of it.
     var isWhole = true
-    /// If the log had format 1.
+    /// The result of the conversion, if the log had format 1.
     var carried: CarriedLog?
 
     init(_ verdict: IntegrityMarker.Verdict) {

@@ -27,7 +27,7 @@ struct SegmentTail {
     /// Whether a frame was begun here.
     var isBegun: Bool { bytes.count >= LogFrame.headerBytes && bytes.rawSpan[word: 0] == mark }
 
-    /// Whether the next write can count on zeros.
+    /// Whether no frame begins here and the rest of the block is zeros, as the next write requires.
     var isBlank: Bool { !isBegun && isZero(0..<blockCount) }
 
     /// Why no incomplete write can have left these bytes; nil if one can.

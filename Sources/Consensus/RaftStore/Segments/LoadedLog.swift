@@ -6,7 +6,7 @@ internal import Raft
 /// incomplete. That one is dropped unless something shows that it was whole once: a later frame,
 /// its own bytes (`SegmentTail`), the marker or the state (`LogEvidence`).
 struct LoadedLog {
-    /// Of a trusted log, this much of each free slot is searched for a segment's later frames.
+    /// In a trusted log, only this much of each free slot is searched for a later segment's frames.
     private static let searchedBytes = 32 << 10
 
     private(set) var segments: SegmentList
@@ -109,7 +109,7 @@ struct LoadedLog {
         segments = SegmentList(first, in: segment, older: older)
         damage = missing
         var walk = try file.frames(segment, 0..<slot.byteCount)
-        // The first one is known.
+        // Skip the first frame, which the caller has read.
         _ = try? walk.next()
         follow(&walk, segment)
     }
@@ -126,7 +126,7 @@ struct LoadedLog {
     }
 
     private mutating func follow(_ frame: LogFrame, _ segment: Segment) {
-        // Behind other damage it cannot fit.
+        // After earlier damage the frame cannot follow on, so that is not reported again.
         if damage.isEmpty, let flaw = segments.flaw(ofNext: frame) {
             note(Damage(.chain, flaw), segment)
         }

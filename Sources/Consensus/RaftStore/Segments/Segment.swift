@@ -40,7 +40,7 @@ struct Segment {
         var first: LogIndex
     }
 
-    /// Frames between two starts that replace nothing have at most about this many bytes.
+    /// The approximate largest distance between two starts, which limits what a lookup must read.
     private static let startBytes = 32 << 10
 
     let number: UInt64
@@ -51,18 +51,18 @@ struct Segment {
     private(set) var end = 0
     /// The checksum of the last frame.
     private(set) var chain: UInt64
-    /// Ascending by offset and by entry: a frame that replaces entries removes the starts of those,
-    /// and is a start itself.
+    /// A sparse index of the frames, ascending by offset and by entry. A frame that replaces
+    /// entries removes their starts, and becomes a start itself.
     private var starts: [Start] = []
 
-    /// A new segment.
+    /// Creates an empty segment.
     init(number: UInt64, slot: Slot, after chain: UInt64) {
         self.number = number
         self.slot = slot
         self.chain = chain
     }
 
-    /// An older one, whose frames were not read yet.
+    /// Creates an older segment from its record. Its frames are read when they are needed.
     init(_ record: SegmentRecord, slot: Slot) {
         number = record.number
         self.slot = slot

@@ -26,7 +26,7 @@ final class SegmentFile: Sendable {
         self.init(try LogFileReader(path), salt: salt)
     }
 
-    /// See `UncachedLogReader`.
+    /// Opens the file again for reads that bypass the page cache; see `UncachedLogReader`.
     func uncached() throws(StoreError) -> SegmentFile {
         SegmentFile(try UncachedLogReader(file), salt: salt)
     }

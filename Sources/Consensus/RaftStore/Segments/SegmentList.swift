@@ -14,7 +14,7 @@ internal import Raft
 struct SegmentList {
     private(set) var commit: LogCommit
     private(set) var memberships: [MembershipRecord]
-    /// Oldest first; the last one is written to.
+    /// The segments, oldest first. Writes go to the last one.
     private(set) var all: [Segment]
 
     var newest: Segment { all[all.count - 1] }
@@ -137,7 +137,7 @@ struct SegmentList {
         let newest = beginsSegment ? nil : newest.number
         for place in all.indices {
             if isRestart { all[place].clear() }
-            // The newest one follows its own frames.
+            // The newest segment is cut by `Segment.add`, when it gets the frame.
             if let first, isReplacing, all[place].number != newest { all[place].cut(from: first) }
         }
         var freed: [Slot] = []
@@ -203,8 +203,8 @@ struct SegmentList {
         }
     }
 
-    /// As `forEachEntry`. A read beside a direct write may have left an old page in the cache, so
-    /// what seems damaged is read again from the disk.
+    /// Like `forEachEntry`, but reads what seems damaged again from the disk: a read during a
+    /// direct write may have left an old page in the cache.
     mutating func forEachEntryBesideWrites(
         from: LogIndex,
         in file: SegmentFile,

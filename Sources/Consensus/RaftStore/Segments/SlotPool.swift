@@ -10,7 +10,7 @@ package final class SlotPool: Sendable {
     /// The file's size and use after the last write.
     package struct Sizes: Hashable, Sendable {
         package var fileBytes = 0
-        /// In segments that hold entries.
+        /// The bytes written to the segments that are in use.
         package var usedBytes = 0
         /// What the next writes can take without the file growing.
         package var reusableBytes = 0
@@ -24,9 +24,9 @@ package final class SlotPool: Sendable {
         var nextKey: UInt32
         /// What the entries accepted since the last write may take.
         var promisedBytes = 0
-        /// Left in the segment that is written to.
+        /// The bytes left in the segment that is being written.
         var restBytes = 0
-        /// Free on the disk, where each write needs new blocks.
+        /// The usable space on the disk if each write needs new blocks; `Int.max` otherwise.
         var spaceBytes = Int.max
         var sizes = Sizes()
 
@@ -114,7 +114,8 @@ package final class SlotPool: Sendable {
     /// The longest entry that a slot takes; the rest is for the segment's first frame.
     private var slotEntryBytesMax: Int { settings.segmentBytes - settings.segmentBytes / 16 }
 
-    /// See `DurableLog.entryBytesMax`. Longer than a slot, it needs the growth that `reserve` asks.
+    /// See `DurableLog.entryBytesMax`. An entry that is longer than a slot needs the file to grow,
+    /// so this mirrors the check in `reserve`.
     func entryBytesMax() throws(StoreError) -> Int {
         let spare = try disk.space().freeBytes - settings.leftFreeBytes - settings.segmentBytes
         return max(slotEntryBytesMax, spare / 2 - Self.entryOverheadBytes)
@@ -167,7 +168,7 @@ package final class SlotPool: Sendable {
             return smallest.map { content.free.remove(at: $0) }
         }
         if let found { return use(found) }
-        // With LMDB's header, and in whole pages of any machine.
+        // The size includes LMDB's header, and is rounded up to the largest page size.
         let rounded = (byteCount + PageBytes.headerBytes + 65_535) & ~65_535
         let fitsSlot = byteCount + PageBytes.headerBytes <= settings.segmentBytes
         if let new = try grow(fitsSlot ? settings.segmentBytes : rounded) { return new }
@@ -202,7 +203,7 @@ package final class SlotPool: Sendable {
     /// What `reserve` has set aside for entries that are not stored yet.
     var promisedBytes: Int { content.withLock { $0.promisedBytes } }
 
-    /// The entries for which so much was set aside are stored.
+    /// Releases a reservation once its entries are stored.
     func fulfil(promisedBytes: Int) { content.withLock { $0.promisedBytes -= promisedBytes } }
 
     /// - Returns: a new slot, which counts as used; nil if the disk is full.
@@ -254,9 +255,9 @@ package struct LogSettings: Hashable, Sendable {
     package var noneBytes = 4 << 20
     /// A write with more bytes is split.
     package var frameBytes = 1 << 20
-    /// False for a copy, which is synced when it is whole.
+    /// Whether each write is flushed. A copy turns this off, and is flushed once when it is whole.
     var isSynced = true
-    /// Size of LMDB's map; nil: that of the file system.
+    /// The size of LMDB's map; if nil, `MapSize` derives it from the size of the file system.
     package var mapBytes: Int?
 
     package init() {}

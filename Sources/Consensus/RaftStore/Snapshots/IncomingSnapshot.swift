@@ -21,7 +21,7 @@ package final class IncomingSnapshot: Sendable {
         let manifestPath = "\(store.directory)/incoming.manifest.tmp"
         do throws(DiskError) {
             let isSame = try FileSystem.contents(manifestPath) == encoded
-            // Not truncated but removed: an older receiver may still have the file open.
+            // The file is removed, not truncated, because an older receiver may still have it open.
             if !isSame { try FileSystem.remove(store.incomingPath) }
             let opened = try File(store.incomingPath, .create)
             let size = try opened.size()

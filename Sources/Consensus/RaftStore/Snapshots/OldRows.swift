@@ -45,7 +45,7 @@ final class OldRows {
     private var runs = Heap<Run>()
     private var runCount = 0
 
-    /// - Parameter path: of the file, which has a name only for a moment.
+    /// - Parameter path: where the file is created. It is unlinked at once.
     init(path: String) throws(DiskError) {
         let created = try File(path, .replace)
         try FileSystem.remove(path)

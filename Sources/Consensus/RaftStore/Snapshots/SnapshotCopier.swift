@@ -14,18 +14,18 @@ internal import Platform
 package final class SnapshotCopier {
     /// Bytes of a step; small, so that its sync does not delay the log's for long.
     package static let stepBytes = 2 << 20
-    /// By which a step's last row may exceed it: twice the longest value that a client can write.
+    /// How far a step's last row may overshoot: twice the longest value that a client can write.
     private static let rowBytesMax = 32 << 20
-    /// For the pages of the tree itself.
+    /// The map's initial size, and its allowance for the tree's own pages.
     private static let mapBytesMin = 16 << 20
 
     package let journal: RowJournal
     private let path: String
-    /// Of the rows that were copied.
+    /// The digest of the rows copied so far, against which `finish` checks the file.
     private var digest = RowDigest()
     private let source: Environment
     private let oldRows: OldRows
-    /// Nil once it is closed.
+    /// The file being written; nil once it is closed.
     private var target: CopyTarget?
     private var position = CopyPosition()
 
@@ -87,7 +87,7 @@ package final class SnapshotCopier {
     }
 
     private func copyRows(to target: CopyTarget, bytesMax: Int) throws {
-        // Before the journal is asked, so that it has the rows of all that this snapshot shows.
+        // The snapshot is opened first, so that the journal covers every write that it shows.
         let newest = try HeldSnapshot(source)
         let taken = journal.take()
         let held = try taken.end?.get() ?? newest

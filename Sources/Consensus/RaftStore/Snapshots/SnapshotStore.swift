@@ -137,7 +137,7 @@ package final class SnapshotStore: Sendable {
         var isAll = true
         do throws(DiskError) {
             for name in try FileSystem.list(directory) where name.hasSuffix(".manifest") {
-                // Nil: it was removed meanwhile.
+                // The manifest may have been removed since the listing.
                 guard let encoded = try FileSystem.contents("\(directory)/\(name)") else {
                     continue
                 }

@@ -12,11 +12,11 @@ package struct CheckpointPolicy: Sendable {
 
     /// What is known beside the buffer's size.
     package struct Inputs: Sendable {
-        /// Since the active layer got its first row.
+        /// The time since the active layer got its first row.
         package var ageMilliseconds: Int64 = 0
         /// The time since an entry was last applied.
         package var idleMilliseconds: Int64 = 0
-        /// Applied since the last run or merge began.
+        /// The number of entries applied since the last run or merge began.
         package var unsavedEntries = 0
         /// Whether somebody waits for the newest rows to be durable.
         package var isRequested = false
@@ -31,22 +31,26 @@ package struct CheckpointPolicy: Sendable {
     package static let idleMillisecondsMax: Int64 = 5_000
     /// A layer counts as large from this share of its full size.
     private static let idleFillMin = 0.25
-    /// What a start applies again: each row may have to be read from the disk first.
+    /// A run begins at this many unsaved rows or entries. That limits the time of a start, which
+    /// applies them again and may have to read each row from the disk.
     package static let unsavedRowsMax = 40_000
     package static let unsavedEntriesMax = 200_000
-    /// A flush of the log waits for at most one step. They are larger if the merge falls behind.
+    /// The size of a step. It is small because a flush of the log may wait for one step; a merge
+    /// that falls behind takes larger ones.
     package static let stepBytes = 256 << 10
     package static let urgentStepBytes = 2 << 20
-    /// The runs of two layers are in the file at a time, each up to this share of it.
+    /// The ratio of the file's size to a full layer's. The file holds the runs of two layers.
     private static let fileBytesPerLayerByte = 9
     private static let layerBytesMin = 8 << 20
-    /// Writers are not held back for less, however small the state is.
+    /// A layer may grow to this size during a burst, however small the state is.
     private static let burstBytes = 32 << 20
-    /// A layer below that size waits so long for its merge, which would slow a short burst down.
+    /// A layer below `burstBytes` waits this long for its merge, which would slow a short burst.
     private static let burstMilliseconds: Int64 = 2_000
-    /// For rows that were overwritten since, which keep their memory.
+    /// The least memory that a layer may use, within the budget. It exceeds the size of the rows
+    /// because overwritten rows keep their memory.
     private static let memoryBytesMin = 64 << 20
-    /// Cursors pass marks of deleted rows, and their space is free only after the merge.
+    /// A layer with this many deletes is merged early: cursors must skip their marks, and their
+    /// space is free only after the merge.
     private static let deletedRowsMax = 2_048
     private static let deletedAgeMilliseconds: Int64 = 1_000
 
@@ -60,10 +64,11 @@ package struct CheckpointPolicy: Sendable {
         MemoryBudget(bytes: memoryBytes).limit(384 << 20, for: .layer)
     }
 
-    /// - Parameter memoryBytes: of the machine or container.
+    /// - Parameter memoryBytes: the memory of the machine or container.
     package init(room: StateRoom, memoryBytes: Int) {
         let memoryMax = Self.layerBytesMax(memoryBytes: memoryBytes)
-        // Two layers, each in its runs and in the tables, and both may overshoot.
+        // The disk must hold two layers, each in its runs and in the tables, and both may
+        // overshoot.
         let most = max(min(memoryMax / 3 * 2, room.spareBytes / 6), 256 << 10)
         layerBytes = min(max(room.fileBytes / Self.fileBytesPerLayerByte, Self.layerBytesMin), most)
         burstBytes = min(max(layerBytes, Self.burstBytes), most)
@@ -94,7 +99,7 @@ package struct CheckpointPolicy: Sendable {
         return size.byteCount <= Self.stepBytes / 16 ? .merge : .run
     }
 
-    /// Whether a merge that is so far would end only after the active layer is full.
+    /// Whether the merge, at its present pace, would end only after the active layer is full.
     package func isBehind(_ use: BufferUse, mergedShare: Double) -> Bool {
         use.active.unsavedCount >= Self.unsavedRowsMax / 2
             || fill(use.active, of: layerBytes) > 0.1 + 0.6 * mergedShare
@@ -113,7 +118,7 @@ package struct CheckpointPolicy: Sendable {
         spareBytes < 0 && use.byteCount > Self.stepBytes / 16
     }
 
-    /// While the disk is full, deletes go on into memory, up to here.
+    /// Whether the buffer has reached its limit for deletes, which go on while the disk is full.
     package func exhaustsMemory(_ use: BufferUse) -> Bool {
         use.active.memoryBytes > 4 * memoryBytes
     }

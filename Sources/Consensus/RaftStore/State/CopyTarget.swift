@@ -9,7 +9,7 @@ struct CopyTarget {
     static let rowBytes = 32
 
     let environment: Environment
-    /// In the order of the journal's tables.
+    /// The new file's tables, in the order of the journal's.
     let tables: [Table]
 
     /// - Parameter path: no file must be there.

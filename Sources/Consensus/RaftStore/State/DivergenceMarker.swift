@@ -15,7 +15,7 @@ package import Raft
 package struct DivergenceMarker: Sendable {
     private let directory: String
 
-    /// - Parameter directory: the state's.
+    /// - Parameter directory: the state's directory.
     package init(directory: String) { self.directory = directory }
 
     private var path: String { "\(directory)/diverged" }
@@ -52,7 +52,7 @@ package struct DivergenceMarker: Sendable {
         return UInt64(line.dropFirst(name.count)).map { LogIndex($0) }
     }
 
-    /// Durable when it returns.
+    /// Writes the marker durably.
     package func write(equalAt: LogIndex, differsAt: LogIndex) throws(StoreError) {
         let text =
             "roost-diverged 1\nequal \(equalAt.rawValue)\ndifferent \(differsAt.rawValue)\n"

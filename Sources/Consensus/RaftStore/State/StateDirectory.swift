@@ -15,7 +15,7 @@ package final class StateDirectory {
     package let checkpointer: Checkpointer
     /// How the state was opened or rebuilt, for the log message.
     package let origin: StateOrigin
-    /// False if its rows were not read when it was opened.
+    /// Whether all rows were verified when the state was opened.
     package let isVerified: Bool
     let settings: StateSettings
     var space: StateSpace
@@ -82,8 +82,8 @@ package final class StateDirectory {
         return file
     }
 
-    /// Nil if a reader of the file's predecessor has put that one's transaction number into the
-    /// lock file, by which LMDB might choose the older meta page.
+    /// Opens the file; nil if LMDB does not show its newest commit. That happens when a reader of
+    /// the replaced file has left that file's transaction number in the lock file.
     private static func openAtNewestCommit(
         _ directory: String,
         _ options: EnvironmentOptions
@@ -148,7 +148,7 @@ package enum StateOrigin: Hashable, Sendable, CustomStringConvertible {
     case closedCleanly
     /// The process or the machine stopped without closing it.
     case crash
-    /// The last process had a doubt about it, and all its pages and rows were found intact.
+    /// The last process marked it as suspect, but all its pages and rows were found intact.
     case cleared
     case rebuilt(from: SnapshotManifest, reason: String)
     /// A snapshot replaced it.
@@ -186,7 +186,7 @@ package struct StateSettings: Sendable {
     package let summaryPlace: (table: String, key: [UInt8])?
     /// The ID of the log's cluster, which the state then bears; empty: any state will do.
     package var owner: [UInt8] = []
-    /// That of the machine or container; the buffer's limits are shares of it.
+    /// The memory of the machine or container. The buffer's limits are shares of it.
     package var memoryBytes = 64 << 20
     /// A file up to this size is verified before it is used, a larger one while it is.
     package var verifiedBytesMax = 64 << 20
@@ -194,7 +194,7 @@ package struct StateSettings: Sendable {
     package var shrinkingBytesMin = 32 << 20
     /// What is rewritten in one step.
     package var shrinkingStepBytes = 512 << 10
-    /// Size of LMDB's map; nil: that of the file system.
+    /// The size of LMDB's map; if nil, `MapSize` derives it from the size of the file system.
     package var mapBytes: Int?
 
     package init(tables: [String], summaryPlace: (table: String, key: [UInt8])? = nil) {

@@ -29,7 +29,8 @@ enum StateFile {
 
     static func path(in directory: String) -> String { "\(directory)/data.mdb" }
 
-    /// An empty file is one that LMDB had only just created.
+    /// Whether there is a state file. An empty one, which LMDB had only just created, does not
+    /// count.
     static func exists(in directory: String) throws(StoreError) -> Bool {
         do { return try FileSystem.status(path(in: directory)).size > 0 } catch {
             if error.isMissing { return false }
@@ -37,7 +38,8 @@ enum StateFile {
         }
     }
 
-    /// - Throws: `damaged` if the pages that tell are.
+    /// Tells how the file was left.
+    /// - Throws: `damaged` if it needs the meta pages, record or sums, and those are damaged.
     static func condition(in directory: String) throws(StoreError) -> StateCondition {
         let marker = ClosingMarker(directory: directory)
         switch try marker.read() {
@@ -60,7 +62,7 @@ enum StateFile {
         let path = path(in: directory)
         var sums: RowSums?
         do throws(StoreError) { sums = try record(at: path, newestMeta(path))?.sums } catch {
-            // Whoever goes on to read the file reports that.
+            // Damage is reported by whoever goes on to read the file.
             guard !error.damage.isEmpty else { throw error }
         }
         if sums == nil { sums = try ClosingMarker(directory: directory).storedSums()?.sums }
@@ -122,7 +124,7 @@ enum StateFile {
         return newest
     }
 
-    /// Nil if the file has none.
+    /// Reads the file's checkpoint record; nil if it has none.
     static func record(at path: String, _ meta: MetaPage) throws(StoreError) -> CheckpointRecord? {
         var scan = TreeScan(try open(path), meta)
         do throws(Damage) {

@@ -14,7 +14,7 @@ struct ClosingMarker {
     enum Reading {
         case closed, open
         case leftOpenByOlderVersion
-        /// Missing or unreadable.
+        /// The marker is missing or unreadable.
         case unknown
     }
 
@@ -60,7 +60,8 @@ struct ClosingMarker {
         } catch { throw StoreError(error) }
     }
 
-    /// Nil if there are none, or if an older version has used the state since.
+    /// Reads the file `sums`; nil if it is missing or damaged, or if an older version has used the
+    /// state since.
     func storedSums() throws(StoreError) -> (sums: RowSums, transaction: UInt64)? {
         guard try !isOfOlderVersion, let body = try ChecksummedFile.read(sumsPath) else {
             return nil
@@ -73,8 +74,8 @@ struct ClosingMarker {
         } catch { return nil }
     }
 
-    /// Those of a file without a record. It may be one transaction further: a start creates the
-    /// record's table in a transaction of its own, which changes no row.
+    /// The sums for a file without a checkpoint record. The file may be one transaction ahead of
+    /// them: a start creates the record's table in a transaction of its own, which changes no row.
     /// - Throws: `damaged` if they are of another file.
     func sums(ofTransaction transaction: UInt64) throws(StoreError) -> RowSums? {
         guard let stored = try storedSums() else { return nil }
@@ -107,13 +108,13 @@ struct ClosingMarker {
 package struct SuspectMarker: Sendable {
     private let directory: String
 
-    /// - Parameter directory: the state's.
+    /// - Parameter directory: the state's directory.
     package init(directory: String) { self.directory = directory }
 
     package var path: String { "\(directory)/suspect" }
     var exists: Bool { FileSystem.exists(path) }
 
-    /// It need not be durable: after a power failure the damage is found again.
+    /// Creates the marker without a flush: after a power failure the damage is found again.
     package func write() throws(StoreError) {
         do { _ = try File(path, .create) } catch { throw StoreError(error) }
     }
@@ -143,7 +144,7 @@ package final class AppliedMarker {
 
     private static func path(in directory: String) -> String { "\(directory)/applied" }
 
-    /// - Parameter directory: the state's.
+    /// - Parameter directory: the state's directory.
     package init(directory: String) throws(StoreError) {
         let last = try Self.read(directory: directory)?.position.index ?? .zero
         let file: File
@@ -152,7 +153,8 @@ package final class AppliedMarker {
         self.last = last
     }
 
-    /// Nil if there is none, or if an older version has used the state since.
+    /// Reads the marker; nil if it is missing or damaged, or if an older version has used the state
+    /// since.
     package static func read(directory: String) throws(StoreError) -> Contents? {
         guard try !ClosingMarker(directory: directory).isOfOlderVersion else { return nil }
         guard let body = try ChecksummedFile.read(path(in: directory)), body.count >= 16 else {
@@ -198,7 +200,7 @@ private enum ChecksummedFile {
         return whole.bytes
     }
 
-    /// Those bytes; nil if the file is missing or damaged.
+    /// Returns the contents without the checksum; nil if the file is missing or damaged.
     static func read(_ path: String) throws(StoreError) -> [UInt8]? {
         let contents: [UInt8]?
         do { contents = try FileSystem.contents(path) } catch { throw StoreError(error) }

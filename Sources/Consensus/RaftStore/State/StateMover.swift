@@ -20,8 +20,8 @@ package final class StateMover {
     private let file: File
     private var position = CopyPosition()
 
-    /// - Parameter path: of the new data file, which its owner deletes after an error. It can be
-    ///   opened once the mover is gone.
+    /// - Parameter path: where the new data file is written. The owner deletes it after an error,
+    ///   and can open it once the mover is gone.
     package init(_ source: Environment, to path: String) throws(StoreError) {
         let journal: RowJournal
         do {
@@ -62,11 +62,12 @@ package final class StateMover {
             }
             try writing.commit()
         } catch {
-            // Not fatal, as a failed commit of the state is: nothing depends on this file yet.
+            // Unlike a failed commit of the state, this is not fatal: nothing depends on the copy
+            // yet.
             throw .database("\(file.path): \(error)")
         }
         journal.advance(to: position)
-        // At each step, so that no flush of the log waits for more than one.
+        // Each step is flushed, so that no flush of the log waits for more than one step.
         do { try file.sync() } catch { throw .database("\(error)") }
         return position.table < journal.tables.count ? .underWay : .complete
     }

@@ -27,11 +27,12 @@ package struct RebuildSources {
     fileprivate enum Start {
         case snapshot(SnapshotManifest)
         case emptyState
-        /// - Parameter reason: why nothing will do.
+        /// The snapshots and the log cannot rebuild the state, for this reason.
         case missing(reason: String)
     }
 
-    /// Reads all of the snapshot, and if a state is to give way, all entries behind it.
+    /// Finds what the rebuild starts from. It verifies the snapshot and, if an existing state would
+    /// be displaced, also reads all entries after it.
     fileprivate func start(displacesState: Bool) throws(StoreError) -> Start {
         var newest: SnapshotManifest?
         do throws(SnapshotError) { newest = try snapshots.newestVerified() } catch {
@@ -97,7 +98,8 @@ extension StateDirectory {
             try state.close()
             try ClosingMarker(directory: directory).returnToOwner()
         case .flawed(let flaw):
-            // An older version rebuilds the others, and would not notice these.
+            // An older version rebuilds a missing or torn state, but would not notice a damaged or
+            // lost one.
             let isLost = try DivergenceMarker(directory: directory).isLost
             guard flaw.isDamage || isLost else { return }
             throw .database(
@@ -179,7 +181,8 @@ extension StateDirectory {
         return try StateDirectory(directory, found: found, origin: origin, settings: settings)
     }
 
-    /// If the disk has no room for both, the verified snapshot itself is the replacement.
+    /// Copies the snapshot beside the state's file. If the disk has no room for both, the old file
+    /// is deleted first, which is safe because the snapshot has been verified.
     private static func copy(
         _ manifest: SnapshotManifest,
         from snapshots: SnapshotStore,
@@ -227,7 +230,8 @@ extension StateDirectory {
             try FileSystem.remove("\(directory)/lock.mdb")
             try FileSystem.syncDirectory(directory)
         } catch { throw StoreError(error) }
-        // Only now: without its sums the old file would pass, and with them the new one would not.
+        // The sums go after the old file and before the new one arrives: without them the old file
+        // would pass as intact, and with them the new one would count as damaged.
         try ClosingMarker(directory: directory).removeSums()
         do throws(DiskError) {
             try FileSystem.syncDirectory(directory)

@@ -5,7 +5,7 @@ internal import Platform
 /// One pass over the rows of an open state's file, in steps between those of its checkpoints, which
 /// finds damage at rest. It reads without LMDB, so a damaged page is an error and no crash.
 package struct StateScan {
-    /// The first is being read.
+    /// The tables that are left; the first is being read.
     private var tables: ArraySlice<String>
     private var lastKey: [UInt8] = []
 

@@ -65,7 +65,7 @@ extension StateDirectory {
         return progress == .complete
     }
 
-    /// The changes that the new file still lacks; for the simulator's bugs.
+    /// The changes that the new file still lacks. The simulator uses this to inject bugs.
     package var shrinkingJournal: RowJournal? { mover?.journal }
 
     /// Puts the new file in the old one's place, while nothing writes to the state.

@@ -5,7 +5,8 @@ internal import Platform
 package struct StateRoom: Hashable, Sendable {
     /// The file up to its last page.
     package var fileBytes: Int
-    /// With its free pages, and beside what is kept for deletes; negative if that is missing.
+    /// The room for new rows, including free pages but not the reserve for deletes. It is negative
+    /// if part of that reserve is missing.
     package var spareBytes: Int
 
     package init(fileBytes: Int, spareBytes: Int) {
@@ -18,14 +19,14 @@ package struct StateRoom: Hashable, Sendable {
 /// new pages even to delete, so deletes could not make room on a disk that others have filled.
 /// Where a file system copies on write, `SpareSpace` does this.
 struct StateSpace {
-    /// More than the least only while the disk has ample room: the log grows only if it can leave
-    /// some free.
+    /// The reserve exceeds this minimum only while `ampleBytes` are free, because the log grows
+    /// only if it can leave some space free.
     private static let reservedBytesMin = 8 << 20
     private static let reservedBytes = 16 << 20
     private static let ampleBytes = 64 << 20
     /// The reserve is topped up when so much of it is used.
     private static let stepBytes = 1 << 20
-    /// For the pages that deletes change.
+    /// The room that is kept for the pages that deletes change.
     private static let deleteBytes = 6 << 20
 
     private let file: Environment
@@ -65,7 +66,7 @@ struct StateSpace {
             // A limit of virtual memory makes the map smaller than the disk.
             spare = min(room, mapBytes - used) - Self.deleteBytes - listBytes
         } catch { throw StoreError(error) }
-        // Not counted while they make no difference, since that reads their list.
+        // Counting free pages reads their list, so it is done only when space is short.
         if spare < used { spare += try freePageBytes() }
         return StateRoom(fileBytes: used, spareBytes: spare)
     }
