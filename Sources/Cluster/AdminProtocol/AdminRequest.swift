@@ -7,7 +7,7 @@
 /// `LeaderRequest`. Each gets an `AdminResponse`, which may be an `AdminError`.
 /// `AutopilotConfiguration` is what operators set for autopilot.
 package enum AdminRequest: Hashable, Sendable {
-    /// Other nodes forward it to the leader.
+    /// A request for the leader, to which other nodes forward it.
     case leader(LeaderRequest)
     /// Introduces the cluster to the server at HOST:PORT.
     case invite(address: String)
@@ -19,12 +19,12 @@ package enum AdminRequest: Hashable, Sendable {
 
 /// What one member asks of another.
 package enum MemberRequest: Hashable, Sendable {
-    /// Never forwarded again: another node responds `notLeader`.
+    /// A forwarded request. It is not forwarded again: a node that does not lead says `notLeader`.
     case leader(LeaderRequest)
     /// What the member says of itself in the cluster's overview. A server without a log responds
     /// `notFound`.
     case ownReport
-    /// Has an empty response, so that its size does not distort the round trip.
+    /// Measures the round trip. The response is empty, so that its size does not distort the time.
     case roundTrip
     /// The next page of changes in the member's table of coordinates.
     case coordinates(tableID: UInt64, afterSequence: UInt64)

@@ -23,7 +23,7 @@ package enum AdminResponse: Hashable, Sendable {
         if case .failure(.unavailable) = self { true } else { false }
     }
 
-    /// Nil if the request was performed.
+    /// Why the request failed; nil if it was performed.
     package var error: AdminError? {
         switch self {
         case .done, .changed, .content, .unhealthy: nil

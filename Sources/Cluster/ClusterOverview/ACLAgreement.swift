@@ -7,21 +7,21 @@ extension ACLMode {
 /// What a server without ACLs has learnt of the other members' modes, and whether it may hand out
 /// snapshots, which hold the secrets of all tokens.
 package struct ACLAgreement: Sendable {
-    /// Nil: too few members have responded since the start.
+    /// The strictest mode of the other members; nil until enough of them have responded.
     private var strictest: ACLMode?
 
     package init() {}
 
     /// A minority can only make it stricter: the members that are missing may be the strict ones.
     /// - Parameters:
-    ///   - modes: of the other members that have told theirs.
+    ///   - modes: the ACL modes that the other members have reported.
     ///   - isMajority: whether most voters have responded, with this one.
     package mutating func hear(_ modes: [ACLMode], isMajority: Bool) {
         let heard = modes.max() ?? .off
         if isMajority || heard > .off { strictest = heard }
     }
 
-    /// Nil if one may be served.
+    /// Why a snapshot must be refused; nil if one may be served.
     /// - Parameter holdsTokens: whether ACLs were ever on in this cluster.
     package func snapshotRefusal(holdsTokens: Bool) -> String? {
         let advice = "start this server with ACLs on, and send a management token"

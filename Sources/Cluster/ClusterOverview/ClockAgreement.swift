@@ -16,7 +16,7 @@ struct ClockAgreement {
         }
     }
 
-    /// One for each member that does not agree with a majority.
+    /// A warning for each member whose clock does not agree with a majority.
     var findings: [Finding] {
         clocks.compactMap { name, lead in
             let differing = clocks.map { (name: $0.name, by: Self.distance(lead, from: $0.lead)) }
@@ -36,7 +36,7 @@ struct ClockAgreement {
         }
     }
 
-    /// The least that fits both readings; negative if `one` is behind.
+    /// The smallest difference that both readings allow; negative if `one` is behind.
     private static func distance(_ one: ClosedRange<Int64>, from other: ClosedRange<Int64>) -> Int64
     {
         max(0, one.lowerBound - other.upperBound) + min(0, one.upperBound - other.lowerBound)

@@ -8,10 +8,10 @@ struct Finding: Equatable, Sendable {
         case info, warning, critical
     }
 
-    /// For programs.
+    /// An identifier for programs, such as "no-leader".
     let kind: String
     let severity: Severity
-    /// "": the cluster.
+    /// The member concerned; empty if the finding is about the whole cluster.
     let member: String
     let text: String
     let advice: String

@@ -8,7 +8,7 @@ package struct MemberReading: Sendable {
     let name: String
     let address: String
     let isVoter: Bool
-    /// Only the leader knows these two.
+    /// The number of entries that the member lacks. Only the leader knows this, and the silence.
     var lag: UInt64?
     var silenceMilliseconds: UInt64?
     /// The cluster levels that it can apply; 0: unknown.
@@ -25,7 +25,7 @@ package struct MemberReading: Sendable {
     /// A server with an empty data directory responds in its place.
     package var hasLostData = false
     package var report: OwnReport?
-    /// From the request for its report to the response, by the viewer's wall clock.
+    /// The time between the request for its report and the response, by the viewer's wall clock.
     package var askedDuring: ClosedRange<Int64>?
 
     package init(id: UInt64, name: String, address: String, isVoter: Bool) {
@@ -35,7 +35,7 @@ package struct MemberReading: Sendable {
         self.isVoter = isVoter
     }
 
-    /// - Parameter row: of /v1/roost/members.
+    /// - Parameter row: one member of the response of /v1/roost/members.
     init(row: JSONValue, isOfLeader: Bool) {
         self.init(
             id: row.number("ID") ?? 0,
@@ -105,7 +105,7 @@ package struct OwnReport: Equatable, Sendable {
     }
 
     package var upMilliseconds: UInt64 = 0
-    /// 0: unknown.
+    /// The size of the member's disk; 0 if it is unknown.
     package var diskBytes: UInt64 = 0
     package var diskFreeBytes: UInt64 = 0
     package var stateBytes: UInt64 = 0
@@ -113,16 +113,17 @@ package struct OwnReport: Equatable, Sendable {
     package var reads = Requests()
     package var writes = Requests()
     package var errors: UInt64 = 0
-    /// Both are nil before 0.18.0.
+    /// How far back the history and the backups reach. Versions before 0.18.0 report neither.
     package var history: HistoryReach?
     package var backups: BackupReach?
-    /// Reasons by the names of checks.
+    /// The reason for each failed check of /readyz, by the check's name.
     package var failures: [String: String] = [:]
     /// Its wall clock; nil before 0.18.0.
     package var wallMilliseconds: UInt64?
-    /// By its settings.
+    /// The ACL mode in the member's own settings.
     package var aclMode: ACLMode?
-    /// With the cluster's protection. Before 0.11.0 a server enforces its settings.
+    /// What the member enforces, given the cluster's protection. Versions before 0.11.0 enforce
+    /// their own settings.
     package var enforced: Protection?
     /// What its own settings require of ZooKeeper's clients; nil before 0.11.0.
     package var ownSchemes: RequiredSchemes?
@@ -135,7 +136,7 @@ package struct OwnReport: Equatable, Sendable {
 
     package init() {}
 
-    /// Nil if it is something else, as a member before 0.8.0 sends.
+    /// Fails if the JSON is not a report, as in the response of a member before 0.8.0.
     package init?(json: [UInt8]) {
         guard let whole = JSONValue(report: json), let figures = whole.value(of: "Figures") else {
             return nil

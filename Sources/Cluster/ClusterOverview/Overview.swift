@@ -20,18 +20,18 @@ package struct Overview: Sendable {
     package var members: [MemberReading] = []
     /// Whether `members` has what the leader knows of them.
     package private(set) var hasLeadersView = false
-    /// Of the state, by their names in the response; empty: unknown.
+    /// The numbers of things in the state, by their names in the response; empty if unknown.
     package var counts: [(name: String, count: UInt64)] = []
-    /// Nil unless a leader of 0.14.0 or later has said it.
+    /// The failure tolerance as the leader reports it; leaders before 0.14.0 report none.
     private var leadersTolerance: Int?
-    /// Takes the place of all findings.
+    /// Why there is no cluster to describe. If set, it is the only finding.
     private var obstacle: Finding?
 
     package static let path = "/v1/roost/overview"
 
     package init(viewer: String) { self.viewer = viewer }
 
-    /// Of a server that waits for its cluster.
+    /// The overview of a server that is still waiting for its cluster.
     package static func withoutCluster(viewer: String, reason: String) -> Overview {
         var overview = Overview(viewer: viewer)
         overview.obstacle = Finding(
@@ -45,7 +45,8 @@ package struct Overview: Sendable {
         return overview
     }
 
-    /// Of an agent. Whoever asks has shown no right, so it names no node.
+    /// The overview of an agent that reaches no server. It names no node, since the reader's rights
+    /// are unchecked.
     package static func withoutServers(reason: String) -> Overview {
         var overview = Overview(viewer: "")
         overview.obstacle = Finding(
@@ -76,7 +77,7 @@ package struct Overview: Sendable {
         return max(0, voters.count(where: \.isServing) - (voters.count / 2 + 1))
     }
 
-    /// Worst first.
+    /// The critical findings, then the warnings.
     var findings: [Finding] {
         if let obstacle { return [obstacle] }
         let all = Diagnosis(self).findings + members.flatMap(\.reachFindings)
@@ -152,7 +153,7 @@ package struct Overview: Sendable {
 
 /// Limits of the overview.
 package enum OverviewLimits {
-    /// For how long one is served again.
+    /// How long an overview is cached.
     package static let ageMillisecondsMax: Int64 = 1_000
     /// Timeout of the requests to the members.
     package static let responseMilliseconds: Int64 = 1_000
@@ -166,7 +167,7 @@ package enum OverviewLimits {
     static let backupLagSeconds: UInt64 = 60
     static let snapshotDelaySeconds: UInt64 = 600
     static let lagEntriesMax: UInt64 = 10_000
-    /// A disk is short if less than both are free.
+    /// A disk is short of space if what is free is below both of these limits.
     static let freeDiskPercentMin: UInt64 = 10
     static let freeDiskBytesMin: UInt64 = 10 << 30
     static let jsonDepthMax = 8

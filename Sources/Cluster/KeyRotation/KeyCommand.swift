@@ -11,7 +11,8 @@
 /// what they exchange, `KeyOutcome` Consul's responses, and `LocalKeys` a node's file.
 package struct KeyCommand: Sendable {
     private let change: KeyringChange?
-    /// For all servers, again and again until `endStep`; nil: the command has ended.
+    /// The order to send to all servers, repeatedly until `endStep`; nil once the command has
+    /// ended.
     package private(set) var order: KeyOrder?
     package private(set) var outcome = KeyOutcome()
     private var awaited: Set<KeyOutcome.Node>
@@ -30,7 +31,8 @@ package struct KeyCommand: Sendable {
 
     private var isAtFirstStep: Bool { outcome.results.isEmpty }
 
-    /// At first, agents that only the catalog misses are added, and those without a key left out.
+    /// The nodes that must reply to this step. The first step adds agents that reply although the
+    /// catalog lacks them, and leaves out agents without a key.
     private var participants: Set<KeyOutcome.Node> {
         guard isAtFirstStep else { return awaited }
         let exempt = keyless.subtracting(polling).map(KeyOutcome.Node.agent)
@@ -63,7 +65,8 @@ package struct KeyCommand: Sendable {
         dialErrors[.server(server)] = reason
     }
 
-    /// When all have replied, or their time is over.
+    /// Moves on to the next step, or ends the command. Call this when all nodes have replied, or at
+    /// the step's timeout.
     package mutating func endStep() {
         guard let ended = order.take() else { return }
         outcome.keylessCount += awaited.subtracting(participants).count
@@ -71,7 +74,7 @@ package struct KeyCommand: Sendable {
         awaited = Set(outcome.results.filter { $0.value.reply != nil }.keys)
         (replies, dialErrors) = ([:], [:])
         guard let change, ended.step != .apply, !awaited.isEmpty else { return }
-        // One more key keeps no nodes apart, so those that can take it do.
+        // An additional key cannot separate nodes, so an install goes on wherever it can.
         guard outcome.isSuccess || change.kind == .install else {
             outcome.isWithheld = true
             return

@@ -8,7 +8,7 @@ package struct KeyringChange: Codable, Sendable {
     }
 
     package let kind: Kind
-    /// Nil: the bytes do not have the size of a key.
+    /// The key; nil if the given bytes do not have the size of one.
     package let key: PeerKey?
 
     package init(_ kind: Kind, _ key: PeerKey?) {
@@ -62,10 +62,10 @@ package struct KeyOrder: SealedMessage {
         case list, claim, confirm, apply
     }
 
-    /// Random.
+    /// The command's random ID.
     let command: UInt64
     let step: Step
-    /// Nil for `list`.
+    /// The change to make; nil for `list`.
     let change: KeyringChange?
 }
 
@@ -73,7 +73,7 @@ package struct KeyOrder: SealedMessage {
 package struct KeyReply: Codable, Sendable {
     let command: UInt64
     let step: KeyOrder.Step
-    /// Random for each start of the node.
+    /// A random number that changes with each start of the node, and so reveals a restart.
     let run: UInt64
     let keys: [PeerKey]
     package var error: String?
@@ -97,7 +97,7 @@ package struct KeyPoll: SealedMessage {
     package static let purpose = "poll"
 
     package let agent: String
-    /// Random; the response repeats it, so that a recorded one is of no use.
+    /// A random number that the response repeats, so that a recorded response cannot be replayed.
     package let nonce: UInt64
     let reply: KeyReply?
 
@@ -132,7 +132,7 @@ extension SealedMessage {
         try key.seal(Array(JSONEncoder().encode(self)), purpose: Self.purpose)
     }
 
-    /// Nil unless one of the keys has sealed it.
+    /// Decrypts a message; nil unless one of the keys has sealed it.
     package static func open(
         _ sealed: [UInt8],
         with keys: [PeerKey]

@@ -42,7 +42,7 @@ package struct KeyOutcome: Sendable {
 
     package var isSuccess: Bool { results.values.allSatisfy { $0.reply != nil } }
 
-    /// Of a cluster that has no key.
+    /// The outcome in a cluster that has no key: every node refuses.
     package static func withoutKeys(isList: Bool, servers: [String], agents: [String]) -> KeyOutcome
     {
         let reason = isList ? "Keyring is empty" : "No keyring to modify"
@@ -96,13 +96,13 @@ package struct KeyOutcome: Sendable {
         json.endObject()
     }
 
-    /// Unlike Consul's, it names the nodes that did not respond.
+    /// The error in Consul's format. Unlike Consul's, it names the nodes that did not respond.
     package func errorText(of pools: [Pool]) -> String {
         let note = "no node was changed, since all must be able to follow"
         return Self.text(of: pools.flatMap(errors) + (isWithheld ? [note] : []))
     }
 
-    /// For a command that no node is asked about.
+    /// The error for a command that is refused before any node is asked.
     package static func errorText(_ reason: String, of pools: [Pool]) -> String {
         text(of: pools.map { $0.error(reason) })
     }

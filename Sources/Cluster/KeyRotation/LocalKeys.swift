@@ -11,14 +11,14 @@ package final class LocalKeys: Sendable {
     private let logger: Logger
     private let keyring: PeerKeyring?
     private let node = Mutex(NodeKeys(run: .random(in: .min ... .max)))
-    /// Apart from `node`, which is held during a flush.
+    /// The keys in use. They have their own lock, because that of `node` is held during a flush.
     private let current = Mutex(PeerKeyPolicy())
     private let queue = DispatchQueue(label: "roost-keys")
 
-    /// Without keys, until `load`.
+    /// Starts without keys; call `load` next.
     /// - Parameters:
-    ///   - directory: nil: changes last until the process ends.
-    ///   - keyring: a server's; it gets every change.
+    ///   - directory: where the keys are stored. If nil, changes last until the process ends.
+    ///   - keyring: a server's keyring, which gets every change.
     package init(directory: String?, keyring: PeerKeyring? = nil, logger: Logger) {
         self.directory = directory
         self.keyring = keyring
@@ -55,7 +55,7 @@ package final class LocalKeys: Sendable {
         }
     }
 
-    /// So that no later start brings back the keys that the configuration has replaced.
+    /// Deletes the file, so that no later start brings back keys that the configuration replaced.
     private func dropStored() throws(CredentialError) {
         if let directory {
             do throws(DiskError) {

@@ -8,11 +8,12 @@ struct StoredKeys: Codable {
 
     var version = StoredKeys.currentVersion
     var keys: [PeerKey]
-    /// Also of removed keys, so that a configuration that lags does not bring one back.
+    /// The IDs of present and removed keys, so that an outdated configuration brings none back.
     var known: [String]
 
-    /// A new key beside a present one begins a rotation. Alone it would cut the node off: scripts
-    /// for Consul write it before they install it. Beside a removed one it would bring that back.
+    /// Whether the configuration overrides the file: it must have a new key, a present one and no
+    /// removed one. A new key alone would cut the node off, and scripts for Consul configure a key
+    /// before they install it.
     func isReplaced(by configured: [PeerKey]) -> Bool {
         configured.contains { !known.contains($0.id) } && configured.contains { keys.contains($0) }
             && !configured.contains { known.contains($0.id) && !keys.contains($0) }
@@ -28,13 +29,14 @@ struct NodeKeys {
     private let run: UInt64
     private var configured: [PeerKey] = []
     private(set) var stored: StoredKeys?
-    /// Also those that have ended, since a command claims a node only once.
+    /// The claims of recent commands. Ended ones are kept, since a command may claim a node only
+    /// once.
     private var claims: [Claim] = []
 
     private struct Claim {
         let command: UInt64
         let change: KeyringChange
-        /// Its last one here; nil: the claim has ended.
+        /// The command's last step on this node; nil once the claim has ended.
         var step: KeyOrder.Step?
     }
 
@@ -42,7 +44,7 @@ struct NodeKeys {
 
     var keys: [PeerKey] { stored?.keys ?? configured }
 
-    /// At the start, and at a reload.
+    /// Chooses between the configured and the stored keys, at the start and at each reload.
     mutating func load(configured: [PeerKey], stored: StoredKeys?) {
         let former = keys
         self.configured = configured
@@ -79,7 +81,8 @@ struct NodeKeys {
             order.step.rawValue <= step.rawValue + 1
         else { throw KeyRefusal.interrupted }
         guard order.step.rawValue > step.rawValue else { return }
-        // Also to confirm: a write that failed may have left other keys on the disk.
+        // The confirm step stores too: an earlier failed write may have left other keys on the
+        // disk.
         let new = record(of: try order.step == .apply ? change.applied(to: keys) : keys)
         try store(new)
         stored = new

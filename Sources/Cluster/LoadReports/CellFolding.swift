@@ -4,7 +4,7 @@ import Fairness
 struct CellKey {
     var hasClient = false
     var hasOperation = false
-    /// Parts of the path.
+    /// How many parts of the path count.
     var depth = 0
 
     static func all(depth: Int) -> CellKey {
@@ -52,11 +52,11 @@ struct CellFolding {
         weights = cells.map { $0.counts.weight(in: total) }
     }
 
-    /// - Parameter grouping: what is given up last.
+    /// - Parameter grouping: the dimension whose detail is kept longest.
     func folded(for grouping: LoadQuery.Grouping, countMax: Int) -> [LoadCell] {
         if cells.count <= countMax { return cells }
         let keys = keys(for: grouping)
-        // So the heavy groups take at most half of the room.
+        // With this threshold, the heavy groups take at most half of the room.
         let heavy = 2 * weights.reduce(0, +) / Double(countMax)
         var kept: [LoadCell] = []
         kept.reserveCapacity(countMax)

@@ -26,7 +26,7 @@ struct Holding: Sendable {
     var connections = 0
     var watches = 0
     var ephemerals = 0
-    /// Of a server's sessions, those that hold most come first.
+    /// Some of the client's sessions. Within one server's, those that hold most come first.
     var sessions: [Int64] = []
 
     mutating func add(_ other: Holding) {

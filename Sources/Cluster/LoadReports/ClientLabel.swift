@@ -9,7 +9,7 @@ package final class ClientLabel: Sendable {
     let user: String
     package let accessor: String
     let id: UInt64
-    /// The ID of `anonymous`. With the other one, a reader could try guesses of the identity.
+    /// The ID of `anonymous`. A reader who saw `id` could test guesses of the identity against it.
     private let anonymousID: UInt64
 
     init(address: String, agent: String, user: String, accessor: String) {
@@ -40,7 +40,8 @@ package final class ClientLabel: Sendable {
         (accessor.isEmpty ? query.showsUsers : query.showsTokens) ? id : anonymousID
     }
 
-    /// - Parameter description: of its token; empty: the accessor's first group stands for that.
+    /// - Parameter description: the token's description. If it is empty, the first group of the
+    ///   accessor is shown.
     package func name(description: [UInt8] = []) -> String {
         let place =
             (address.isEmpty ? "unix socket" : address) + (agent.isEmpty ? "" : " via \(agent)")

@@ -3,9 +3,9 @@ import Fairness
 /// Finds the clients that are held back: in each of the last two intervals their share has waited
 /// for more than half of the time, and they were heavy. A light client that waits only suffers.
 package struct HeldClients: Sendable {
-    /// The heaviest first.
+    /// The clients that are held back, heaviest first.
     package private(set) var clients: [ClientLabel] = []
-    /// The microseconds of each share of clients that has waited in the last interval.
+    /// How long each waiting share waited in the last interval, in microseconds.
     package private(set) var waits: [Int64] = []
     private var suspects: Set<UInt64> = []
 
@@ -14,7 +14,7 @@ package struct HeldClients: Sendable {
         var clients: [UInt64: (label: ClientLabel, steps: Int)] = [:]
     }
 
-    /// - Parameter labels: of each row.
+    /// - Parameter labels: the client of each row.
     /// - Returns: the longest waits.
     mutating func update(
         _ rows: [LoadTable.Row],
@@ -58,7 +58,7 @@ struct ClientWait: Sendable {
     let client: ClientLabel
     let microseconds: Int
 
-    /// The largest sums for each client.
+    /// Adds up each client's waits, and returns the longest totals.
     static func longest(_ waits: [ClientWait]) -> [ClientWait] {
         let sums = Dictionary(waits.map { ($0.client.id, $0) }) {
             ClientWait(client: $0.client, microseconds: $0.microseconds + $1.microseconds)

@@ -9,14 +9,14 @@ package struct LoadHistory: Sendable {
         var waits: [ClientWait]
     }
 
-    /// Oldest first, without gaps.
+    /// The recorded intervals, oldest first and without gaps.
     private(set) var intervals: [Interval] = []
     private(set) var now: Int
     package private(set) var held = HeldClients()
     let naming: LoadNaming
     private var labels = ClientLabels()
 
-    /// - Parameter tick: by the wall clock, so that all servers join the same intervals.
+    /// - Parameter tick: the present tick by the wall clock, so that all servers' intervals align.
     package init(tick: Int, naming: LoadNaming) { (now, self.naming) = (max(0, tick), naming) }
 
     /// Adds what all event loops have counted in the ticks since the last call.
@@ -91,7 +91,7 @@ package struct LoadHistory: Sendable {
 /// What one event loop has counted.
 package struct LoopLoad: Sendable {
     let rows: [LoadTable.Row]
-    /// Microseconds.
+    /// How long each share has waited, in microseconds.
     let waits: [ShareID: Int64]
 
     package init(rows: [LoadTable.Row], waits: [ShareID: Int64]) {

@@ -10,7 +10,8 @@
 package enum LoadLimits {
     /// Intervals that are older than `age` are joined to ones of `length`; both are ticks.
     static let tiers = [(age: 30, length: 5), (age: 150, length: 15)]
-    /// Cells of an interval, of about 100 bytes and a path. There are about 80 intervals.
+    /// The most cells in an interval. A cell takes about 100 bytes plus its path, and there are
+    /// about 80 intervals.
     static let clientCellsMax = 1_280
     static let joinedClientCellsMax = 512
     static let pathCellsMax = 256
@@ -30,7 +31,7 @@ package enum LoadLimits {
 
     /// Clients of an interval whose waits are kept.
     static let waitsMax = 128
-    /// A share is heavy with one part in so many of all steps, or so many times their mean.
+    /// A share is heavy if it has one part in this many of all steps, or this many times the mean.
     static let heavyFactor = 8
     /// Clients that a server names in its log and in the overview.
     package static let namedClientsMax = 3

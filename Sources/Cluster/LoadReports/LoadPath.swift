@@ -4,7 +4,7 @@ package import Fairness
 /// slash, as the rules of policies do.
 package struct LoadPath: Hashable, Sendable {
     package let space: LoadOperation.Space
-    /// Empty: some path of the space.
+    /// The path or prefix; empty if only its space is known.
     package let bytes: [UInt8]
 
     package static let unknown = LoadPath(.none, [])
@@ -36,7 +36,7 @@ package struct LoadPath: Hashable, Sendable {
         length == bytes.count ? self : LoadPath(space, Array(bytes[..<length]))
     }
 
-    /// The bytes of so many parts.
+    /// The length in bytes of the first `depth` parts.
     func length(depth: Int) -> Int {
         if depth == 0 { return 0 }
         var left = depth
@@ -47,7 +47,7 @@ package struct LoadPath: Hashable, Sendable {
         return bytes.count
     }
 
-    /// The bytes of the longest prefix that has both paths, which are of one space.
+    /// The length of the whole parts that two paths of the same space have in common.
     func sharedLength(with other: LoadPath) -> Int {
         var (index, length) = (0, 0)
         let end = min(bytes.count, other.bytes.count)
@@ -75,7 +75,7 @@ package struct LoadPath: Hashable, Sendable {
 }
 
 extension LoadOperation.Space {
-    /// As in the API.
+    /// The space's name in the HTTP API.
     package var name: String { self == .none ? "" : "\(self)" }
 }
 

@@ -38,7 +38,7 @@ package struct LoadQuery: Equatable, Sendable {
     private(set) var seconds = 60
     private(set) var rowsMax = 20
     private(set) var depth = 2
-    /// IDs; empty: all clients.
+    /// The IDs of the clients to show; empty for all.
     private(set) var clients: Set<UInt64> = []
     package private(set) var path = LoadPath.unknown
     /// Whether the reader may see ZooKeeper's users and sessions.

@@ -4,14 +4,16 @@ import Fairness
 package struct LoadReport: Sendable {
     var seconds = 0
     var total = LoadCounts()
-    /// Newest first. Servers' series are added from that end, so their clocks need not agree.
+    /// The total over time, newest point first. Servers' series are aligned at that end, so their
+    /// clocks need not agree.
     var series: [Int] = []
     var rows: [LoadRow] = []
     /// Sizes or numbers of ephemerals are missing or old, since a walk has not finished.
     package var isCounting = false
-    /// Since 1970.
+    /// The end of the reported time, in milliseconds since 1970.
     package var endMilliseconds = 0
-    /// `error`: why its load is missing; "": it is not.
+    /// The servers that were asked. `error` says why a server's load is missing, and is otherwise
+    /// empty.
     package var servers: [(name: String, error: String)] = []
 
     package init() {}
@@ -81,12 +83,12 @@ struct LoadRow: Sendable {
     var operation = ""
     var path = LoadPath.unknown
     var counts = LoadCounts()
-    /// Newest first.
+    /// The row's load over time, newest point first.
     var series: [Int] = []
     var heldMicroseconds = 0
     var isHeldBack = false
     var holding = Holding()
-    /// The busiest connection; zeros: none stands out.
+    /// The busiest connection; all zeros if none stands out.
     var source = LoadSource(port: 0)
     var size: SubtreeSizes.Size?
 
@@ -118,7 +120,7 @@ struct LoadRow: Sendable {
         if operation.isEmpty, path == other.path { operation = other.operation }
         counts.add(other.counts)
         series.add(points: other.series)
-        // A client waits at several servers at the same time.
+        // A client's waits at different servers overlap, so they are not added.
         heldMicroseconds = max(heldMicroseconds, other.heldMicroseconds)
         isHeldBack = isHeldBack || other.isHeldBack
         holding.add(other.holding)

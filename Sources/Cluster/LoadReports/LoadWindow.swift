@@ -73,7 +73,7 @@ struct LoadWindow {
 
     private func id(of client: ClientLabel) -> UInt64 { client.id(for: query) }
 
-    /// Nil: the cell belongs to no row.
+    /// The key of the cell's row; nil if it belongs to none.
     private func key(of cell: LoadCell) -> UInt64? {
         switch query.grouping {
         case .client: cell.client.map(id)

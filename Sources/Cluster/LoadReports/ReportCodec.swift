@@ -37,7 +37,7 @@ extension LoadReport {
         return writer.bytes
     }
 
-    /// Nil if it is something else, such as an older leader's list of members.
+    /// Fails if the bytes are not a report, such as an older leader's list of members.
     package init?(encoded: [UInt8]) {
         self.init()
         var reader = SpanReader(encoded.rawSpan)

@@ -4,7 +4,8 @@ import JSON
 
 extension LoadReport {
     /// The body of /v1/roost/load.
-    /// - Parameter descriptions: of the tokens that the reader may read, by their accessors.
+    /// - Parameter descriptions: the description of each token that the reader may read, by
+    ///   accessor.
     package func json(for query: LoadQuery, descriptions: [String: [UInt8]]) -> [UInt8] {
         var json = JSONWriter()
         json.beginObject()
@@ -47,7 +48,7 @@ extension LoadReport {
 }
 
 extension JSONWriter {
-    /// For `LoadCounts.values`.
+    /// The JSON name and the divisor for each of `LoadCounts.values`.
     private static let counts = [
         ("Requests", 1), ("Writes", 1), ("ReceivedBytes", 1), ("SentBytes", 1),
         ("ProcessorMicroseconds", FairnessLimits.stepsPerMicrosecond), ("WaitedMicroseconds", 1),

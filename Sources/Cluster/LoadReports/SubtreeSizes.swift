@@ -15,7 +15,7 @@ package protocol StateWalk: Sendable {
 package struct SubtreeSizes: StateWalk {
     struct Size: Equatable {
         var entries = 0
-        /// Of names and values.
+        /// The total size of the names and values.
         var bytes = 0
 
         fileprivate mutating func add(_ other: Size) {

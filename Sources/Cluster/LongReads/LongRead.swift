@@ -6,7 +6,7 @@ import Workers
 
 /// A read of the newest snapshot on a worker's thread. It stops when this is released.
 package final class LongRead<Value: Sendable> {
-    /// May be called several times; only the last call's result counts.
+    /// The read itself. It may run several times, and only the last result counts.
     package typealias Body = @Sendable (borrowing StateView) throws(StateError) -> Value
 
     private let reads: LoopReads
@@ -59,7 +59,7 @@ package final class LongRead<Value: Sendable> {
 }
 
 package enum LongReadError: Error, Equatable, CustomStringConvertible {
-    /// The client has too many that wait.
+    /// The client has too many jobs waiting for a worker.
     case busy
     case tooLong(stepsMax: Int)
     case state(StateError)

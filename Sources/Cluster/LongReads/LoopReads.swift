@@ -10,7 +10,7 @@ package final class LoopReads {
     let eventLoop: any EventLoop
     let workers: WorkerPool
     let limits: ReadLimits
-    /// Reused, so that a read allocates none.
+    /// One budget serves all reads, which saves an allocation for each.
     private let budget = StepBudget(steps: 0)
 
     package init(

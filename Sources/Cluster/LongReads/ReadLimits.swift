@@ -10,9 +10,9 @@ package struct ReadLimits: Sendable {
     package var loopStepsMax = 1_000_000
     /// Reads get only their minimum once a pass of the event loop has taken so many steps.
     package var passStepsMax = 2_000_000
-    /// In the workers' short lane.
+    /// The budget of a read in the workers' short lane.
     package var shortStepsMax = 30_000_000
-    /// In their long lane. A read that needs more fails.
+    /// The budget of a read in the workers' long lane. A read that needs more fails.
     package var stepsMax = 4_000_000_000
     /// Long queries of one event loop whose steps are remembered.
     package var rememberedMax = 4_096

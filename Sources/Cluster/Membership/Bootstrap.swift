@@ -41,9 +41,10 @@ package struct Bootstrap: Sendable {
     /// Whether the last request to join showed a leader, which has not refused it for good.
     package private(set) var hasFoundLeader = false
     var inquiries = SeedInquiries()
-    /// This node's own; forgetting it withdraws it.
+    /// The founding that this node proposes. It is not stored, so a restart withdraws it.
     var proposal: Founding?
-    /// The last inquiry when the promise was made: earlier responses say nothing of it.
+    /// The number of the last inquiry before the promise. Responses up to it say nothing about
+    /// whether the proposal still stands.
     var promisedAfter = 0
     var promisedAt: Int64?
     var joining = Joining()
@@ -51,7 +52,8 @@ package struct Bootstrap: Sendable {
     var memberMetAt: Int64?
     /// Addresses of members with a leader that greeted this node as one of theirs.
     private var greeters: [String] = []
-    /// The same of a version before level 3, which does not say whom it expects.
+    /// The address of a member before level 3 that greeted this node. Such a version does not say
+    /// which name it expects.
     private var olderClaimant: String?
     private var durable: StoredMembership?
     private let run: UInt64
@@ -62,9 +64,9 @@ package struct Bootstrap: Sendable {
         var asked: String?
         var due: Int64 = .min
         var attempts = 0
-        /// Where the last member sent this node.
+        /// The leader's address, if the last member that was asked redirected this node.
         var leader: String?
-        /// The same, kept after it has been asked.
+        /// A copy of `leader` that is kept while that address is asked.
         var named: String?
         var failure: String?
         var end: Action?
@@ -157,7 +159,8 @@ package struct Bootstrap: Sendable {
         return introduction
     }
 
-    /// With named voters, other servers are of no interest.
+    /// Whether this node keeps track of the other server. That must be in the same datacenter and,
+    /// if the voters are listed here, have the same list.
     private func follows(_ other: Introduction) -> Bool {
         settings.isOwn(datacenter: other.datacenter)
             && (settings.listed.isEmpty || other.list == settings.listText)
@@ -179,8 +182,9 @@ package struct Bootstrap: Sendable {
         return .failure(PeerRefusal(.notReady, "\(settings.name) is not a member of a cluster yet"))
     }
 
-    /// A node that would found a cluster alone must not, now or after a restart. Several servers
-    /// that are all new may, unless the earlier cluster still works without them.
+    /// Notes that an existing cluster takes this node for a member. A node that would found a
+    /// cluster alone must then not, even after a restart. Several new servers still may, unless the
+    /// existing cluster has a leader without them.
     private mutating func noteClaim(_ hello: PeerHello) {
         guard hello.credentials != nil else {
             if settings.foundsAlone { olderClaimant = hello.address }

@@ -7,7 +7,7 @@ package import StateMachine
 
 /// What a node's settings say of /zookeeper/config.
 package struct EnsembleSettings: Hashable, Sendable {
-    /// Nil: the cluster assigns one.
+    /// This node's ZooKeeper server ID; nil if the cluster is to assign one.
     package var serverID: Int64?
     /// The lines of zoo.cfg, with this node's.
     package var servers: [EnsembleServer] = []
@@ -27,7 +27,8 @@ package struct EnsembleSettings: Hashable, Sendable {
     /// Whether only a reconfig gives this node a place that the ensemble does not have for it.
     package var waitsForReconfig: Bool { isReconfigEnabled && ownLine != nil }
 
-    /// Without this, a single node's /zookeeper/config is empty, as a standalone ZooKeeper's is.
+    /// Whether /zookeeper/config lists a single node. If not, it is empty, as in a standalone
+    /// ZooKeeper.
     package var listsSingleNode: Bool { ownLine != nil || advertised != nil }
 
     /// The lines that the dynamic file is to have; nil: it stays as it is.
@@ -89,9 +90,9 @@ package struct EnsembleSettings: Hashable, Sendable {
                 isObserver: isObserver,
                 client: isReconfigEnabled ? listening : nil
             )
-        // The role in a file that follows is no operator's word, and may be older than a reconfig.
+        // The server wrote the role in a dynamic file itself, and it may be older than a reconfig.
         if followsEnsemble, let wasSetAsObserver { server.isObserver = wasSetAsObserver }
-        // Containers' files name their own server so, but all nodes show the same text.
+        // A container's file names its own server by a wildcard, which is no use to other nodes.
         if HostText.isWildcard(server.host) { server.host = host }
         if let advertised { server.client = advertised }
         if ownLine == nil, let client = server.client, HostText.isWildcard(client.host) {

@@ -17,14 +17,15 @@ package struct FirstMember: Sendable {
     }
 
     private let settings: MembershipSettings
-    /// Names its cluster, so that new nodes ask to join, and found none.
+    /// This node's introduction. It names the cluster, so that new nodes join instead of founding
+    /// one.
     package private(set) var introduction: Introduction
     private var listensUntil: Int64
     /// The server to which this node has given way. It is stored as a claimant, so that the node
     /// does not take over while that server is down.
     package private(set) var rival: String?
 
-    /// - Parameter lastIndex: of the node's data.
+    /// - Parameter lastIndex: the last index of the data that the node has brought.
     package init(
         _ settings: MembershipSettings,
         foundingID: [UInt8],
@@ -53,14 +54,14 @@ package struct FirstMember: Sendable {
         introduction.firstIndex = 1
     }
 
-    /// To be asked in each round.
+    /// The addresses to ask in each round.
     package var addresses: [String] { settings.otherAddresses }
 
     private var others: [MembershipSettings.Listed] {
         settings.listed.filter { $0.name != settings.name }
     }
 
-    /// - Parameter responses: of one round, in which all `addresses` were asked.
+    /// - Parameter responses: the results of one round, in which all `addresses` were asked.
     package mutating func decide(_ responses: [InquiryResponse], now: Int64) -> Decision {
         guard others.isEmpty else { return decideAmongListed(responses) }
         let preceding = responses.filter(hasPrecedence)
@@ -100,7 +101,8 @@ package struct FirstMember: Sendable {
         return other.stage != .established
     }
 
-    /// The IDs tell nothing: the other server may run on a copy of this directory.
+    /// Whether the other server's cluster goes before this one's. The IDs are not compared, since
+    /// that server may run on a copy of this directory.
     private func hasPrecedence(_ response: InquiryResponse) -> Bool {
         guard case .introduction(let other) = response.body else {
             return response.body == .olderMember

@@ -8,9 +8,8 @@ package import Raft
 extension Roster {
     // MARK: Connections that this node opens
 
-    /// Where to try next; nil if the node is not a member.
-    /// Nil once this node is excluded: each greeting of a copy would have the others try its
-    /// address before the member's.
+    /// The address to try next; nil if the node is not a member, or if this node is excluded. Each
+    /// greeting from a copy would make the others try its address before the real member's.
     package func nextAddress(of node: NodeID) -> String? {
         exclusion == nil ? peers[node]?.nextAddress : nil
     }
@@ -72,7 +71,7 @@ extension Roster {
         now: Int64
     ) {
         if refusal?.reason == .duplicate, let text = refusal?.text {
-            // The member is there.
+            // The member has responded, so its address does not count as failed.
             return refusedAsDuplicate(by: node, text, now: now)
         }
         duplicateSince[node] = nil
@@ -160,7 +159,7 @@ extension Roster {
             return PeerRefusal(.failed, error)
         }
         if removed.contains(hello.from) {
-            // One that was away has no cluster ID yet, but knows this directory.
+            // A member that was away may have no cluster ID yet, but knows this directory.
             let isOurs =
                 clusterID == nil || hello.credentials?.clusterID == clusterID
                 || hello.credentials?.receiverDirectoryID == own.directoryID
@@ -247,7 +246,7 @@ extension Roster {
         guard kept.wasFoundedAlone, hello.purpose == .messages, hello.isMeant(for: settings),
             exclusion == nil
         else { return }
-        // One that has only moved to where a stranger was is nobody's member.
+        // A node without seeds that has merely moved to a stranger's old address need not yield.
         guard kept.founding?.voters.first?.address == own.address || !settings.seeds.isEmpty else {
             return
         }

@@ -2,15 +2,15 @@ import Retries
 
 /// Limits and timings of this module.
 package enum MembershipLimits {
-    /// A new node listens so long before it founds a cluster. Members that miss it greet it
-    /// meanwhile: they try a closed port more often than that.
+    /// How long a new node listens before it founds a cluster. Members that miss it retry a closed
+    /// port more often than this, so they greet it in time.
     package static let listenMilliseconds: Int64 = 250
-    /// The same for one that would found it alone, and that other machines reach: they try a
-    /// machine that was unreachable every two seconds.
+    /// How long a node listens if it would found a cluster alone and other machines can reach it.
+    /// They retry an unreachable machine every two seconds.
     static let listenAloneMilliseconds: Int64 = 2_500
     /// Pause before a new node asks an address again, or asks again to join.
     static let askMilliseconds: Int64 = 200
-    /// Added for a server with another key or CA: each attempt costs it a handshake.
+    /// The extra pause for a server with another key or CA: each attempt costs it a handshake.
     package static let untrustedMilliseconds: Int64 = 2_000
     /// A proposer that has not decided so long after a promise is named in the log.
     static let decisionMilliseconds: Int64 = 2_000
@@ -28,17 +28,18 @@ package enum MembershipLimits {
     static let upkeepMilliseconds: Int64 = 500
     /// Pause before a member asks again whether a configured address leads to another cluster.
     static let surveyMilliseconds: Int64 = 5_000
-    /// So long after founding a cluster alone, a node yields to members without a leader too.
+    /// For this long after founding a cluster alone, a node also yields to members without a
+    /// leader.
     static let youngMilliseconds: Int64 = 60_000
     /// A process is a copy when members have refused it as one for so long. A connection to a
     /// machine that lost power is closed sooner.
     static let duplicateMilliseconds: Int64 = 5_000
-    /// A member that the leader has not heard for so long has failed: about as long as Consul's
-    /// gossip takes. Autopilot releases it after the second time.
+    /// A member has failed when the leader has not heard it for this long, about the time that
+    /// Consul's gossip takes. Autopilot releases it after `deadMilliseconds`.
     package static let silenceMilliseconds: Int64 = 5_000
     package static let deadMilliseconds: Int64 = 10_000
-    /// A released member may return for so long under one leader, as in Consul. Beyond the second
-    /// number, the one that was released first is removed sooner.
+    /// How long a released member may return under one leader, as in Consul. With more than
+    /// `releasedMax` of them, the earliest is removed sooner.
     static let releasedMilliseconds: Int64 = 72 * 3_600_000
     static let releasedMax = 16
     /// How long a stop waits until it is safe, and then for the member's release. With the transfer
@@ -51,7 +52,7 @@ package enum MembershipLimits {
     package static let operationMilliseconds: Int64 = 10_000
     /// How long a request waits for what members are about to tell, before it is decided without.
     static let settlingMilliseconds: Int64 = 500
-    /// The same for a report of their health.
+    /// How long a report of the members' health waits for them to become ready.
     package static let newsMilliseconds: Int64 = 200
     /// A stop is safe only if the other voters store what is committed within this time.
     static let catchUpMilliseconds: Int64 = 1_000

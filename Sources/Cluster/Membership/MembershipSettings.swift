@@ -60,7 +60,8 @@ package struct MembershipSettings: Sendable {
     package var givesUp = false
     /// The highest level at which a new cluster may begin.
     package var level = ClusterLevel.newest
-    /// Of a new cluster's first entry; above the zxids of ZooKeeper's files that are not imported.
+    /// The index of a new cluster's first entry. It lies above the zxids of ZooKeeper's files that
+    /// are not imported.
     package var firstIndex: UInt64 = 1
     /// The last transaction of ZooKeeper that this node's data has; nil if unknown.
     package var importedZxid: UInt64?
@@ -75,7 +76,7 @@ package struct MembershipSettings: Sendable {
         listed.map { isListedByName ? $0.name : $0.text }.sorted().joined(separator: ",")
     }
 
-    /// All that the settings name, but for this node's item of the list.
+    /// The seeds, and the addresses of the other listed voters.
     package var otherAddresses: [String] {
         listed.filter { $0.name != name }.map(\.address) + seeds
     }

@@ -33,7 +33,7 @@ extension Roster {
             if response.isUntrusted { found.append(response.address) }
             guard case .introduction(let other) = response.body, isForeign(other) else { continue }
             found.append(response.address)
-            // Each began while it could not reach the other.
+            // Two such servers each began to serve while they could not reach each other.
             let isRival = stage == other.stage && (stage == .servesAlone || isCopy(other))
             if isRival, other.server.precedes(own) {
                 kept.claimants = [response.address]

@@ -6,23 +6,23 @@ import PeerProtocol
 struct Peer: Sendable {
     /// The connection that this node opened.
     struct Link: Sendable {
-        /// Of the process that accepted it; nil if that is of a version before level 3.
+        /// The random number of the process that accepted it; nil for a version before level 3.
         let run: UInt64?
     }
 
-    /// Its address is where the member was reached last.
+    /// The member's identity, with the address at which it was last reached.
     var entry: MemberEntry
     var link: Link?
     /// Whether the member did not respond at `entry.address`, and was not reached since. Only then
     /// may a process at another address take its place.
     private(set) var isMissing = false
-    /// As the state has it.
+    /// The member's address in the replicated state.
     var recordedAddress: String?
-    /// As the member last told it.
+    /// The datacenter that the member named in its last handshake.
     var datacenter: String?
     /// The addresses to try, the next one first.
     private var candidates: [String]
-    /// From `--cluster`.
+    /// The member's address in `--cluster`.
     private let listedAddress: String?
 
     init(_ entry: MemberEntry, listedAddress: String?) {

@@ -11,6 +11,10 @@ package import StateMachine
 /// A cluster has two IDs. The founding ID is in each member's log, and in every version's greeting;
 /// versions before level 3 derive it from `--cluster`, so two clusters may share it. The cluster ID
 /// is random, and in the state. A cluster that begins at level 3 has the same for both.
+///
+/// A node is never its own peer, a member keeps its number, and a removed number never returns. A
+/// connection counts only from the data directory that belongs to the number, and from one process
+/// at a time: another directory or a copy could vote twice in a term.
 package struct Roster: Sendable {
     package enum Action: Equatable, Sendable {
         /// `peerNodes`, or an address in `members`, has changed.
@@ -40,14 +44,14 @@ package struct Roster: Sendable {
     /// The other members.
     var peers: [NodeID: Peer] = [:]
     var removed: Set<NodeID> = []
-    /// Without the members, which `stored` adds.
+    /// What this node stores, except for the members, which `stored` adds.
     var kept: StoredMembership
     let run: UInt64
     /// This node as the state has it.
     var recorded: MemberEntry?
     var leader: NodeID?
     var isOpen = false
-    /// Set if this process founded the cluster.
+    /// When this process founded the cluster; nil if it did not.
     package var foundedAt: Int64?
     /// Whether a member has connected to this process.
     var wasGreeted = false
@@ -58,8 +62,8 @@ package struct Roster: Sendable {
     private var actions: [Action] = []
 
     /// - Parameters:
-    ///   - members: as the log has them since its creation.
-    ///   - level: of the state.
+    ///   - members: the members that were recorded when the log was created.
+    ///   - level: the state's level.
     ///   - run: a random number for this process.
     package init(
         _ settings: MembershipSettings,
@@ -87,20 +91,20 @@ package struct Roster: Sendable {
 
     // MARK: What is known
 
-    /// Nil until the cluster is at level 3.
+    /// The cluster's random ID; nil until the cluster is at level 3.
     package var clusterID: [UInt8]? { kept.clusterID }
 
-    /// To be stored when it has changed; losing a change loses only hints.
+    /// What the owner stores whenever it has changed. Losing a change loses only hints.
     package var stored: StoredMembership {
         var stored = kept
         stored.members = peerNodes.compactMap { peers[$0]?.entry }
         return stored
     }
 
-    /// Those to connect to, by number.
+    /// The other members, sorted by number.
     package var peerNodes: [NodeID] { peers.keys.sorted() }
 
-    /// By number, with this node.
+    /// All members, sorted by number. This node is included unless it was removed.
     package var members: [MemberEntry] {
         let own = removed.contains(own.node) ? [] : [own]
         return (own + peers.values.map(\.entry)).sorted { $0.node < $1.node }

@@ -9,7 +9,7 @@ package struct InquiryResponse: Equatable, Sendable {
         case olderMember
         /// A server that is not ready for the request, for this reason. It may be a member.
         case notReady(String)
-        /// Such a version's response to the greeting of a first voter.
+        /// The response of a version before level 3 to the greeting of a first voter.
         case olderVoter(PeerWelcome)
         /// A server with another key or CA, which may well be a member.
         case untrusted(String)
@@ -41,11 +41,12 @@ struct SeedInquiries {
 
     private struct Target {
         let address: String
-        /// False: it was learned from another server, and may be dropped.
+        /// Whether the address is kept for good. One that was learned from another server may be
+        /// dropped.
         var isGiven: Bool
         var pendingRequest: Int?
         var due: Int64 = .min
-        /// Nil until the first response or failure.
+        /// The latest responses; nil until the first request has ended.
         var responses: [InquiryResponse]?
         var request = 0
     }
@@ -165,7 +166,8 @@ extension InquiryResponse {
 }
 
 extension MemberEntry {
-    /// Copies of one waiting directory may have been given different names.
+    /// Compares the names too, since copies of one new directory may have been given different
+    /// ones.
     func isSame(as other: MemberEntry) -> Bool {
         name == other.name && directoryID == other.directoryID
     }

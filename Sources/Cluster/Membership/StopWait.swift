@@ -19,7 +19,7 @@ package struct StopWait {
         serving = report?.servingOthers ?? []
     }
 
-    /// - Parameter response: the leader's; nil if none came in time.
+    /// - Parameter response: the leader's verdict; nil if none came in time.
     package mutating func isOver(
         after response: AdminResponse?,
         _ report: ReplicaReport?,

@@ -20,7 +20,7 @@ package struct StoredMembership: Equatable, Sendable {
     package var hasJoined = false
     /// The node founded its cluster because it met nobody, and is still the only member.
     package var wasFoundedAlone = false
-    /// As the state has it, or will once this node has caught up.
+    /// The cluster ID that the state has, or will have once this node has caught up.
     package var clusterID: [UInt8]?
     /// The other members, where they were reached last.
     package var members: [MemberEntry] = []
@@ -53,7 +53,7 @@ package struct StoredMembership: Equatable, Sendable {
         return writer.bytes
     }
 
-    /// Nil if the bytes are damaged, or of another format.
+    /// Fails if the bytes are damaged or have another format.
     package init?(decoding bytes: [UInt8]) {
         guard bytes.starts(with: Self.magic) else { return nil }
         do throws(BytesError) {

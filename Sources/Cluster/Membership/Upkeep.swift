@@ -160,8 +160,8 @@ extension Roster {
         warn("the leader does not record this node's name and address: \(reason)")
     }
 
-    /// Nil while a member's directory is unknown, or its datacenter is not known to be this one:
-    /// it would be refused from then on.
+    /// The command that gives the cluster its ID. It is nil until each member's directory is known
+    /// and its datacenter is known to be this one, since the member would be refused afterwards.
     private func recordCommand(_ configuration: [NodeID], id: [UInt8]) -> RecordCluster? {
         invariant(clusterID == nil, "a cluster gets one ID")
         var members = [own]

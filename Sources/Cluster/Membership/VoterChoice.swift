@@ -15,7 +15,7 @@ struct VoterChoice {
 
     let settings: MembershipSettings
     let own: Introduction
-    /// Of this datacenter, without a cluster, by name.
+    /// The other servers of this datacenter that have no cluster, sorted by name.
     let others: [Introduction]
 
     var outcome: Outcome { settings.listed.isEmpty ? amongFound : amongListed }

@@ -17,7 +17,7 @@ struct AutopilotReport {
         /// Its node in the catalog.
         let node: NodeDefinition?
 
-        /// As in /v1/operator/raft/configuration.
+        /// The server's ID, as /v1/operator/raft/configuration shows it.
         var id: ByteString {
             node.flatMap { $0.id.bytes.isEmpty ? nil : $0.id } ?? ByteString(address)
         }
@@ -27,7 +27,7 @@ struct AutopilotReport {
     let failureTolerance: Int
     let status: Status
     let servers: [Server]
-    /// Shown for every server.
+    /// The one version that is reported for all servers.
     let version: String
     /// Turns monotonic milliseconds into those since 1970.
     let wallOffset: Int64

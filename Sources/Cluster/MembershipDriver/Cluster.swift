@@ -41,9 +41,9 @@ package final class Cluster: Sendable {
     private let requests = AdminDispatcher()
 
     /// - Parameters:
-    ///   - level: the state's.
+    ///   - level: the state's level.
     ///   - isFounder: whether this process founded the cluster.
-    ///   - inbox: the Raft thread's.
+    ///   - inbox: the Raft thread's mailbox.
     ///   - onHistory: receives peers' messages about history, on the links' event loop.
     package init(
         settings: ClusterSettings,
@@ -194,7 +194,7 @@ private final class AdminDispatcher: Sendable {
 
     func attach(_ admin: ClusterAdmin) { state.withLock { $0.admin = admin } }
 
-    /// False before the node has started, and when it has stopped.
+    /// Runs the job in a task. Returns false before the node has started and after it has stopped.
     func dispatch(_ job: @escaping @Sendable (ClusterAdmin) async -> Void) -> Bool {
         state.withLock { current in
             guard let admin = current.admin else { return false }

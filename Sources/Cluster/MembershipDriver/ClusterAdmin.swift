@@ -142,7 +142,7 @@ package final class ClusterAdmin: Sendable {
 
     // MARK: Requests to other members
 
-    /// Also of those that are released.
+    /// The names of all members, including released ones.
     package var memberNames: [String] { members.all.map(\.name) }
 
     /// What another member says of itself; nil: it does not respond. One before 0.8.0 responds as
@@ -164,7 +164,7 @@ package final class ClusterAdmin: Sendable {
         return response
     }
 
-    /// Asks all at once. Has those that respond in time, by their numbers.
+    /// Asks all nodes at once, and returns the responses that come in time, by node number.
     package static func responses(
         of nodes: [NodeID],
         withinMilliseconds milliseconds: Int64,
@@ -185,7 +185,7 @@ package final class ClusterAdmin: Sendable {
         }
     }
 
-    /// Nil if the member does not respond, or its version has no coordinates.
+    /// Times a request; nil if the member does not respond, or its version has no coordinates.
     package func roundTripMicroseconds(to node: NodeID) async -> Int64? {
         guard let reply = await ask(node, for: .roundTrip), reply.response == .done else {
             return nil
@@ -203,8 +203,8 @@ package final class ClusterAdmin: Sendable {
         return await ask(node, for: request)?.response.content
     }
 
-    /// Nil if the member does not respond. Up to 0.15.0 it responds as to a request for the list of
-    /// members.
+    /// Asks a member for its load; nil if it does not respond. Versions up to 0.15.0 take this for
+    /// a request for the list of members.
     package func load(of node: NodeID, query: String) async -> AdminResponse? {
         await ask(node, for: .load(query: query))?.response
     }
@@ -318,8 +318,9 @@ package final class ClusterAdmin: Sendable {
 }
 
 extension LeaderRequest {
-    /// The list of members explains an outage, a reconfig must not outlive its connection, and a
-    /// whole cluster must stop quickly.
+    /// Whether the request is retried while there is no leader. Three are not: the list of members
+    /// explains an outage, a reconfig must not outlive its connection, and a whole cluster must
+    /// stop quickly.
     fileprivate var waitsForLeader: Bool {
         switch self {
         case .members, .reconfigure, .canStop: false

@@ -113,13 +113,14 @@ package final class ClusterBootstrap: Sendable {
         }
     }
 
-    /// True when the log is created.
+    /// Performs the due actions, and returns true once the log has been created.
     private func step() throws(ClusterError) -> Bool {
         let file = MembershipFile(in: directory)
         let node = NewNode(in: directory, logger: logger)
         var refusal: String?
         do throws(StoreError) {
-            // Under the lock, so that no response tells of a promise that is not durable.
+            // The file is written under the lock, so that no response tells of a promise that is
+            // not durable.
             let (actions, id) = try bootstrap.withLock { bootstrap throws(StoreError) in
                 var random = SystemRandomNumberGenerator()
                 let actions = bootstrap.advance(now: bootMilliseconds(), random: &random)

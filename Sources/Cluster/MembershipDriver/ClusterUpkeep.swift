@@ -55,7 +55,7 @@ package final class ClusterUpkeep: Sendable {
                 isFailing = error != nil
                 if !isFailing { written = stored }
             }
-            // After the file, so that what the log says holds after a restart too.
+            // This is logged after the file is written, so that it holds after a restart too.
             if let exclusion, !isExclusionLogged {
                 logger.error("\(exclusion)")
                 isExclusionLogged = true
@@ -87,7 +87,7 @@ package final class ClusterUpkeep: Sendable {
         } catch { return error }
     }
 
-    /// False when the task is cancelled.
+    /// Sleeps for one tick. Returns false if the task is cancelled.
     private static func pause() async -> Bool {
         (try? await Task.sleep(for: .milliseconds(MemberLimits.rosterTickMilliseconds))) != nil
     }

@@ -31,7 +31,7 @@ package final class FirstMemberWait: ClusterWait {
     private let logger: Logger
     private let reason = Mutex("starting")
 
-    /// - Parameter lastIndex: of the node's data.
+    /// - Parameter lastIndex: the last index of the data that the node has brought.
     package init(
         in directory: DataDirectory,
         log: WriteAheadLog,

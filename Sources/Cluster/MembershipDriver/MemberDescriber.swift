@@ -50,7 +50,7 @@ package struct MemberDescriber: Sendable {
         } while (try? await Task.sleep(for: .milliseconds(pause))) != nil
     }
 
-    /// Nil while the node cannot describe itself, or need not.
+    /// Proposes this member's description if it is out of date; nil while the node cannot do that.
     private func describeIfDue() async throws -> Outcome? {
         let status = sharedStatus.current
         guard status.level >= .four, status.knowsLeader, status.notServingReason == nil,

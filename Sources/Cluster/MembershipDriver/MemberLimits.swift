@@ -20,7 +20,7 @@ enum MemberLimits {
     static let leaveAttemptsMax = 3
     /// How long a server's departure waits for its sessions to end.
     static let sessionsEndMilliseconds: Int64 = 2_000
-    /// How many of them are ended together.
+    /// How many sessions of a departing server are ended concurrently.
     static let endingSessionsMax = 512
     /// How long their clients are served afterwards. One may be between two blocking queries.
     static let afterSessionsMilliseconds = 500

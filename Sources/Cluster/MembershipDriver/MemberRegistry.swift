@@ -10,7 +10,7 @@ package struct MemberRegistry: Sendable {
 
     package subscript(node: NodeID) -> MemberEntry? { roster.read { $0[node] } }
 
-    /// Nil until the cluster has one.
+    /// The cluster's random ID; nil until it has one.
     package var clusterID: [UInt8]? { roster.read { $0.clusterID } }
 
     /// The servers of other clusters that the configured addresses lead to.
@@ -19,7 +19,7 @@ package struct MemberRegistry: Sendable {
     /// The name by which the cluster knows this node.
     var recordedName: String { roster.read { $0.recordedName(of: $0.own) } }
 
-    /// Ordered by number.
+    /// All members, sorted by number.
     package var all: [MemberEntry] { roster.read { $0.members } }
 
     package func address(of node: NodeID?) -> String { node.flatMap { self[$0]?.address } ?? "" }
@@ -40,7 +40,7 @@ package struct MemberRegistry: Sendable {
 }
 
 extension PeerAddress {
-    /// Nil if the address is invalid.
+    /// Fails if the member's address is not HOST:PORT.
     init?(_ member: MemberEntry) {
         self.init(node: member.node, name: member.name, text: member.address)
     }

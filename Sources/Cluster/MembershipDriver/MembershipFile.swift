@@ -12,7 +12,7 @@ package struct MembershipFile: Sendable {
 
     var path: String { "\(directory)/members" }
 
-    /// Nil if there is none.
+    /// Reads the file; nil if it does not exist.
     package func read() throws(StoreError) -> StoredMembership? {
         let bytes: [UInt8]?
         do { bytes = try FileSystem.contents(path) } catch { throw .system("\(error)") }
@@ -31,7 +31,7 @@ package struct MembershipFile: Sendable {
         if try read() != stored { try write(stored) }
     }
 
-    /// Durable when it returns.
+    /// Replaces the file atomically and durably.
     func write(_ stored: StoredMembership) throws(StoreError) {
         do { try FileSystem.replace(path, with: stored.encoded, in: directory) } catch {
             throw .system("\(error)")

@@ -121,7 +121,7 @@ package struct NewNode {
         if let founding = stored.founding, let command = founding.firstCommand,
             log.hardState.term == .zero
         {
-            // Equal in every voter's log, as if a leader of term 1 had committed it.
+            // Every voter writes this same entry, as if a leader of term 1 had committed it.
             let index = LogIndex(founding.firstIndex)
             let entry = Entry(index: index, term: Term(1), payload: command.encode(CommandHeader()))
             let hardState = HardState(term: entry.term, commit: index)

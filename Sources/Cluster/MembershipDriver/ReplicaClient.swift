@@ -16,8 +16,8 @@ package final class ReplicaClient: Sendable {
     private let timeout: TimeAmount
 
     /// - Parameters:
-    ///   - inbox: the Raft thread's.
-    ///   - timeoutMilliseconds: for responses of the Raft thread.
+    ///   - inbox: the Raft thread's mailbox.
+    ///   - timeoutMilliseconds: how long to wait for responses of the Raft thread.
     ///   - handle: returns the replica handle of `loop`; called on it.
     package init(
         loop: any EventLoop,
@@ -40,7 +40,7 @@ package final class ReplicaClient: Sendable {
         }.get()
     }
 
-    /// As `propose`, for a thread of its own.
+    /// Like `propose`, but blocks the calling thread, which must not be an event loop.
     package func proposeAndWait(_ payload: [UInt8]) -> Completion {
         let completion = loop.flatSubmit { [loop, handle] in
             OneShotRequest(replica: handle(), loop: loop).propose(payload)
@@ -98,7 +98,7 @@ package final class ReplicaClient: Sendable {
 
     func status() async throws -> Status { try await report().status }
 
-    /// Nil if the Raft thread does not respond in time, for callers that poll.
+    /// Raft's status, for callers that poll; nil if the Raft thread does not respond in time.
     func statusIfAvailable() async throws -> Status? {
         do { return try await status() } catch is AdminError { return nil }
     }

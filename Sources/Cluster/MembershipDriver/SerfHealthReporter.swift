@@ -99,7 +99,7 @@ package struct SerfHealthReporter: Sendable {
         }
     }
 
-    /// False if the update must be retried.
+    /// Proposes the member's serfHealth status. Returns false if that must be retried.
     private func updateCheck(of node: NodeID, isAlive: Bool, term: Term) async -> Bool {
         guard let member = members[node] else { return false }
         if !isAlive { await beforeCritical(node) }

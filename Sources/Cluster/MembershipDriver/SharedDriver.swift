@@ -22,7 +22,7 @@ package final class SharedDriver: Sendable {
     private let inbox: Mailbox<ReplicaInput>
     private let logger: Logger
 
-    /// - Parameter inbox: the Raft thread's.
+    /// - Parameter inbox: the Raft thread's mailbox.
     init(
         _ settings: ClusterSettings,
         roster: SharedRoster,
@@ -41,7 +41,7 @@ package final class SharedDriver: Sendable {
 
     var jobs: AsyncStream<Job> { work.stream }
 
-    /// Called on the Raft thread.
+    /// Performs all of the driver's due actions. Only the Raft thread calls this.
     package func steer(_ consensus: inout Consensus, now: Int64) {
         state.withLock { state in
             guard consensus.isLeader || !state.driver.isIdle else { return }

@@ -1,5 +1,5 @@
-/// Nil after the time limit, or when the task is cancelled. The work is cancelled then, but not
-/// waited for: a request to a peer ends only by its own, longer timeout.
+/// Returns the result of `work`, or nil after the time limit or a cancellation. The work is then
+/// cancelled but not awaited: a request to a peer ends only by its own, longer timeout.
 package func withTimeLimit<Value: Sendable>(
     milliseconds: Int64,
     _ work: @escaping @Sendable () async -> Value?

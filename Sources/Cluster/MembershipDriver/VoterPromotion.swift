@@ -55,7 +55,8 @@ package struct VoterPromotion {
                 if status.hasVoted { return recordPromotion() }
                 if status.membership.isLearner(status.id), status.leader != nil {
                     let response = await promote()
-                    // Not checked again: an operator may have demoted the node since.
+                    // The vote is not checked again, since an operator may have demoted the node
+                    // meanwhile.
                     guard let text = response.error?.text else { return recordPromotion() }
                     if text != failure {
                         failure = text
@@ -67,7 +68,7 @@ package struct VoterPromotion {
         }
     }
 
-    /// Stored in a file, because compaction drops old memberships from the log.
+    /// Notes the promotion in a file, because compaction drops old memberships from the log.
     private func recordPromotion() {
         do throws(DiskError) {
             try FileSystem.replace(markerPath, with: [], in: directory)

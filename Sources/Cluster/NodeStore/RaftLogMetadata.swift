@@ -34,7 +34,7 @@ package final class RaftLogMetadata: Sendable {
         entries.withLock { $0.snapshots = snapshots }
     }
 
-    /// As of Raft's last tick, and after a stop as of the log's end.
+    /// The committed entries as of Raft's last tick; after a stop, as of the log's end.
     package var committed: CommittedLog { entries.withLock { $0.committed } }
 
     package func record(_ committed: CommittedLog) { entries.withLock { $0.committed = committed } }

@@ -97,7 +97,7 @@ package struct PeerWelcome: Hashable, Sendable {
     package var knowsDirectory: Bool
     /// Whether the sender understands frames about digests; older versions close the connection.
     package var comparesStates: Bool
-    /// The same for frames about history, and about health.
+    /// Whether the sender understands frames about history and, below, about health.
     package var exchangesHistory: Bool
     package var exchangesHealth = true
     package var credentials: PeerCredentials?
@@ -167,7 +167,7 @@ package struct PeerRefusal: Error, Hashable, Sendable {
 
     package var reason: Reason
     package var text: String
-    /// Not in the frame: the response to a request's short form, by a version before level 3.
+    /// Whether a version before level 3 has refused the request's short form. This is not encoded.
     package var isOfOlderVersion = false
 
     package init(_ reason: Reason, _ text: String) {
@@ -197,7 +197,7 @@ package struct PeerRefusal: Error, Hashable, Sendable {
 package struct JoinRequest: Hashable, Sendable {
     package struct Details: Hashable, Sendable {
         package var datacenter: String
-        /// As in `PeerCredentials`.
+        /// The random number of the sender's process; see `PeerCredentials.run`.
         package var run: UInt64
 
         package init(datacenter: String, run: UInt64) {
@@ -257,7 +257,7 @@ package struct JoinRequest: Hashable, Sendable {
 ///     | in the full form: cluster ID: length varint, bytes | directoryID 16 * count
 package struct JoinGrant: Hashable, Sendable {
     package struct Details: Hashable, Sendable {
-        /// Nil if the cluster has none yet.
+        /// The cluster's random ID; nil if it has none yet.
         package var clusterID: [UInt8]?
 
         package init(clusterID: [UInt8]?) {
@@ -268,7 +268,7 @@ package struct JoinGrant: Hashable, Sendable {
     /// The founding ID.
     package var clusterID: [UInt8]
     package var node: NodeID
-    /// Without `details` their directory IDs are not sent.
+    /// The cluster's members. Their directory IDs are sent only with `details`.
     package var members: [MemberEntry]
     package var details: Details?
 

@@ -6,12 +6,12 @@ package import Raft
 ///
 ///     | node varint | name | address | directoryID 16 |
 package struct MemberEntry: Hashable, Sendable {
-    /// 0: it has none yet.
+    /// The member's number; 0 if it has none yet.
     package var node: NodeID
     package var name: String
     /// HOST:PORT of its peer port.
     package var address: String
-    /// Zeros if unknown.
+    /// The ID of the member's data directory; zeros if it is unknown.
     package var directoryID: [UInt8]
 
     package init(node: NodeID, name: String, address: String, directoryID: [UInt8]) {
@@ -37,7 +37,7 @@ package struct MemberEntry: Hashable, Sendable {
         directoryID = try reader.bytes(16).copiedBytes()
     }
 
-    /// With their count before them, as a varint.
+    /// Writes the count as a varint, then the entries.
     package static func write(_ entries: [MemberEntry], to writer: inout ByteWriter) {
         writer.varint(UInt64(entries.count))
         for entry in entries { entry.write(to: &writer) }
@@ -55,7 +55,7 @@ package struct MemberEntry: Hashable, Sendable {
 ///
 ///     | ID 16 | level 1 | first index varint | proposer varint | count varint, voters |
 package struct Founding: Hashable, Sendable {
-    /// Half of what a zxid can count is left.
+    /// The highest first index. It leaves half of the positive zxids for later entries.
     package static let firstIndexMax: UInt64 = 1 << 62
 
     package var id: [UInt8]
@@ -63,7 +63,7 @@ package struct Founding: Hashable, Sendable {
     package var firstIndex: UInt64
     /// The voter that decides whether the cluster begins.
     package var proposer: NodeID
-    /// Numbered from 1.
+    /// The first voters, numbered from 1 in this order.
     package var voters: [MemberEntry]
 
     package init(
@@ -82,7 +82,7 @@ package struct Founding: Hashable, Sendable {
 
     package var proposerEntry: MemberEntry? { voters.first { $0.node == proposer } }
 
-    /// With a byte before it: 0 for nil.
+    /// Writes the byte 0 for nil, or 1 and the founding.
     package static func write(_ founding: Founding?, to writer: inout ByteWriter) {
         writer.integer(UInt8(founding == nil ? 0 : 1))
         guard let founding else { return }
@@ -124,17 +124,17 @@ package struct Founding: Hashable, Sendable {
 package struct Introduction: Hashable, Sendable {
     package var server: MemberEntry
     package var datacenter: String
-    /// Of the server's cluster; nil if it has none.
+    /// The founding ID of the server's cluster; nil if it has no cluster.
     package var foundingID: [UInt8]?
     /// How many servers it wants to found one with, counting itself; 0: any number. A server with
     /// a cluster has its `stage` here, where releases up to 0.9.0 send 0 and read nothing.
     package var expected = 0
     /// Its `--cluster`, sorted.
     package var list = ""
-    /// The highest level, and the lowest first index, at which it would found one.
+    /// The highest level, and the lowest first index, at which the server would found a cluster.
     package var level = ClusterLevel.oldest
     package var firstIndex: UInt64 = 1
-    /// The one that it proposes, has promised, or took part in.
+    /// The founding that the server proposes, has promised, or took part in.
     package var founding: Founding?
     /// The servers that it is in touch with.
     package var others: [MemberEntry] = []
@@ -149,7 +149,7 @@ package struct Introduction: Hashable, Sendable {
         case waits
     }
 
-    /// Only with a `foundingID`.
+    /// The stage shares its field with `expected`, so it has a meaning only with a `foundingID`.
     package var stage: Stage {
         get { Stage(rawValue: expected) ?? .established }
         set { expected = newValue.rawValue }
@@ -191,10 +191,11 @@ package struct Introduction: Hashable, Sendable {
 ///     | cluster ID: length varint, bytes | datacenter | run 8 | receiver's name
 ///     | receiver's directory ID 16 | flags 1: bit 0 knows a leader |
 package struct PeerCredentials: Hashable, Sendable {
-    /// Nil if the sender does not know one.
+    /// The cluster's random ID; nil if the sender does not know one.
     package var clusterID: [UInt8]?
     package var datacenter: String
-    /// Random for each process: copies of a data directory differ in nothing else.
+    /// A random number for each process. It tells apart servers that run on copies of one
+    /// directory.
     package var run: UInt64
     /// Whom the sender takes the receiver for; zeros if it does not know the directory.
     package var receiverName: String
@@ -227,7 +228,7 @@ package struct PeerCredentials: Hashable, Sendable {
         writer.integer(UInt8(knowsLeader ? 1 : 0))
     }
 
-    /// Nil at the end of the frame.
+    /// Fails if the frame has ended, as its short form does here.
     @_lifetime(reader: copy reader)
     init?(_ reader: inout SpanReader) throws(BytesError) {
         guard !reader.isAtEnd else { return nil }

@@ -37,7 +37,7 @@ package enum PeerFrame: Sendable {
     case digestReply(DigestReply)
     /// Asks for the full form of the first frame.
     case elaborate
-    /// A request, and its response.
+    /// A server's description of itself, sent both as a request and as its response.
     case introduction(Introduction)
     case history(HistoryMessage)
     case health(MemberHealth)
@@ -74,7 +74,7 @@ package enum PeerFrame: Sendable {
         return writer.bytes
     }
 
-    /// Those of a greeting, which the head carries.
+    /// The levels that the sender can apply. Only the head of a greeting carries them.
     private var levels: ClosedRange<ClusterLevel>? {
         switch self {
         case .hello(let hello): hello.levels

@@ -13,7 +13,7 @@ package final class AgentHandOver: Sendable {
         let initialize: @Sendable (any Channel) throws -> Void
     }
 
-    /// Nil while agents are not served; their connections are closed then.
+    /// Where agents' connections go. While it is nil they are closed.
     private let destination = Mutex<Destination?>(nil)
 
     /// - Parameter initialize: adds the handlers, which get all that the agent has sent.
@@ -98,7 +98,7 @@ private final class Replay: ChannelInboundHandler, RemovableChannelHandler {
     }
 }
 
-/// Nil if no descriptor is free.
+/// Returns a close-on-exec duplicate; nil if no descriptor is free.
 private func duplicateDescriptor(_ descriptor: Int32) -> Int32? {
     let duplicate = fcntl(descriptor, F_DUPFD_CLOEXEC, 0)
     return duplicate < 0 ? nil : duplicate

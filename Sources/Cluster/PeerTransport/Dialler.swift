@@ -15,7 +15,7 @@ package enum DialError: Error, CustomStringConvertible, Sendable {
     case stalled
     /// The TLS handshake failed.
     case insecure(String)
-    /// It failed because one side does not accept the key or certificate of the other.
+    /// The TLS handshake failed because one side rejects the other's key or certificate.
     case untrusted(String)
     case frame(PeerError)
     case unexpected
@@ -43,7 +43,7 @@ package enum DialError: Error, CustomStringConvertible, Sendable {
         return error is NIOConnectionError
     }
 
-    /// Of any error of a request, without Swift's names of types.
+    /// Describes any error of a request for an operator, without Swift's type names.
     package static func text(_ error: any Error) -> String { SocketErrorText.text(error) }
 }
 
@@ -90,7 +90,7 @@ enum Dialler {
     struct Reply {
         let frame: PeerFrame
         let channel: any Channel
-        /// From the request to the response, without connecting.
+        /// The time from the request to the response, not counting the time to connect.
         let roundTrip: TimeAmount
     }
 
@@ -177,7 +177,7 @@ private final class FirstReply: ChannelInboundHandler, RemovableChannelHandler {
 
     private let response: EventLoopPromise<PeerFrame>
     private var decoder: FrameDecoder
-    /// Nil once its full form is sent.
+    /// The request, kept until its full form has been sent.
     private var request: PeerFrame?
 
     init(to request: PeerFrame, _ response: EventLoopPromise<PeerFrame>, _ limits: PeerLimits) {

@@ -8,9 +8,10 @@ import Synchronization
 /// which saves waking the event loop.
 final class FrameWriter: Sendable {
     private struct State: ~Copyable {
-        /// Nil: all frames go through the channel.
+        /// A duplicate of the socket for direct writes; nil with TLS, and once the channel has
+        /// closed.
         var socket: SocketSender?
-        /// Of the writes that the channel has not finished.
+        /// The bytes given to the channel and not yet sent. A direct write must not overtake them.
         var queuedBytes = 0
         var held: [UInt8] = []
     }

@@ -6,7 +6,7 @@ import TransportSecurity
 /// The peer has not proved a key of this node, or has refused this node's. It has read no frame.
 struct KeyMismatch: Error, CustomStringConvertible {
     let description: String
-    /// False if the peer may be anything that accepts connections, such as a proxy.
+    /// Whether TLS rejected a key. Otherwise the peer may be any listener, such as a proxy.
     let hasOtherKey: Bool
 
     var dialError: DialError { hasOtherKey ? .untrusted(description) : .insecure(description) }

@@ -23,18 +23,18 @@ final class OutboundPeerConnection: @unchecked Sendable {
     private let output = Mutex(Output())
 
     private struct Output {
-        /// Nil while the peer is not connected.
+        /// The open connections; nil while the peer is not connected.
         var channels: PeerChannels?
         /// Responses that wait for the attempt in progress; nil if there is none.
         var held: [[UInt8]]?
     }
 
     private var isStopped = false
-    /// Since the peer was last reached.
+    /// The number of retries since the peer was last reached.
     private var redialCount = 0
     /// What was logged of each address since the peer was last reached.
     private var failures: [String: String] = [:]
-    /// Since the peer was last reported dead.
+    /// Whether the peer has been reached since it was last reported dead.
     private var wasReached = false
     /// The attempt in progress, whose result alone counts.
     private var attempt: (number: UInt64, address: String)?
@@ -54,8 +54,9 @@ final class OutboundPeerConnection: @unchecked Sendable {
         output.withLock { $0.channels?.writer(isUrgent: isUrgent) }
     }
 
-    /// The peer takes its requests for lost when it accepts a greeting, and sends new ones before
-    /// its welcome is here. Their responses must not be dropped: it would not learn of that.
+    /// Queues responses, even while connecting. When the peer accepts the greeting, it takes its
+    /// earlier requests for lost and sends new ones, possibly before its welcome arrives here. It
+    /// would never learn that the responses to those were dropped.
     func hold(_ responses: [UInt8]) {
         let writer = output.withLock { output in
             if output.channels == nil { output.held?.append(responses) }
@@ -75,7 +76,7 @@ final class OutboundPeerConnection: @unchecked Sendable {
         loop.execute {
             self.isStopped = true
             self.pause?.cancel()
-            // Closing a TLS channel may take a second.
+            // The loss is reported now, because closing a TLS channel may take a second.
             guard let channels = self.output.withLock({ $0.channels.take() }) else { return }
             channels.close()
             self.reportLost()

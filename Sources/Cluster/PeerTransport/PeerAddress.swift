@@ -15,12 +15,12 @@ package struct PeerAddress: Hashable, Sendable {
         self.port = port
     }
 
-    /// For a request to whichever node is there.
+    /// An address for a request to whichever node listens there.
     package init(anyNodeAt address: HostPort) {
         self.init(node: NodeID(0), name: address.text, host: address.host, port: address.port)
     }
 
-    /// Nil if the text is not HOST:PORT.
+    /// Fails if the text is not HOST:PORT.
     package init?(node: NodeID, name: String, text: String) {
         guard let address = HostPort(text) else { return nil }
         self.init(node: node, name: name, host: address.host, port: address.port)

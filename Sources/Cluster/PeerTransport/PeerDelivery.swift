@@ -56,7 +56,7 @@ extension PeerDelivery {
 }
 
 extension ReplicaInput {
-    /// Nil for deliveries that other components handle.
+    /// Fails for a delivery that does not concern the replica.
     fileprivate init?(_ delivery: PeerDelivery) {
         switch delivery {
         case .messages(let messages): self = .messages(messages)

@@ -22,7 +22,7 @@ extension HostResolver {
         return addresses
     }
 
-    /// Numeric ones; at least one.
+    /// Resolves a host to at least one numeric address, or fails.
     func addresses(
         of host: String,
         on loop: any EventLoop,
@@ -78,7 +78,7 @@ enum GreetingSources {
         update(name) { $0.isResolved = isResolved }
     }
 
-    /// One address at most.
+    /// The address from which the name last greeted; empty if there is none or the name resolves.
     fileprivate static func standIn(for name: String) -> [String] {
         guard let host = hosts.withLock({ $0[name] }), !host.isResolved, let source = host.source
         else { return [] }

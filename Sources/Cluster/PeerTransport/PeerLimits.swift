@@ -31,8 +31,8 @@ package struct PeerLimits: Sendable {
     package var requestMilliseconds: Int64 = 30_000
     /// Pauses before a connection is reopened.
     package var redial = Backoff(firstMilliseconds: 20, millisecondsMax: 1_000)
-    /// The same while the peer's machine refuses connections. A node that lost its data directory
-    /// listens longer than this before it founds a cluster.
+    /// The longest pause while the peer's machine refuses connections. A node that lost its data
+    /// directory listens longer than this before it founds a cluster.
     package var redialRefusedMillisecondsMax: Int64 = 100
     /// Addresses of a peer, and rejected peers, whose last error is not logged again.
     package var failuresRememberedMax = 64
@@ -43,7 +43,7 @@ package struct PeerLimits: Sendable {
     /// How often the arrival of parts of a long frame is reported.
     package var progressMilliseconds: Int64 = 50
     package var chunkBytes = 256 << 10
-    /// Leaves disk and network bandwidth for the log.
+    /// The rate limit of a snapshot transfer, which leaves disk and network bandwidth for the log.
     package var snapshotBytesPerSecond = 64 << 20
     /// Pause after a failed transfer.
     package var snapshotPauseMilliseconds: Int64 = 1_000

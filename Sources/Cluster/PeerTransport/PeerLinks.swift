@@ -32,7 +32,7 @@ package final class PeerLinks: ReplicaPeers, Sendable {
 
     /// Shared by all connections.
     struct Shared: Sendable {
-        /// Nil until the node is a member.
+        /// The cluster's members; nil until this node is one of them.
         let roster: SharedRoster?
         let loop: any EventLoop
         let security: PeerSecurity
@@ -41,7 +41,8 @@ package final class PeerLinks: ReplicaPeers, Sendable {
         let deliver: @Sendable (PeerDelivery) -> Void
         let pool: NIOThreadPool
         let unidentified: UnidentifiedConnections
-        /// Nil while no connections are to be opened: before `connect`, and after `stop`.
+        /// The connection to each peer; nil before `connect` and after `stop`, so that none is
+        /// opened.
         let links = NIOLockedValueBox<[NodeID: OutboundPeerConnection]?>(nil)
         /// When each refusal was last logged.
         let refusals = NIOLockedValueBox<[String: NIODeadline]>([:])
@@ -64,7 +65,7 @@ package final class PeerLinks: ReplicaPeers, Sendable {
         deliver: @escaping @Sendable (PeerDelivery) -> Void
     ) {
         group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
-        // For single requests. Created later, it would trap if no descriptor is left.
+        // Single requests use this group. Creating it later would trap if no descriptor were left.
         _ = MultiThreadedEventLoopGroup.singleton
         let pool = NIOThreadPool(numberOfThreads: 1)
         pool.start()
@@ -182,7 +183,7 @@ package final class PeerLinks: ReplicaPeers, Sendable {
 
     package func flush(to peer: NodeID) { link(to: peer)?.writer(isUrgent: false)?.flush() }
 
-    /// Dropped if the peer is not connected; the next report replaces it.
+    /// Drops the report if the leader is not connected; the next report replaces it.
     package func send(_ report: DigestReport, to leader: NodeID) {
         link(to: leader)?.send(.digestReport(report), if: \.comparesStates)
     }
@@ -195,7 +196,7 @@ package final class PeerLinks: ReplicaPeers, Sendable {
         link(to: peer)?.send(.health(health), isUrgent: true, if: \.exchangesHealth)
     }
 
-    /// Dropped if the peer is not connected, or of a version without history.
+    /// Drops the message if the peer is not connected, or its version has no history.
     package func send(_ message: HistoryMessage, to peer: NodeID) {
         link(to: peer)?.send(.history(message), if: \.exchangesHistory)
     }
@@ -235,7 +236,7 @@ extension PeerLinks.Shared {
         }
     }
 
-    /// Nil without a roster.
+    /// Passes an event to the roster and performs its actions; nil if there is no roster.
     @discardableResult
     func update<Value: Sendable>(_ event: (inout Roster) -> Value) -> Value? {
         guard let (value, actions) = roster?.change(event) else { return nil }

@@ -19,7 +19,7 @@ extension PeerLinks {
         try await timed(request, at: address, security).response
     }
 
-    /// The same, with the time from the request to its response.
+    /// Like `operate`, but also returns the time from the request to its response.
     package static func timed(
         _ request: MemberRequest,
         at address: PeerAddress,
@@ -113,7 +113,7 @@ extension PeerLinks {
         try await reply(to: frame, from: address, security, milliseconds).frame
     }
 
-    /// Its channel is closed.
+    /// Sends one frame on a new connection, and closes that when the response has come.
     private static func reply(
         to frame: PeerFrame,
         from address: PeerAddress,

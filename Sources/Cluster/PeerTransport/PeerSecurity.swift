@@ -23,15 +23,15 @@ package struct PeerSecurity: Sendable {
     package let mode: Mode
     /// Takes the connections of agents, for which these rules do not hold.
     package let agents = AgentHandOver()
-    /// Nil only if `mode` is off.
+    /// The node's certificates; nil if and only if `mode` is off.
     private let credentialStore: CredentialStore?
     let keyring: PeerKeyring
     private let port: TLSPortPolicy
     let role: ClusterRole
-    /// False in the second attempt of `connecting`.
+    /// Whether to offer the peer key. `connecting` turns this off for its second attempt.
     private var dialsWithKey = true
 
-    /// Without certificates and keys.
+    /// The security of a node that has neither certificates nor keys.
     package static func plain(_ role: ClusterRole) -> PeerSecurity {
         let logger = Logger(label: "roost")
         return PeerSecurity(
@@ -116,7 +116,8 @@ package struct PeerSecurity: Sendable {
 
     // MARK: The side that dials
 
-    /// With certificates; `isEncrypted` also knows of the key.
+    /// Whether outbound connections use certificates. Without them the peer key may still encrypt a
+    /// connection; see `isEncrypted`.
     var dialsWithTLS: Bool { mode == .dial || mode == .require }
 
     /// Runs `attempt`, which calls `dial` and awaits the first response. If the peer lacks the key

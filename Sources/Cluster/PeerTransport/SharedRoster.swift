@@ -14,7 +14,7 @@ package final class SharedRoster: Sendable {
         roster.withLock { body($0) }
     }
 
-    /// Called for each frame.
+    /// Whether a connection that began with this greeting still counts. It is asked for each frame.
     func accepts(_ hello: PeerHello) -> Bool { roster.withLock { $0.accepts(hello) } }
 
     /// Only `PeerLinks.update` calls it, which performs the actions.

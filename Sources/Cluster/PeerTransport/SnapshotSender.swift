@@ -75,7 +75,7 @@ final class SnapshotSender: @unchecked Sendable {
         }
     }
 
-    /// Nil if the snapshot no longer exists.
+    /// Opens the snapshot's file; nil if the snapshot no longer exists.
     static func open(
         _ transfer: SnapshotTransfer,
         over channel: any Channel,

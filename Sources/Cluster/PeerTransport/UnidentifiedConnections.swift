@@ -9,7 +9,7 @@ final class UnidentifiedConnections: Sendable {
     private let state = Mutex(State())
 
     private struct State {
-        /// By connection.
+        /// The remote address of each counted connection.
         var addresses: [ObjectIdentifier: String] = [:]
         var counts: [String: Int] = [:]
     }

@@ -20,7 +20,7 @@ package final class Applier {
     private var reading: StateReading
     private var barriers: [(index: LogIndex, origins: [Origin])] = []
     private var lastTransaction: UInt64 = 0
-    /// Of the state when it was opened.
+    /// The value of `StateView.stampMin` when the state was opened.
     private var stampMin: Int64?
     /// The restore under way at the last cleanup, and when it was first seen at that step.
     private var restore: (staging: Staging, since: Int64)?
@@ -148,7 +148,7 @@ package final class Applier {
     }
 
     private func apply(_ batch: CommittedBatch) throws(ReplicaError) -> ApplyReport {
-        // A loop takes about as long to wake as one entry to be applied.
+        // Wake the loop early: that takes about as long as applying one entry.
         if batch.entries.count == 1, let waiting = batch.origins.first {
             loops[Int(waiting.origin.loop)].wake()
         }
@@ -323,8 +323,8 @@ package final class Applier {
 }
 
 extension CommittedBatch {
-    /// Its origins. Time that the sizes of its commands do not explain is divided between those
-    /// whose work depends on the state, such as the deletion of a tree.
+    /// The batch's origins with their `extraSteps`. Time that the commands' sizes do not explain is
+    /// divided among those whose work depends on the state, such as the deletion of a tree.
     func origins(appliedIn microseconds: Int64) -> [EntryOrigin] {
         let factor = ReplicaLimits.estimateFactor
         var extra =

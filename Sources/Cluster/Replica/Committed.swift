@@ -6,7 +6,7 @@ package import StateMachine
 /// Committed entries to apply, in order, and the requests of this node that wait for them.
 package struct CommittedBatch: Sendable {
     package var entries: [Entry]
-    /// Ascending by offset into `entries`.
+    /// The requests that wait for the entries, ascending by offset.
     package var origins: [EntryOrigin] = []
     /// Set in the batch that begins a leader's term: the expiry clock starts from the state after
     /// it.
@@ -70,7 +70,7 @@ package struct ApplyReport: Sendable {
     package var applied: LogIndex
     /// The sum of `Origin.weight` of the requests that were completed.
     var weight = 0
-    /// Whether an entry was of no request of this node.
+    /// Whether the batch had an entry that came from no request of this node.
     var hasOthers = false
     /// All leases in the state; set for the batch that begins a leader's term.
     package var leasesAll: [LeaseChange]?
@@ -81,24 +81,24 @@ package struct ApplyReport: Sendable {
     package var tokenExpiry: Int64?
     /// All recorded members; set if they changed.
     package var members: [MemberRecord]?
-    /// Set with `members` and with `leasesAll`, if the state has one.
+    /// The state's ensemble, if it has one. It is reported with `members` and with `leasesAll`.
     package var ensemble: Ensemble?
     /// Autopilot's stored configuration, empty if there is none; set with `leasesAll`, and if it
     /// changed.
     package var autopilot: [UInt8]?
     /// Commands to propose, found by a cleanup scan.
     package var due: [[UInt8]] = []
-    /// For `ApplySurroundings`.
+    /// The quotas that the batch's writes exceeded, for `ApplySurroundings.exceeded`.
     package var quotaExcesses: [QuotaExcess] = []
     /// Digests of the state, ascending by index.
     package var marks: [StateMark] = []
-    /// Set in the first report about a state: `StateSummary.digestSince`.
+    /// The state's `StateSummary.digestSince`. Only the first report about a state has it.
     package var beginsSince: UInt64?
-    /// Set if the digest restarted with a new level: `StateSummary.digestSince`.
+    /// The new `StateSummary.digestSince`, if the digest has restarted with a new level.
     package var digestSince: UInt64?
-    /// Set in the first report about a state, and when an entry raised it.
+    /// The cluster's level, in the first report about a state and when an entry has raised it.
     package var level: ClusterLevel?
-    /// Set in the first report about a state that has lock-delays: `StateView.stampMin`.
+    /// The state's `StateView.stampMin`, in the first report about a state that has lock-delays.
     package var stampMin: Int64?
 
     package init(applied: LogIndex) { self.applied = applied }

@@ -46,12 +46,12 @@ extension Consensus {
         if let own = result.own { stopServing(own, &effects) }
     }
 
-    /// A member's digests.
+    /// Records a member's digests, if this node leads.
     package mutating func handle(_ report: DigestReport, from peer: NodeID) {
         if leadership?.role == .leader { corruption.reportReceived(report, from: peer) }
     }
 
-    /// The leader's result.
+    /// Takes the result of the leader's comparison, and stops serving if this state is corrupt.
     package mutating func handle(
         _ reply: DigestReply,
         from peer: NodeID,

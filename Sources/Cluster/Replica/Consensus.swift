@@ -12,6 +12,13 @@ import StateMachine
 /// performs. The owner also stores the writes to the log, one at a time, and may go on with inputs
 /// meanwhile. This module opens no sockets, threads or clocks.
 ///
+/// Invariants:
+/// - A commit is published before any message that tells of it is sent, and before it is applied.
+///   So a read on the leader sees every write that another node has acknowledged.
+/// - A request succeeds only by the entry with the index and term at which it was placed.
+/// - A write is sent again only if it is known not to be in the log, so none is applied twice.
+/// - A corrupt state gets no entries and does not lead, but the node still stores and votes.
+///
 /// Map: `Consensus` owns Raft and the log. Its extensions are `Proposing` (requests of this node's
 /// clients), `Peering` (messages of other nodes), `Storing` (writes to the log), `Comparing`
 /// (corrupt states) and `Monitoring` (lag, full disks). `LeaderTasks`, `CorruptionCheck`,
@@ -72,7 +79,8 @@ package struct Consensus: ~Copyable {
     var renewals = RenewalRelay()
     var spaceControl = SpaceControl()
     var healthExchange: HealthExchange
-    /// As in the last `ApplyReport` that had them; complete once a leader has applied its term.
+    /// The ensemble and autopilot's configuration from the last `ApplyReport` that had them. They
+    /// are current once a leader has applied its term.
     private(set) var ensemble = Ensemble()
     private(set) var autopilot: [UInt8] = []
     /// The last `ReplicaNotice.forgotten`.
@@ -251,8 +259,8 @@ package struct Consensus: ~Copyable {
                 updateLeadership(change, &effects)
                 try retryHeld(&effects)
             }
-            // Must precede the messages: a read on this leader must see what another node may
-            // acknowledge after receiving them.
+            // The commit is published before the messages: a read on this leader must see what
+            // another node may acknowledge after receiving them.
             if node.commit != publishedCommit {
                 invariant(node.commit > publishedCommit, "the commit index never decreases")
                 publishedCommit = node.commit

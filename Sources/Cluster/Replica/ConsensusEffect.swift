@@ -23,7 +23,7 @@ package enum ConsensusEffect: Sendable {
     case sendSnapshot(SnapshotTransfer)
     /// Take a snapshot now, whatever the log's size, then post `snapshotTaken`.
     case takeSnapshot
-    /// This leader expires these leases. For the log file.
+    /// Log that this leader expires these leases.
     case expired([Lease])
     /// Send this node's digests to the leader.
     case report(to: NodeID, DigestReport)

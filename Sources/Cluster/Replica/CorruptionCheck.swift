@@ -28,7 +28,8 @@ struct CorruptionCheck {
         state = divergence.map(State.corrupt) ?? .healthy
     }
 
-    /// Nil if the state is not known to be corrupt. Set until a replacement has caught up.
+    /// Where the state was found corrupt, if it was. It stays set until a replacement has caught
+    /// up.
     var divergence: Divergence? {
         switch state {
         case .healthy: nil

@@ -16,14 +16,15 @@ import StateMachine
 struct CorruptionChecker {
     private struct PeerDigests {
         var equalAt = LogIndex.zero
-        /// Not compared yet: the leader has not applied that index.
+        /// The reported digests that are not compared yet. Each waits until the leader has applied
+        /// its index.
         var uncompared: [StateMark] = []
         /// The newest marks that differ from the leader's.
         var differing: [StateMark] = []
         var firstDifference = LogIndex.zero
         var disputedSince: Int64?
         var divergence: Divergence?
-        /// Has reported since the last reply.
+        /// Whether the member has reported since the last reply.
         var awaitsReply = false
 
         var isDisputed: Bool { !differing.isEmpty && divergence == nil }
@@ -39,7 +40,7 @@ struct CorruptionChecker {
 
     struct CheckResult {
         var replies: [(node: NodeID, reply: DigestReply)] = []
-        /// Set if the leader itself is corrupt.
+        /// Where the leader's own state diverged, if the majority is against it.
         var own: Divergence?
     }
 
@@ -105,7 +106,8 @@ struct CorruptionChecker {
         return result
     }
 
-    /// Also true for a member that was declared corrupt by the leader's state alone.
+    /// Whether the member's digests differ from the leader's, even if it has already been declared
+    /// corrupt on the leader's word alone.
     private func differs(_ node: NodeID) -> Bool { peers[node]?.differing.isEmpty == false }
 
     // MARK: Comparing
@@ -210,7 +212,7 @@ struct CorruptionChecker {
 /// What the leader knows about a member's state.
 package struct MemberStateHealth: Hashable, Sendable {
     package var equalAt: LogIndex
-    /// Set if the member has reported that its state is corrupt.
+    /// Where the member's state diverged, once the member has reported that it is corrupt.
     package var divergence: Divergence?
     /// It differs from the leader's state, and which of them is corrupt is undecided.
     package var isDisputed: Bool

@@ -64,7 +64,7 @@ package struct ExpiryClock<Lease: Hashable> {
         return true
     }
 
-    /// 0 if the lease has no holder.
+    /// The connection that holds the lease; 0 if it has none.
     package func holder(of lease: Lease) -> UInt64 { timers[lease]?.holder ?? 0 }
 
     package mutating func stop(_ lease: Lease) {

@@ -63,7 +63,7 @@ package struct ForwardResponse: Hashable, Sendable {
         /// Not executed: the receiver does not lead, is transferring leadership, or has not
         /// appended an earlier proposal of the chain. It may be sent again.
         case notLeader
-        /// Not executed.
+        /// The leader has not appended the proposal, and the client gets this refusal.
         case refused(Refusal)
     }
 

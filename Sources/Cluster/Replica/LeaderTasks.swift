@@ -13,11 +13,12 @@ struct LeaderTasks {
     /// This leader's first entry, once it is committed.
     var termStart: LogIndex?
     private var leases = ExpiryClock<Lease>()
-    /// Nil until a leader's first tick. As in ZooKeeper it waits one interval, in which clients
-    /// that had no server can write to their TTL znodes.
+    /// When to look for unused znodes next; nil until a leader's first tick. As in ZooKeeper, the
+    /// first search waits one interval, so that clients that had no server can write to their TTL
+    /// znodes.
     private var nextContainerCheck: Int64?
     private var reaper = TombstoneReaper()
-    /// As in `ApplyReport`.
+    /// When the next token expires, in milliseconds since 1970; `.max` if none does.
     private var tokenExpiry = Int64.max
     private var nextTokenReaping: Int64 = 0
 
@@ -43,7 +44,7 @@ struct LeaderTasks {
         reaper = TombstoneReaper()
     }
 
-    /// Until a report has all of them again.
+    /// Stops all leases, until a report with `leasesAll` starts them again.
     mutating func forgetLeases() { leases.removeAll() }
 
     /// - Parameter now: milliseconds of a `RunningClock`, here and below.

@@ -1,7 +1,7 @@
 package import Bytes
 package import LogCommands
 
-/// Ends unless it is renewed.
+/// A deadline that the leader keeps for a session or a check.
 package enum Lease: Hashable, Sendable {
     case zooKeeper(SessionID)
     case consul(ByteString)

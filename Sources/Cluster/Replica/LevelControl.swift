@@ -4,13 +4,13 @@ package import Raft
 
 /// Decides when the leader raises the cluster's level, and which nodes can join at it.
 struct LevelControl {
-    /// Of this node's state.
+    /// The level that this node's state has applied.
     private(set) var level = ClusterLevel.one
     /// The levels that each connected peer can apply.
     var peers: [NodeID: ClosedRange<ClusterLevel>] = [:]
     /// The highest level that this node can apply.
     let levelMax: ClusterLevel
-    /// Proposed in this term, not applied yet.
+    /// The level that this leader has proposed and not applied yet.
     var proposed: ClusterLevel?
     /// This leader has applied the entries of earlier terms, of which one may raise the level.
     private var hasAppliedTerm = false

@@ -6,13 +6,13 @@ package import Watches
 /// `completed`, `watchFired` and `sessionEnded` may only record what happened: no reading of the
 /// state, no proposals. Both are allowed in `flush`.
 package protocol LoopClient: AnyObject {
-    /// Nil for the server's own tasks.
+    /// What the connection holds, for load reports; nil for the server's own tasks.
     var holding: LoadHolding? { get }
 
     /// The result of a proposal or a barrier.
     func completed(tag: UInt32, _ completion: Completion)
-    /// The command that is completed next has taken so much more to apply than its size tells.
-    /// - Returns: whose later commands are expected to take as much.
+    /// Reports that the command completed next took this many steps more than its size suggests.
+    /// - Returns: the client whose later commands are expected to cost as much.
     func applied(extraSteps: Int) -> ShareID?
     /// An event of one of the connection's watches. It precedes the completion of the write that
     /// caused it, and any read that shows the change.
@@ -24,7 +24,8 @@ package protocol LoopClient: AnyObject {
     /// the socket here: a client that waits on several connections is then woken once, not once for
     /// each.
     func turnEnded()
-    /// A restore has changed the state without a `Change`. As `completed`, it may only record that.
+    /// A restore has changed the state without a `Change`. Like `completed`, this may only record
+    /// it.
     func stateRestored()
 }
 

@@ -16,7 +16,8 @@ package struct LoopEvent: Sendable {
         /// The state was replaced by another. The `transaction` of later events refers to the new
         /// one.
         indirect case replaced(Environment, StateTables, StateSummary)
-        /// As `replaced`, by an equal state in another file.
+        /// The state has moved to another file with equal contents. As after `replaced`, later
+        /// transactions refer to the new file.
         case moved(Environment, StateTables)
         /// For how many microseconds writes of these clients have waited in the `WriteGate`.
         case waited([ShareID: Int64])

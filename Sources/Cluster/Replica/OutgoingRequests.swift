@@ -5,7 +5,7 @@ import LogCommands
 struct OutgoingRequests {
     private let limits: ReplicaLimits
     private var requests = LoopRequests()
-    /// The next turn is likely to have as many.
+    /// The size of the last batch, which is the capacity to reserve for the next.
     private var lastProposalCount = 0
     /// Refuses all further requests if set.
     var isStopped = false

@@ -28,19 +28,19 @@ struct PendingRequests {
 
     private var placed = Deque<Placed>()
     private var sent: [ForwardID: Sent] = [:]
-    /// Payload bytes.
+    /// The total payload size of the requests in `sent`.
     private(set) var sentBytes = 0
     private var strayCount = 0
-    /// In order of arrival.
+    /// The held writes, in order of arrival.
     private var held = Deque<PendingProposal>()
-    /// Payload bytes.
+    /// The total payload size of the requests in `held`.
     private(set) var heldBytes = 0
     private var heldBarriers: [(origin: Origin, deadline: Int64)] = []
     private var lastForward: ForwardID
     private var lastArrival: UInt64 = 0
     /// The last entry handed out for applying; nothing can be placed up to here.
     private var settled = LogIndex.zero
-    /// Its term; no later entry has a lower one.
+    /// The term of the entry `settled`; no later entry has a lower one.
     private var settledTerm = Term.zero
 
     /// - Parameter firstForward: a number that earlier processes of this node have not used, so
@@ -57,7 +57,7 @@ struct PendingRequests {
     /// Whether a write is sent or placed.
     var awaitsOutcome: Bool { !placed.isEmpty || !sent.isEmpty }
 
-    /// Visits all requests.
+    /// Checks the counts and the order. It visits every request, so keep it off the hot path.
     private func assertInvariants() {
         invariant(
             heldBytes == held.reduce(0) { $0 + $1.payload.count },
@@ -80,7 +80,7 @@ struct PendingRequests {
 
     // MARK: Held
 
-    /// Inserted by arrival: a request that a former leader sent back precedes later ones.
+    /// Holds a request in arrival order, so one that a leader sent back precedes later ones.
     mutating func hold(_ request: PendingProposal) {
         let request = numbered(request)
         var position = held.count
@@ -220,7 +220,8 @@ struct PendingRequests {
         return completed
     }
 
-    /// The next chain must not wait for the log to reach the indexes of overwritten entries.
+    /// Gives up the requests placed in earlier terms, which can no longer commit. The next chain
+    /// must not wait for the log to reach their indexes.
     private mutating func settle(_ term: Term, _ lost: inout [Origin]) {
         settledTerm = term
         lost += placed.filter { $0.term < term }.map(\.origin)

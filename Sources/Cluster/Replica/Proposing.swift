@@ -17,7 +17,8 @@ extension Consensus {
         try submit(&proposals, &effects)
     }
 
-    /// Every write that fails here must take this way, or later ones could leave a gap.
+    /// Fails requests, and fences their connections. Every failed write must pass through here, or
+    /// a later write of the same connection could be applied without it.
     mutating func refuse(
         _ origins: [Origin],
         _ refusal: Refusal,

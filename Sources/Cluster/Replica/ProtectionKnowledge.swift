@@ -7,7 +7,8 @@ package enum ProtectionKnowledge: Sendable {
     /// No member that can be reached is stricter. It counts while the server is cut off, so that
     /// the state which it had can still be read.
     case presumed
-    /// Final: later changes arrive as entries.
+    /// The state's protection is the cluster's. This is final, since later changes arrive as
+    /// entries.
     case confirmed
 
     /// Why a server does not serve yet.

@@ -22,7 +22,7 @@ package struct ReplicaDriver: ~Copyable {
     private let gate: WriteGate
     private var seatMonitor: SeatMonitor
     private var isSteeringDue = false
-    /// Empty between calls; keeps its storage.
+    /// A buffer that is empty between calls, and is kept only to reuse its storage.
     private var effects: [ConsensusEffect] = []
 
     package init(

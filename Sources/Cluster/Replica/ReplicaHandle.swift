@@ -38,9 +38,9 @@ package final class ReplicaHandle {
     /// The last entry whose events were delivered, which is the newest that a snapshot shows, as
     /// clients see it. 0 until the first batch after the start.
     package private(set) var deliveredIndex: UInt64 = 0
-    /// Those of the open snapshot.
+    /// The restores that the open snapshot has gone through.
     package private(set) var restores = RestoreMarks()
-    /// The cluster's, as of the open snapshot.
+    /// The cluster's protection as of the open snapshot.
     package private(set) var protection = Protection.open
     /// Whether clients may be served by `protection`; see `ProtectionKnowledge`.
     package private(set) var knowsProtection = false
@@ -66,7 +66,7 @@ package final class ReplicaHandle {
     /// queries begin only between `begin` and `end`.
     private var isListening = false
     private var protectionObservers: [(Protection, _ index: UInt64) -> Void] = []
-    /// As of which `protection` was last read.
+    /// The index at which this loop adopted `protection`.
     private var protectionIndex: UInt64 = 0
     private var isProtectionConfirmed = false
 
@@ -134,7 +134,7 @@ package final class ReplicaHandle {
         watches.removeAll(slot: slot)
     }
 
-    /// As `detach`, but leaves the watches to `continueDetaching`: a million take half a second.
+    /// Like `detach`, but leaves the watches to `continueDetaching`: a million take half a second.
     package func beginDetaching(_ slot: ClientSlot) { slots.vacate(slot) }
 
     /// - Returns: false if watches are left, and it must be called again.
@@ -173,7 +173,7 @@ package final class ReplicaHandle {
         if slots.requestTurnEnd(slot) { scheduleFlushIfNeeded() }
     }
 
-    /// As `wantsTurnEnd`, for responses to what the connection has just read. Sending them at the
+    /// Like `wantsTurnEnd`, for responses to what the connection has just read. Sending them at the
     /// turn's end wakes a process with many connections only once. A connection that has the loop
     /// to itself gains nothing by that, and gets `turnEnded` at once.
     package func hasResponded(_ slot: ClientSlot) {
@@ -223,7 +223,7 @@ package final class ReplicaHandle {
         finish(origin, refusal: outgoing.barrier(from: origin))
     }
 
-    /// As `barrier`, but a leader that was confirmed recently does not ask a quorum again.
+    /// Like `barrier`, but a leader that was confirmed recently does not ask a quorum again.
     package func leaseBarrier(from slot: ClientSlot, tag: UInt32) {
         let origin = origin(slot, tag)
         finish(origin, refusal: outgoing.leaseBarrier(from: origin))
@@ -411,7 +411,7 @@ package final class ReplicaHandle {
         for client in slots.clients { client.stateRestored() }
     }
 
-    /// For each entry: its watch events, then its completion, then the sessions it ended.
+    /// Delivers each entry's watch events, then its completion, then the ends of sessions.
     private func deliver(_ batch: AppliedBatch, _ origins: [EntryOrigin]) {
         if let protection = batch.protection { adopt(protection, at: batch.after + 1) }
         if let onRecords, history.isOn, let slice = batch.slice { onRecords(slice) }
@@ -420,7 +420,8 @@ package final class ReplicaHandle {
         let entries = batch.entries.span
         for offset in entries.indices {
             let (index, changes) = (entries[offset].index, entries[offset].changes)
-            // Before a client sees a later zxid: its watches are told by that when it comes back.
+            // Clients must go before they see a later zxid: when they reconnect, their last zxid
+            // decides which of their watches fire.
             if index == batch.restores.znodesIndex { sendAway() }
             deliveredIndex = index
             if hasListeners {

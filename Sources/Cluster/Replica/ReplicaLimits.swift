@@ -24,9 +24,10 @@ package struct ReplicaLimits: Sendable {
     /// A window that nothing has left for so long holds nothing back, so that the log's own
     /// refusals and timeouts reach the clients.
     static let stalledWindowMilliseconds: Int64 = 2_000
-    /// The parts in which waiting writes fill it.
+    /// Waiting writes are released in this many parts of the window, so that storing and applying
+    /// overlap.
     static let windowParts = 2
-    /// A client's turn at a full window.
+    /// The steps that a client may use in one turn at a full window.
     static let writeTurnSteps = 16_384
     /// Connections without a waiting write whose excess over their last turn is remembered.
     static let debtorsMax = 4_096
@@ -37,9 +38,10 @@ package struct ReplicaLimits: Sendable {
     /// Clients of an event loop whose commands are charged so, and how fast that wears off.
     static let surchargesMax = 4_096
     static let surchargeHalfLifeMicroseconds: Int64 = 1_000_000
-    /// Of the search for empty containers and expired znodes: znode.container.checkIntervalMs.
+    /// How often the leader looks for empty containers and expired znodes, as ZooKeeper's
+    /// znode.container.checkIntervalMs.
     package var containerCheckMilliseconds: Int64 = 60_000
-    /// Those of each kind deleted per search: znode.container.maxPerMinute.
+    /// The most znodes of each kind that one search deletes, as znode.container.maxPerMinute.
     package var containersPerCheckMax = 10_000
     /// How long tombstones are kept. They keep the index of a prefix from going back when a key is
     /// deleted. Consul's TombstoneTTL and TombstoneTTLGranularity.
@@ -78,12 +80,12 @@ package struct ReplicaLimits: Sendable {
     package var forwardBytesMax = 8 << 20
     /// Forwarded requests without a response.
     package var forwardedMax = 65_536
-    /// Their payload bytes, which are kept until the response.
+    /// The most payload bytes of forwarded requests, which are kept until the response.
     package var forwardedBytesMax = 96 << 20
 
     /// Entries kept in the log after a snapshot: Consul's raft_trailing_logs.
     package var trailingEntries: UInt64 = 10_240
-    /// They are not kept in a longer log: so many large entries would fill a disk.
+    /// A larger log than this keeps no trailing entries: so many large ones would fill a disk.
     package var trailingLogBytesMax = 64 << 20
     /// Snapshots kept on record.
     package static let snapshotsOnRecord = 2
@@ -108,7 +110,7 @@ package struct ReplicaLimits: Sendable {
     /// The pause after such a transfer has failed; no delete is accepted during one.
     static let transferRetryMilliseconds: Int64 = 5_000
 
-    /// Between two writes that test whether a congested link is free again.
+    /// The interval between the writes that test whether a congested link is free again.
     static let congestionProbeMilliseconds: Int64 = 2_000
 
     /// After so long without a confirmation of renewals, the leader is asked again.
@@ -122,7 +124,7 @@ package struct ReplicaLimits: Sendable {
     /// A longer step of the clock means that the node did not run.
     static let gapMilliseconds: Int64 = 500
 
-    /// Between two entries that reap expired tokens.
+    /// The least time between two entries that reap expired tokens.
     static let tokenReapingMilliseconds: Int64 = 1_000
 
     /// How long a step of a restore is repeated, and the pause before each repetition. The last

@@ -13,7 +13,7 @@ public struct ReplicaStatus: Sendable {
     package var leaderAddress = ""
     /// HOST:PORT of this node's peer port.
     package var ownAddress = ""
-    /// Known members, voters first.
+    /// The nodes of Raft's membership.
     package var servers: [Server] = [] {
         didSet {
             peerAddresses = servers.filter(\.isVoter).map(\.address)
@@ -35,7 +35,7 @@ public struct ReplicaStatus: Sendable {
     package var last: UInt64 = 0
     /// The cluster's commit index as of the last tick; above `commit` while entries are missing.
     package var clusterCommit: UInt64 = 0
-    /// Set while this follower is behind; it is not ready then, and has no ZooKeeper clients.
+    /// Why this follower is behind, if it is. It is not ready then, and has no ZooKeeper clients.
     package var lag: Lag?
     /// This leader has not applied the entries of earlier terms yet.
     package var isTakingOver = false
@@ -45,9 +45,10 @@ public struct ReplicaStatus: Sendable {
     package var isLeaving = false
     /// An event loop has not run for so long that the node is not ready.
     package var hasStalledLoop = false
-    /// As the leader's `ClusterHealth.isOutOfSpace`.
+    /// Whether no quorum has disk space. A follower goes by its leader's
+    /// `ClusterHealth.isOutOfSpace`.
     package var isClusterOutOfSpace = false
-    /// Set if this node's state is corrupt; it serves no clients then.
+    /// Where this node's state diverged, if it is corrupt. The node serves no clients then.
     package var divergence: Divergence?
     /// A peer reported that this node was removed from the cluster; it serves no clients then.
     package var isRemoved = false

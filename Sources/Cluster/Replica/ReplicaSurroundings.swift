@@ -53,7 +53,7 @@ package protocol ReplicaSurroundings: AnyObject {
 package protocol ReplicaPeers {
     func send(_ messages: [Message])
     func send(_ requests: ForwardedRequests, to leader: NodeID)
-    /// They may wait for the next message to the peer, until `flush`.
+    /// Queues responses. They leave with the next message to the peer, or at `flush`.
     func send(_ responses: [ForwardResponse], to peer: NodeID)
     func flush(to peer: NodeID)
     func send(_ report: DigestReport, to leader: NodeID)

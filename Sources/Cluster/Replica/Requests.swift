@@ -12,7 +12,7 @@ package struct Origin: Hashable, Sendable {
     package var slot: ClientSlot
     /// Distinguishes successive connections in one slot; completions for earlier ones are dropped.
     package var generation: UInt32
-    /// Chosen by the connection.
+    /// A number by which the connection matches the completion to its request.
     package var tag: UInt32
 
     struct Connection: Hashable {
@@ -28,7 +28,7 @@ package struct Origin: Hashable, Sendable {
 package struct PendingProposal: Sendable {
     package var payload: [UInt8]
     package var origin: Origin
-    /// Nil for the server's own commands, which never wait for a turn.
+    /// The client behind the write; nil for the server's own commands, which never wait for a turn.
     var sender: WriteSender?
     /// Until when it may wait for a leader; set by `Consensus`.
     var deadline: Int64 = 0
@@ -61,7 +61,7 @@ package struct Heartbeats: Sendable {
 /// Requests collected by one event loop in one turn.
 package struct LoopRequests: Sendable {
     package var proposals: [PendingProposal] = []
-    /// The sum of their weights.
+    /// The sum of the proposals' weights.
     var weight = 0
     /// Connections that have closed while they had writes in work.
     var closed: [Origin.Connection] = []
@@ -94,11 +94,11 @@ extension LoopRequests {
     }
 }
 
-/// Why a request was not executed.
+/// Why a request got no result. After `noLeader` or `timedOut`, a write may still take effect.
 package enum Refusal: Hashable, Sendable {
     /// There is no leader, or leadership changed before the outcome was known.
     case noLeader
-    /// The disk is full; reads and deletes still work. Has the reason.
+    /// The disk is full, as the text explains. Reads and deletes still work.
     case diskFull(String)
     /// Too many requests are pending.
     case overloaded

@@ -7,9 +7,9 @@ package import LogCommands
 /// Times are monotonic milliseconds.
 package struct RestoreSequence {
     package enum Action: Equatable {
-        /// Then call `completed`.
+        /// Propose this command after the pause, then call `completed`.
         case propose([UInt8], afterMilliseconds: Int64 = 0)
-        /// Then call `read` or `giveUp`.
+        /// Read the next piece of rows, then call `read` or `giveUp`.
         case readPiece
         case end(Ending)
     }
@@ -30,7 +30,7 @@ package struct RestoreSequence {
         case denied(ConsulError)
         case refused(Refusal)
         case invalid(String)
-        /// Of the caller's own work.
+        /// The caller's own work has failed.
         case local(String)
     }
 

@@ -56,7 +56,7 @@ struct SlotTable {
         freeSlots.append(slot)
     }
 
-    /// Nil if the slot is vacant.
+    /// The slot's client; nil if it is vacant.
     func client(in slot: ClientSlot) -> (any LoopClient)? {
         connections[Int(slot.rawValue)].client
     }

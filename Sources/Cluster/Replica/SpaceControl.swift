@@ -17,7 +17,8 @@ struct SpaceControl {
     /// What the leader knows of another voter that it hears from.
     struct Voter {
         var id: NodeID
-        /// Nil if not reported. An older version never reports, nor hands leadership back.
+        /// Whether the voter reports space; nil without a report. An older version never reports,
+        /// nor hands leadership back.
         var hasSpace: Bool?
         /// It has the log, and would start an election.
         var mayLead: Bool
@@ -53,7 +54,8 @@ struct SpaceControl {
         return target.id
     }
 
-    /// The leader's own log judges for itself. Without a quorum nothing is known.
+    /// The longest entry that a quorum can store; unlimited if no quorum is heard. The leader
+    /// always counts, since its own log refuses what does not fit.
     private static func longestEntry(own: NodeID, voters: [Voter], membership: Membership) -> Int {
         let lengths: [Int] = [Int.max] + voters.map(\.entryBytesMax).sorted(by: >)
         for bytes in lengths {

@@ -32,9 +32,9 @@ package struct DigestReport: Hashable, Sendable {
     package var since: UInt64
     /// The last index at which the leader addressed found the state equal.
     package var equalAt: LogIndex
-    /// Ascending by index.
+    /// The follower's digests, ascending by index.
     package var marks: [StateMark]
-    /// Set if the node knows that its state is corrupt.
+    /// Where the sender's state diverged, if it knows that it is corrupt.
     package var divergence: Divergence?
 
     package init(

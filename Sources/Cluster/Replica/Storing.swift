@@ -20,9 +20,9 @@ struct StorageBacklog {
 /// What the log is storing. Meanwhile nothing else may change it.
 enum WriteUnderWay {
     case entries
-    /// One that replaces the log by a leader's snapshot.
+    /// A write that replaces the log by a leader's snapshot.
     case snapshot
-    /// Raft does not know of it, so its ticks without progress are counted here.
+    /// A `LogUpkeep`. Raft does not know of it, so its ticks without progress are counted here.
     case upkeep(ticks: Int)
 }
 
@@ -64,8 +64,8 @@ extension Consensus {
         try beginReplacement(&effects)
     }
 
-    /// False while a write takes so long that the disk seems to hang, and while one replaces the
-    /// log. The node is then silent, so that its peers, probes and clients do without it.
+    /// Whether the node processes inputs. It does not while the disk seems to hang, or a write
+    /// replaces the log. It is silent then, so that its peers, probes and clients do without it.
     package var takesInputs: Bool {
         switch writeUnderWay {
         case nil: true
@@ -75,7 +75,8 @@ extension Consensus {
         }
     }
 
-    /// A snapshot is recorded before the next write, since under load there always is one.
+    /// Whether to take Raft's next write. A due snapshot is recorded first, since under load there
+    /// is always another write.
     var takesWrite: Bool {
         writeUnderWay == nil && (backlog.snapshot == nil || dueSnapshot == nil)
     }

@@ -27,7 +27,7 @@ final class WriteGate {
     private let clock = Clock()
     private(set) var window: WriteWindow
     private let queue: FairQueue
-    /// None of them is empty.
+    /// The waiting writes of each connection. A backlog is removed when it is empty.
     private var backlogs: [Origin.Connection: Backlog] = [:]
     /// The lanes of connections whose last write exceeded their turn, while others wait. Without
     /// them, a connection that sends one large write at a time would never pay for it.
@@ -92,7 +92,8 @@ final class WriteGate {
                 requests.proposals.append(proposal)
             }
         }
-        // Their clients may repeat these writes elsewhere, and they should not follow those.
+        // A closed connection's waiting writes are dropped: its client may repeat them elsewhere,
+        // and the originals must not be applied after that.
         for connection in requests.closed {
             backlogs.removeValue(forKey: connection)?.lane.cancel()
         }

@@ -10,7 +10,7 @@ import Watches
 /// A leader's own writes of one term are a chain, and so is one forwarded frame. Several frames
 /// are one only if the leader has `ChainEnds`, which versions before 0.18.0 lack.
 struct WriteChain {
-    /// Nil if the chain cannot be continued.
+    /// The term of the current chain; nil if the chain cannot be continued.
     private var term: Term?
     /// The last term whose leader has shown that it checks chains.
     private var checkedTerm: Term?

@@ -32,7 +32,7 @@ struct WriteWindow {
     /// Whether it would be full with so much more, if clients competed.
     func isFilled(by weight: Int) -> Bool { addedWeight - removedWeight + weight >= scaledWeight }
 
-    /// The last write may exceed it.
+    /// The weight that still fits. It can be negative, since the last write admitted may exceed it.
     var room: Int { weightMax - (addedWeight - removedWeight) }
 
     mutating func noteFull() { period.wasFull = true }

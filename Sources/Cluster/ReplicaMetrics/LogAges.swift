@@ -15,7 +15,8 @@ struct LogAges {
         return marks[0].time
     }
 
-    /// It grows with the log's age, so that the number of marks grows only with its logarithm.
+    /// The time between two marks. It grows with the log's age, so that the number of marks grows
+    /// only with the logarithm of that age.
     private func pause(at now: Int64) -> Int64 {
         max(
             CollectionLimits.logMarkMilliseconds,

@@ -84,7 +84,7 @@ package final class MetricsRegistry: MetricsFactory {
 
     // MARK: Collecting
 
-    /// Ordered by name and labels.
+    /// All metrics, sorted by name and labels.
     package func collect(beginsInterval: Bool = false) -> [Metric] {
         state.withLock { state in
             var metrics: [String: Metric] = [:]
@@ -167,7 +167,7 @@ private final class Series: CounterHandler, RecorderHandler, TimerHandler {
         values.withLock { $0.distribution.add(UInt64(max(0, duration)) / 1_000) }
     }
 
-    /// Nil for a gauge that was never set.
+    /// The current value; nil for a gauge that was never set.
     func value(beginsInterval: Bool) -> Metric.Value? {
         values.withLock { values in
             switch kind {

@@ -25,14 +25,14 @@ package final class NodeCounters: Sendable {
     /// Snapshots, backups and other rare events.
     package let rare: EventMetrics
 
-    // The Raft thread.
+    // The Raft thread writes the following counters.
 
     /// Commits of the log, written and flushed: as leader, and in other roles.
     package let dispatches = SharedDistribution()
     package let stores = SharedDistribution()
     package let commitEntries = SharedDistribution()
     package let commitBytes = SharedDistribution()
-    /// A leader's entries, from the start of their commit until a majority had them.
+    /// The time from the start of a leader's write until a majority had its entries.
     package let agreements = SharedDistribution()
     /// Payload sizes of commands appended as leader.
     package let proposalBytes = SharedDistribution()
@@ -52,14 +52,14 @@ package final class NodeCounters: Sendable {
     package let leaderTerms = SharedCount()
     /// Entries that a commit of the log could store in a second.
     package let writeCapacities = SharedDistribution()
-    /// From the leader's time in a commit's first command until this node began to store it as a
-    /// follower, had stored it, and as a follower knew it to be committed.
+    /// The time from the leader's stamp in a write's first command until this node began to store
+    /// it (as a follower), had stored it, and knew it to be committed (as a follower).
     package let arrivalLatencies = SharedDistribution()
     package let storedLatencies = SharedDistribution()
     package let committedLatencies = SharedDistribution()
-    /// From a new leader until this follower had applied all that was committed.
+    /// The time from meeting a new leader until this follower had applied all that was committed.
     package let syncTimes = SharedDistribution()
-    /// As leader: members that caught up by a snapshot, and by the log.
+    /// The members that this leader has brought up to date by a snapshot, and by the log.
     package let snapshotSyncs = SharedCount()
     package let logSyncs = SharedCount()
     /// Microseconds of each second in which the log was written, and the state.
@@ -69,11 +69,11 @@ package final class NodeCounters: Sendable {
     package let expiredSessions = SharedCount()
     private let lastRaft = Mutex<RaftMetrics?>(nil)
 
-    // The thread that applies, one at a time.
+    // The thread that applies writes the following counters; one thread applies at a time.
 
     package let applies = SharedDistribution()
     package let appliedEntries = SharedDistribution()
-    /// From the leader's time in a batch's first command.
+    /// The time from the leader's stamp in a batch's first command until the batch was applied.
     package let appliedLatencies = SharedDistribution()
     let applyMicroseconds = SharedCount()
     /// Whether writes are refused because the state's disk is full.
@@ -84,7 +84,7 @@ package final class NodeCounters: Sendable {
     package let recovery: RecoveryFigures
     /// The last installation of a snapshot, or else the opening of the state.
     package let lastRestoreMicroseconds: Atomic<Int64>
-    /// Milliseconds since 1970.
+    /// When the node started, in milliseconds since 1970.
     private let startedAt = wallMilliseconds()
 
     package init(log: WriteAheadLog, recovery: RecoveryFigures, registry: MetricsRegistry) {
@@ -141,18 +141,18 @@ package struct RaftMetrics: Sendable {
     package var health: ClusterHealth
     /// The first entry of the log.
     package var first: LogIndex
-    /// Since when this process has had it, in monotonic milliseconds.
+    /// Since when this process has had the entry `first`, in monotonic milliseconds.
     package var firstTime: Int64
-    /// Of the last stored entry.
+    /// The term of the last stored entry.
     package var lastTerm: Term
-    /// The newest.
+    /// The position of the newest recorded snapshot.
     package var snapshot: (index: LogIndex, term: Term)?
-    /// Sessions and checks that this leader expires, and requests that wait for one.
+    /// The number of leases that this leader keeps, and of requests that wait for a leader.
     package var leases: Int
     package var held: Int
     /// Reads of this node's clients that wait for the leader's confirmation.
     package var pendingReads: Int
-    /// Monotonic milliseconds; nil if this node does not lead.
+    /// When this node became leader, in monotonic milliseconds; nil if it does not lead.
     package var leadsSince: Int64?
     package var asOf: Int64
     /// The length of the ticks that `status` counts.
@@ -161,7 +161,7 @@ package struct RaftMetrics: Sendable {
 
 /// What the start of a node took.
 package struct RecoveryFigures: Sendable {
-    /// To open log and state, and the state alone.
+    /// The time to open both log and state, and the state's part of that.
     package var microseconds: Int64 = 0
     package var stateMicroseconds: Int64 = 0
     /// Entries of the log that the state lacked.

@@ -16,11 +16,11 @@ package struct ReplicaGauge {
     private var leadsSince: Int64?
     /// When this node last lost its leader; nil if there is one.
     private var leaderlessSince: Int64?
-    /// Stored but not known to be committed, oldest first.
+    /// The writes that are stored but not known to be committed, oldest first.
     private var uncommitted: [Stored] = []
     /// When this follower met its leader; nil once it has caught up.
     private var syncsSince: Int64?
-    /// As leader: the members that are not following yet, and whether they were sent a snapshot.
+    /// The members that do not follow this leader yet, and whether they were sent a snapshot.
     private var syncing: [NodeID: Bool] = [:]
     private var following: Set<NodeID> = []
     private var logAges = LogAges()
@@ -32,7 +32,7 @@ package struct ReplicaGauge {
         var count: UInt64
         var began: Int64
         var asLeader: Bool
-        /// Of its first command, when it was stored.
+        /// How old the write's first command was when it was stored, and when that was.
         var age: (microseconds: UInt64, at: Int64)?
     }
 

@@ -6,10 +6,10 @@ package import RaftStore
 /// Sizes of the node's files.
 package struct StorageMetrics: Sendable {
     package var log: SlotPool.Sizes
-    /// Written since the last snapshot.
+    /// The bytes written to the log since the last snapshot.
     package var bytesSinceSnapshot: Int
     package var lastSnapshot: SnapshotManifest?
-    /// Nil if unknown.
+    /// The size of the state; nil if it is unknown.
     package var stateBytes: Int?
     package var buffer: BufferUse
     package var checkpoints: CheckpointFigures

@@ -8,7 +8,7 @@ struct RequestParts: Equatable {
         var ended: Int64
     }
 
-    /// In order of time, each within the request.
+    /// The stages in order of time, each clamped to the time of the request.
     private(set) var all: [Part] = []
 
     init(of report: RequestReport, stages: StageTimings.Stages?) {
@@ -19,8 +19,8 @@ struct RequestParts: Equatable {
             all.append(Part(name: name, began: since, ended: end))
             since = end
         }
-        // Until the Raft thread began to write the entry. On a follower this includes the way to
-        // the leader and back.
+        // The queue lasts until the Raft thread begins to write the entry. On a follower that
+        // includes the way to the leader and back.
         part("queue", until: stored.began)
         part("log", until: stored.ended)
         if stored.committed > 0 { part("agree", until: stored.committed) }

@@ -38,7 +38,7 @@ package final class RequestReports: Sendable {
         slowMicroseconds = slowMilliseconds == 0 ? .max : Int64(slowMilliseconds) * 1_000
     }
 
-    /// For the front ends.
+    /// The thresholds and the callback by which the front ends report requests.
     package var watch: RequestWatch {
         RequestWatch(
             slowMicroseconds: slowMicroseconds,

@@ -26,7 +26,7 @@ package final class StageTimings: Sendable {
         var first: UInt64
         var last: UInt64
         var began: Int64
-        /// 0: not known yet. A request that the batch woke may be reported earlier.
+        /// When applying ended; 0 until then. A request of the batch may be reported before that.
         var ended: Int64 = 0
 
         package init(first: UInt64, last: UInt64, began: Int64) {

@@ -20,7 +20,7 @@ struct TraceContext: Equatable, Sendable {
         self.isSampled = isSampled
     }
 
-    /// Nil if invalid; as the standard says, the caller then starts a new trace.
+    /// Fails for an invalid header. As the standard says, the caller then starts a new trace.
     init?(_ text: String) {
         let parts = text.split(separator: "-", omittingEmptySubsequences: false)
         guard parts.count >= 4, let version = Self.number(parts[0], digits: 2), version != 0xff,

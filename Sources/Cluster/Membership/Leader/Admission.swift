@@ -76,7 +76,7 @@ extension Planner {
     }
 
     /// A member of another name is only released: it may return at another address.
-    /// - Parameter responses: of whoever runs at the member's address.
+    /// - Parameter responses: the result of probing the member's address.
     private func vacate(
         _ member: MemberEntry,
         for request: JoinRequest,

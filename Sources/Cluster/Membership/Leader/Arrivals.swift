@@ -22,7 +22,7 @@ extension Roster {
         }
     }
 
-    /// Of the servers that are to vote and are not heard now. They must be asked whether they
+    /// The addresses of servers that should vote but are not heard. They must be asked whether they
     /// run: a connection stays open to a process that hangs, and there is none to a new one.
     package func awaitedAddresses(in view: Autopilot.View) -> [String] {
         let awaited = members.filter { member in
@@ -34,8 +34,8 @@ extension Roster {
         return awaited.map(\.address) + lines
     }
 
-    /// Their names.
-    /// - Parameter responses: of the `awaitedAddresses`.
+    /// The names of the servers, other than `node`, that are catching up or about to vote.
+    /// - Parameter responses: what the `awaitedAddresses` have responded.
     package func arrivals(
         beside node: NodeID,
         in view: Autopilot.View,
@@ -64,7 +64,7 @@ extension Roster {
     /// Whether the last handshake with this member still holds.
     package func isConnected(to node: NodeID) -> Bool { peers[node]?.link != nil }
 
-    /// Those that are in this cluster, or in none yet.
+    /// The responding servers that are in this cluster, or in none yet.
     package func servers(in responses: [InquiryResponse]) -> [MemberEntry] {
         responses.compactMap { response in
             guard case .introduction(let other) = response.body else { return nil }

@@ -18,7 +18,7 @@ package struct Autopilot: Sendable {
         package var health: ClusterHealth
         /// Members to which the leader has no connection.
         package var disconnected: Set<NodeID> = []
-        /// For a plan that looks ahead.
+        /// Members that a plan for the future treats as dead already.
         var presumedDead: Set<NodeID> = []
         package var tickMilliseconds: Int64
         /// Monotonic milliseconds.
@@ -75,7 +75,7 @@ package struct Autopilot: Sendable {
         package var isHealthy: Bool { isClose && isReady }
     }
 
-    /// Of the members of Raft's membership, by number.
+    /// The health of each node in Raft's membership, sorted by number.
     package private(set) var health: [Health] = []
     private var term = Term.zero
     /// The leader's last entry at the previous observation. A busy leader is always thousands of

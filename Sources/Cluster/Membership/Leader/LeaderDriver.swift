@@ -28,7 +28,7 @@ package struct LeaderDriver: Sendable {
     private var configured: (stored: [UInt8], policy: MemberPolicy)
     private let tickMilliseconds: Int64
     private var requests: [(DriverRequest, Ticket)] = []
-    /// The driver's own first, then the requests in their order.
+    /// The running procedures: autopilot's first, then the requests in their order of arrival.
     private var procedures: [Procedure] = []
     private var lastTicket: Ticket = 0
     private var nextObservation = Int64.min
@@ -105,7 +105,7 @@ package struct LeaderDriver: Sendable {
             if let values = try? AutopilotConfiguration(stored: report.autopilot) {
                 configured.policy.follow(values)
             } else if !report.autopilot.isEmpty {
-                // A configuration that this version cannot read may forbid it.
+                // A configuration that this version cannot read may forbid removing dead servers.
                 configured.policy.removesDead = false
             }
         }
@@ -146,7 +146,8 @@ package struct LeaderDriver: Sendable {
         return nil
     }
 
-    /// A procedure of an earlier leadership changes nothing any more.
+    /// Whether a procedure is changing the members. One from an earlier term does not count, since
+    /// it can change nothing any more.
     private func isLocked(_ planner: Planner) -> Bool {
         procedures.contains { $0.holdsLock && !$0.steps.isEmpty && planner.leads(in: $0.term) }
     }
@@ -189,7 +190,7 @@ package struct LeaderDriver: Sendable {
         }
     }
 
-    /// Nil unless the procedure's first step is for the owner.
+    /// Takes the procedure's first step if it is an action for the owner; nil otherwise.
     private mutating func takeAction(at place: Int, _ planner: Planner) -> Action? {
         let procedure = procedures[place]
         switch procedure.steps[0] {

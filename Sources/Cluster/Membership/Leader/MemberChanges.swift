@@ -69,7 +69,8 @@ extension Planner {
         }
     }
 
-    /// A server that runs must learn of this while it is a member, to tell the holders of locks.
+    /// Ends the sessions of a running server. It must apply that while it is still a member, so
+    /// that it can tell the holders of locks.
     private func endSessions(of node: NodeID) -> Steps {
         guard view.isReachable(node), let name = roster[node]?.name else { return [] }
         return [.start(.endSessions(name: name))]
@@ -112,7 +113,7 @@ extension Planner {
         return try steps(of: .release, on: node) + [.noteReplacement(name: name, isRecent: false)]
     }
 
-    /// Of the sound voters, one that could go on without this leader, and has most of the log.
+    /// The sound voter with the longest log, preferring those that could lead without this node.
     var successor: NodeID? {
         let health = view.health
         let voters = view.status.peers.filter {
@@ -130,7 +131,7 @@ extension Planner {
         return [.perform(.transfer(to: successor))]
     }
 
-    /// By name, or by number.
+    /// Finds a member by its name or its number.
     func node(named name: String) throws(AdminError) -> NodeID {
         if let named = roster.member(named: name) { return named.node }
         guard let node = UInt64(name).map({ NodeID($0) }), roster[node] != nil else {

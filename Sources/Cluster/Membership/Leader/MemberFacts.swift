@@ -17,13 +17,13 @@ extension Autopilot.View {
             .filter { !status.membership.contains($0) }.sorted()
     }
 
-    /// A member that has not described itself keeps what it has.
+    /// The voters to which the ensemble gives no vote. A member without an entry keeps its vote.
     package var votersToDemote: [NodeID] {
         status.membership.incoming.filter { entry(of: $0)?.isToVote == false }
     }
 
-    /// For a member that has died before it described itself: without an entry it could not
-    /// return from a release. A line that waits at its address is its own.
+    /// Describes a member that died before it described itself; without an entry it could not
+    /// return from a release. An unclaimed line with its address is taken to be its own.
     package func description(ofDead node: NodeID, at address: String) -> MemberDescription {
         var description = EnsembleSettings().description(of: node, at: address, listening: nil)
         description.isVoter = status.membership.isVoter(node)
@@ -86,7 +86,7 @@ extension Autopilot.View {
 
     /// Whether a dead member that has no vote, or loses it, also leaves Raft's membership.
     func releases(_ dead: Ensemble.Entry) -> Bool {
-        // A server that a reconfig has removed ends so, whatever the rules.
+        // A dead server that a reconfig has removed is released whatever the policy says.
         guard dead.isListed else { return true }
         // ZooKeeper keeps its dead servers, and Roost its observers, unless an operator asks.
         let isDispensable = dead.isToVote && dead.member?.hasID == false || isDropped(dead)

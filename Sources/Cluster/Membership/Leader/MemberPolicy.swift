@@ -4,9 +4,9 @@ import GoFormats
 /// Who is released, replaced and promoted, and when. Roost's settings, a zoo.cfg and Consul's files
 /// are translated into this, and autopilot knows nothing else of them.
 package struct MemberPolicy: Equatable, Sendable {
-    /// False: dead members are neither released nor replaced.
+    /// Whether dead members are released and replaced at all.
     package var removesDead = true
-    /// The release of a dead voter leaves at least so many.
+    /// The fewest voters that the release of a dead one may leave.
     package var votersMin: UInt64 = 3
     /// Dead voters are released only so that an odd number remains.
     package var keepsVotersOdd: Bool
@@ -15,7 +15,7 @@ package struct MemberPolicy: Equatable, Sendable {
     /// Whether a server that was set up to found a cluster alone replaces a member. Nobody has told
     /// it to join one: it may be meant as a new cluster at an old address.
     package var replacesByFounder = false
-    /// As `votersMin`, for a server that no living voter's zoo.cfg lists.
+    /// Replaces `votersMin` for a server that no living voter's zoo.cfg lists.
     package var unlistedVotersMin: UInt64 = 2
     /// How long a learner must be healthy before it votes; nil: it only has to catch up.
     package var stableMilliseconds: Int64?
@@ -35,7 +35,7 @@ package struct MemberPolicy: Equatable, Sendable {
         self.removesDead = removesDead
         self.stableMilliseconds = stableMilliseconds
         unlistedVotersMin = max(2, minQuorum)
-        // Two only on request: they stop when either fails.
+        // Two voters stop when either fails, so that minimum must be asked for.
         votersMin = minQuorum == 0 ? 3 : unlistedVotersMin
         (keepsVotersOdd, releasesAnyMember, replacesByFounder) = (false, true, true)
     }

@@ -44,7 +44,7 @@ struct Planner {
         }
     }
 
-    /// Nil: it cannot be decided yet.
+    /// The steps that follow from a decision; nil if it cannot be made yet.
     func steps(
         of decision: Procedure.Decision,
         in procedure: Procedure,
@@ -68,7 +68,8 @@ struct Planner {
         }
     }
 
-    /// A member tells the leader up to a tick after its /readyz has begun to pass.
+    /// Whether a connected member may be about to report that it is healthy. It tells the leader up
+    /// to a tick after its /readyz has begun to pass.
     private func awaitsNews(since time: Int64) -> Bool {
         view.now - time < MembershipLimits.newsMilliseconds
             && membership.members.contains {
@@ -121,7 +122,8 @@ struct Planner {
         (view.entry(of: node) == nil ? [describe(node)] : []) + remove(node) + markAway(node)
     }
 
-    /// A release, or an interrupted join or removal, leaves a record without a membership.
+    /// Takes the node out of Raft's membership if it is there. A release, or an interrupted join or
+    /// removal, leaves a record of a node that is not.
     func remove(_ node: NodeID) -> Steps {
         membership.contains(node) ? [.perform(.change([.remove(node)]))] : []
     }

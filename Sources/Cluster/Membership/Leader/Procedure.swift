@@ -55,7 +55,7 @@ package enum DriverJob: Sendable {
 
     package enum Result: Sendable {
         case done
-        /// By the addresses that were asked.
+        /// The responses, by the address that was asked.
         case probed([String: [InquiryResponse]])
         case applied(Outcome)
         case failed(AdminError)

@@ -4,7 +4,7 @@ import Replica
 /// Whether a new data directory may have a member's name or place.
 package enum Vacancy: Sendable {
     case taken
-    /// It may if the member stays silent, and the others carry the cluster.
+    /// The place becomes free if the member stays silent and the others can carry the cluster.
     case pending
     case free
 }

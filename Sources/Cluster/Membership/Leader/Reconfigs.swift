@@ -42,7 +42,7 @@ extension Planner {
         ]
     }
 
-    /// - Parameter version: of the ensemble after the reconfig.
+    /// - Parameter version: the ensemble's version after the reconfig.
     func followEnsemble(version: UInt64, autopilot: Autopilot) -> Steps? {
         guard view.isSettled, view.ensemble.version >= version else { return nil }
         let leaving = view.votersToDemote

@@ -10,15 +10,15 @@ struct VotePlan {
     private let promoted: [NodeID]
     /// The voters that lose their votes.
     private var dropped: [NodeID] = []
-    /// Those of them that also leave Raft's membership.
+    /// The dropped voters that also leave Raft's membership.
     private var released: [NodeID] = []
 
     var voters: [NodeID] {
         view.status.membership.incoming.filter { !dropped.contains($0) } + promoted
     }
 
-    /// Takes the votes that the ensemble does not give. Nil if there are none, or until a majority
-    /// of the ensemble's voters can take over.
+    /// Plans to demote the voters to which the ensemble gives no vote. It fails if there are none,
+    /// or until a majority of the ensemble's voters can take over.
     init?(followingEnsembleIn view: Autopilot.View, promoting learners: [NodeID]) {
         (self.view, promoted, dropped) = (view, learners, view.votersToDemote)
         let intended = view.ensemble.listed.count { !$0.isObserver }
@@ -35,7 +35,7 @@ struct VotePlan {
         for node in failed where view.isDead(node) && voters.count > policy.unlistedVotersMin {
             if view.entry(of: node).map(view.isDropped) == true { dropped.append(node) }
         }
-        // So many lose their votes even if an even number of voters remains.
+        // `settledCount` of the dropped lose their votes even if an even number of voters remains.
         var settledCount = dropped.count
         for node in failed where isReleased(node) { dropIfSpare(node) }
         if !policy.keepsVotersOdd { settledCount = dropped.count }
@@ -51,7 +51,7 @@ struct VotePlan {
         released = dropped.filter(isReleased)
     }
 
-    /// Nil if the voters stay, or the change is not safe.
+    /// The change to propose; nil if the voters stay as they are, or if it is not safe.
     var changes: [MembershipChange]? {
         guard dropped.isEmpty ? !promoted.isEmpty : isSafe else { return nil }
         return promoted.map { .promote($0) }

@@ -49,7 +49,7 @@ extension Bootstrap {
         }.map(\.address)
     }
 
-    /// Nil unless a listed voter runs such a version, and all are ready.
+    /// The founding by the older rules; nil unless a listed voter needs them and all are ready.
     var foundingWithOlderVoters: Founding? {
         var voters: [MemberEntry] = []
         var hasOlder = false

@@ -10,7 +10,7 @@ import StateMachine
 extension ClusterAdmin {
     /// The response in place of a leader whose version does not know the request, and would close
     /// the connection; nil if the request may be sent.
-    /// - Parameter level: the cluster's.
+    /// - Parameter level: the cluster's level.
     func refusal(
         of request: LeaderRequest,
         byOlder leader: MemberEntry,
@@ -38,7 +38,7 @@ extension ClusterAdmin {
         settings.isSetAsObserver ? .done : await askLeader(.change(.promote, member: name))
     }
 
-    /// False if the member's version is not known.
+    /// Whether the member is known to run a version that cannot apply `level`.
     private func isVersion(of member: MemberEntry, before level: ClusterLevel) async -> Bool {
         guard let levels = try? await replica.report().memberLevels[member.node] else {
             return false

@@ -8,14 +8,14 @@ struct SnapshotScheduler {
         /// Log that was applied since the last snapshot.
         var logBytes: Int
         var stateBytes: Int
-        /// False if the state is corrupt, or about to be replaced by the leader's.
+        /// Whether a snapshot of the state could be used, given the log and the known members.
         var isStateValid: Bool
     }
 
     /// Minimum log growth before a new snapshot.
     private let logBytesMin: Int
     private(set) var isRequested = false
-    /// After a failure; monotonic.
+    /// The earliest time for the next attempt after a failure, in monotonic milliseconds.
     private var retryAt: Int64 = 0
     /// The end of the last snapshot, or the start of the process.
     private var takenAt: Int64
@@ -28,7 +28,7 @@ struct SnapshotScheduler {
     /// The part of a log that a snapshot would cover now, if its entries are of one size. A node
     /// that catches up, or rebuilds its state, has much log that it has not applied.
     /// - Parameters:
-    ///   - logBytes: of the entries behind `snapshot`, up to `last`.
+    ///   - logBytes: the size of the entries behind `snapshot`, up to `last`.
     static func appliedBytes(of logBytes: Int, snapshot: UInt64, applied: UInt64, last: UInt64)
         -> Int
     {
@@ -49,7 +49,7 @@ struct SnapshotScheduler {
 
     mutating func complete(at now: Int64) { (isRequested, takenAt) = (false, now) }
 
-    /// Keeps a request. Not retried at once: a snapshot that ran out of disk space took it from the
-    /// log for a moment.
+    /// Postpones the next attempt, and keeps any request. An immediate retry on a full disk would
+    /// take the log's space again and again.
     mutating func fail(at now: Int64) { retryAt = now + StorageLimits.snapshotRetryMilliseconds }
 }

@@ -298,7 +298,7 @@ struct StorageDriver {
 
     // MARK: The snapshots' worker
 
-    /// Lets a long job end early.
+    /// Whether the snapshot has been given up. A long job polls this to end early.
     var isSnapshotCancelled: Bool { snapshots.isCancelled }
 
     mutating func nextSnapshotJob(_ facts: SnapshotFacts, now: Int64) -> Next<SnapshotJob> {

@@ -7,7 +7,7 @@ extension PeerSecurity {
     /// Versions before cluster level 3 ignore the key. While a member may run one, connections
     /// without the key are allowed; they are closed when this becomes false, which is the default.
     package func setOlderMembersPossible(_ isPossible: Bool) {
-        // Then the key decides nothing.
+        // Where certificates are required, the key is not used.
         guard mode != .require else { return }
         keyring.setOlderMembersPossible(isPossible)
     }

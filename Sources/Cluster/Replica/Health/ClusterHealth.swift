@@ -4,7 +4,7 @@ package import StateMachine
 /// The health of all members as one of them knows it. Stops, autopilot, the list of members, the
 /// overview and the metrics judge by the leader's.
 package struct ClusterHealth: Sendable {
-    /// Lacks the members that are unreachable.
+    /// The health of each reachable member.
     package var members: [NodeID: MemberHealth]
     private let own: NodeID
     private let membership: Membership

@@ -29,7 +29,8 @@ struct HealthExchange {
         peers[node].flatMap { $0.health.contacts == nil ? nil : $0.health }
     }
 
-    /// False also if the peer is silent; true for a connected one whose version says nothing.
+    /// Whether the peer says that it is current. A silent peer is not; a connected one whose
+    /// version tells no health is.
     func isCurrent(_ node: NodeID) -> Bool { peers[node]?.health.isCurrent == true }
 
     var isAnyPeerFull: Bool { peers.values.contains { !$0.health.hasSpace } }
@@ -51,7 +52,7 @@ struct HealthExchange {
 
     mutating func receive(_ health: MemberHealth, from node: NodeID, isLeader: Bool) {
         peers[node] = Peer(health: health)
-        // Of an older version, a new connection is the only sign that the stop has happened.
+        // For an older version, a new connection is the only sign that the stop has happened.
         let hasRestarted = runs.updateValue(health.run, forKey: node) != health.run
         if hasRestarted || health.contacts == nil { grants[node] = nil }
         guard isLeader else { return }

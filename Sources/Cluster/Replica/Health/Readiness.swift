@@ -84,7 +84,7 @@ extension ReplicaStatus {
         ReadinessCondition.allCases.lazy.compactMap(failure(of:)).first
     }
 
-    /// Nil if the condition holds.
+    /// Why the condition does not hold; nil if it does.
     package func failure(of condition: ReadinessCondition) -> String? {
         switch condition {
         case .member:

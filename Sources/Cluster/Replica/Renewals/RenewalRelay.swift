@@ -92,7 +92,7 @@ extension Consensus {
         renewals.succeeded(read)
     }
 
-    /// Nil also while a change of leadership is not published yet.
+    /// The leader, if it can be reached and no change of leadership waits to be published.
     var reachableLeader: NodeID? {
         guard node.leadership == leadership, let leader = leadership?.leader else { return nil }
         return unreachable.contains(leader) ? nil : leader
