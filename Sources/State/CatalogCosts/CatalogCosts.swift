@@ -6,15 +6,17 @@
 ///
 /// Map: `CatalogWork` adds up a command's operations, each by the `RowWeight` of its rows.
 enum CatalogCostLimits {
-    /// Of one command. The unit is a byte of a row, about 5 ns.
+    /// The most that one command may weigh. The unit is a byte of a row, about 5 ns.
     static let weightMax = 8 << 20
     static let operationWeight = 6_144
-    /// A tag, a pair of metadata or an address, which is allocated each time that it is read.
+    /// The weight of a tag, a pair of metadata or an address, which is allocated each time that it
+    /// is read.
     static let elementWeight = 128
-    /// A tag's record in the index.
+    /// The weight of a tag's record in the index.
     static let tagWeight = 640
-    /// A byte of a name, which is folded and hashed for each key that has it.
+    /// The weight of one byte of a name, which is folded and hashed for each key that has it.
     static let nameWeight = 4
-    /// So many operations may touch stored rows of any size, so that each row can be replaced.
+    /// A command with at most this many operations may touch stored rows of any size. Otherwise a
+    /// very large row could never be replaced.
     static let freeOperations = 3
 }

@@ -34,16 +34,17 @@ package struct CatalogWork {
         self.operations = operations
     }
 
-    /// Of a session that depends on these checks.
+    /// The work of creating a session that depends on these checks.
     package init(checks: [ByteString], on node: ByteString) {
         operations = checks.map { .check(.get, CheckDefinition(node: node, id: $0), index: 0) }
     }
 
-    /// Whether it is too much even for an empty catalog.
+    /// Whether the work exceeds the limit even in an empty catalog.
     package var isExcessive: Bool { exceedsLimit { _ in nil } }
 
-    /// - Parameter stored: nil if there is no such row. It is asked once for each, and no further
-    ///   than the limit reaches.
+    /// Whether the work exceeds the limit, given the rows that are stored.
+    /// - Parameter stored: returns a row's weight, or nil if it does not exist. It is called at
+    ///   most once for each row, and not after the limit is exceeded.
     package func isExcessive<Failure>(
         with stored: (Row) throws(Failure) -> RowWeight?
     ) throws(Failure) -> Bool {
@@ -81,7 +82,7 @@ extension CatalogWork.Row {
 }
 
 extension TransactionOperation {
-    /// The rows that it touches, with the weight of what it writes there.
+    /// The rows that the operation touches, with the weight of what it writes there.
     fileprivate var rows: [(row: CatalogWork.Row, given: RowWeight?)] {
         switch self {
         case .key: return []

@@ -5,7 +5,7 @@ public enum ChangeKind: String, CaseIterable, Sendable {
     case key, znode, service
 }
 
-/// Keys and services know `set` and `delete` only.
+/// What a change did. Changes of keys and services are only `set` or `delete`.
 public enum ChangeAction: String, Sendable {
     case create, set, acl, delete
 }
@@ -19,9 +19,9 @@ public struct ChangeEvent: Equatable, Sendable {
     }
 
     public var index: UInt64
-    /// Its place among the entry's changes, from 0.
+    /// The position of this change among the entry's changes, from 0.
     public var ordinal: UInt32
-    /// The leader's clock.
+    /// The entry's date, by the leader's clock.
     public var timeMilliseconds: Int64
     public var author: ChangeAuthor
     public var action: ChangeAction
@@ -34,13 +34,13 @@ public struct ChangeAuthor: Equatable, Sendable {
     /// The token's accessor.
     public var token: UUIDValue?
     public var session = SessionID.none
-    /// Of a digest, the user alone.
+    /// The client's ZooKeeper identities. A digest identity has only the user name, not the hash.
     public var identities: [Identity] = []
 }
 
 /// The value that a change replaced. Whether a record has it differs between nodes.
 public struct PreviousValue: Equatable, Sendable {
-    /// nil: a znode's null.
+    /// The value, or nil if a znode's data was null.
     public var value: [UInt8]?
     public var flags: UInt64
 
@@ -56,12 +56,12 @@ public struct KeyChange: Equatable, Sendable {
         public var flags: UInt64
         public var lockIndex: UInt64
         public var createIndex: UInt64
-        /// Empty unless the key is locked.
+        /// The session that holds the key's lock; empty if the key is not locked.
         public var session: ByteString
     }
 
     public var key: ByteString
-    /// nil: deleted.
+    /// The key after the change, or nil if it was deleted.
     public var version: Version?
     /// The ModifyIndex of the version before; 0 if there was none.
     public var previousIndex: UInt64
@@ -71,10 +71,11 @@ public struct KeyChange: Equatable, Sendable {
 /// A znode after a change, or when it was deleted.
 public struct ZnodeVersion: Equatable, Sendable {
     public var path: ByteString
-    /// nil: ZooKeeper's null, deleted, or left out.
+    /// The data, or nil if it is ZooKeeper's null, the znode was deleted, or `lacksData` is true.
     public var data: [UInt8]?
     public var stat: Stat
-    /// With the hashes of digests, which decide who may read it.
+    /// The access list. It keeps the hashes of digests, since they decide who may read this
+    /// version.
     public var accessList: [ACLEntry]
     /// The mzxid of the version before; 0 if there was none.
     public var previousIndex: UInt64
@@ -88,13 +89,13 @@ public struct ZnodeVersion: Equatable, Sendable {
 /// What a znode was before a change of its access list or its kind. Recorded from level 8 on.
 public struct FormerZnode: Equatable, Sendable {
     public var accessList: [ACLEntry]
-    /// As stored: 0, a session, or the mark of a container or of a TTL.
+    /// The stored owner: 0, a session, or the mark of a container or of a TTL.
     public var owner: Int64
 }
 
 /// What a whole entry did to one instance of a service.
 public struct ServiceChange: Equatable, Sendable {
-    /// With all that decides its health; checks are sorted by ID.
+    /// An instance with everything that decides its health. Checks are sorted by ID.
     public struct Instance: Equatable, Sendable {
         public var node: NodeRecord
         public var service: ServiceRecord
@@ -105,6 +106,6 @@ public struct ServiceChange: Equatable, Sendable {
     public var name: ByteString
     public var node: ByteString
     public var id: ByteString
-    /// nil: deleted.
+    /// The instance after the entry, or nil if it was deleted.
     public var instance: Instance?
 }

@@ -12,7 +12,7 @@ public import Bytes
 /// `RecordLimits` holds the limits.
 public enum RecordError: Error, Equatable, Sendable {
     case malformed(BytesError)
-    /// Written by a newer version.
+    /// The record was written by a newer version.
     case unknownFormat(version: UInt8)
     /// An entry is outside the range that the records cover, or does not follow the one before.
     case misplaced(index: UInt64)

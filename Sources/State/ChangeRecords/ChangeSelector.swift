@@ -3,7 +3,7 @@ public import Bytes
 /// What a stream or a page of history is about.
 public enum ChangeSelector: Hashable, Sendable {
     case key(ByteString)
-    /// The keys that begin with it.
+    /// The keys that begin with this prefix.
     case prefix(ByteString)
     /// The instances of a service; ASCII case does not matter, as in the catalog.
     case service(ByteString)
@@ -43,7 +43,7 @@ public enum ChangeSelector: Hashable, Sendable {
         }
     }
 
-    /// Whether it can match a name of its kind that begins with `prefix`.
+    /// Whether the selector can match a name of its kind that begins with `prefix`.
     func mayMatch(namesWithPrefix prefix: [UInt8]) -> Bool {
         switch self {
         case .key(let name), .znode(let name): name.bytes.starts(with: prefix)

@@ -6,7 +6,7 @@ public struct ChangeView: ~Escapable {
     /// The key, the znode's path, or the service's name.
     public let name: RawSpan
     public let index: UInt64
-    /// Its place among the entry's changes, from 0.
+    /// The position of this change among the entry's changes, from 0.
     public let ordinal: UInt32
     private let tag: RecordFormat.Tag
     private let scope: RawSpan
@@ -55,7 +55,8 @@ public struct ChangeView: ~Escapable {
         do throws(BytesError) { return try decodedAccessList() } catch { throw .malformed(error) }
     }
 
-    /// Of a znode whose access list is not the open one: that list, as bytes of `ACLCodec`.
+    /// A znode's access list, encoded by `ACLCodec`, and its stat. Returns nil if the list is open
+    /// or the change is not a znode's.
     public func protection() throws(RecordError) -> (list: [UInt8], stat: Stat)? {
         guard kind == .znode, scope.byteCount > 0 else { return nil }
         do throws(BytesError) {

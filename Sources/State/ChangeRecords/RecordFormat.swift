@@ -39,10 +39,10 @@ internal import LogCommands
 enum RecordFormat {
     static let version: UInt8 = 1
     static let lengthBytes = 4
-    /// Of the flag "kept" within a record.
+    /// The offset of the flag "kept" within a record.
     static let keptOffset = 5
     static let onlyCounted: UInt8 = 2
-    /// Of a record up to its author's identities.
+    /// The largest size of the fields that precede the author's identities.
     static var headBytesMax: Int { 2 * lengthBytes + 2 + 2 * ByteWriter.varintBytesMax + 43 }
     static var statBytesMax: Int { 11 * ByteWriter.varintBytesMax }
 

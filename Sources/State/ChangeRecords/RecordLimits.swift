@@ -1,14 +1,16 @@
 /// Limits the memory of records: a short entry can delete a tree of any size.
 public struct RecordLimits: Equatable, Sendable {
-    /// An entry's changes, beyond the entry's own length. With more it is not kept.
+    /// How far an entry's changes may exceed the entry's own length. Beyond that, the record keeps
+    /// only the common prefixes of the changed names.
     public var changeBytesMax = 8 << 20
-    /// An entry's previous values. Those that follow are left out.
+    /// The limit for one entry's previous values. Further ones are left out.
     public var previousBytesMax = 8 << 20
-    /// A batch's records. From half of it on previous values are left out; beyond it entries are
-    /// not kept.
+    /// The limit for one batch's records. Previous values are left out from half of this size on,
+    /// and no entry's changes are kept beyond it.
     public var batchBytesMax = 128 << 20
-    /// The record of a new access list repeats data up to this size, and longer data only for a
-    /// znode's first lists. So a flood copies each written byte of that at most so many times.
+    /// The record of a setACL repeats the znode's data up to this size. Longer data is repeated
+    /// only for the znode's first `unchangedCopiesMax` setACLs, so that a flood of short requests
+    /// cannot fill the history with copies.
     public static let unchangedBytesMax = 4_096
     public static let unchangedCopiesMax: Int32 = 8
 

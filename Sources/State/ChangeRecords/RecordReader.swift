@@ -20,7 +20,7 @@ public struct RecordReader: ~Escapable {
         return try EntryView(record, at: start..<reader.offset)
     }
 
-    /// Throws unless all decodes, and the indexes rise and are within the range.
+    /// Throws unless every record decodes, and the indexes rise and are within the range.
     public static func validate(
         _ records: RawSpan,
         covering range: ClosedRange<UInt64>
@@ -47,12 +47,12 @@ public struct RecordReader: ~Escapable {
 
 /// One entry's record, read change by change. A copy reads on from the same place.
 public struct EntryView: ~Escapable {
-    /// Its place in the reader's input.
+    /// The range of the record in the reader's input.
     public let bytes: Range<Int>
     private let head: EntryHead
     private var reader: SpanReader
     private var ordinal: UInt32 = 0
-    /// The place of the last node that was passed.
+    /// The range of the last node item that was read. The instances that follow belong to it.
     private var node = 0..<0
 
     @_lifetime(copy record)
@@ -71,9 +71,10 @@ public struct EntryView: ~Escapable {
     }
 
     public var index: UInt64 { head.index }
-    /// The leader's clock.
+    /// The entry's date, by the leader's clock.
     public var timeMilliseconds: Int64 { head.timeMilliseconds }
-    /// false: its changes exceeded `RecordLimits`, and it has none.
+    /// Whether the record lists the entry's changes. It does not if they exceeded `RecordLimits`,
+    /// or if the entry was a restore.
     public var isKept: Bool { head.isKept }
 
     public func author() throws(RecordError) -> ChangeAuthor {
@@ -81,22 +82,22 @@ public struct EntryView: ~Escapable {
         do throws(BytesError) { return try fields.author() } catch { throw .malformed(error) }
     }
 
-    /// Whether it was not kept, and may have changed something that the selector matches.
+    /// Whether the entry was not kept, and may have changed something that the selector matches.
     public func hasLostChanges(of selector: ChangeSelector) throws(RecordError) -> Bool {
         guard !isKept, let prefix = try lostNames()[selector.kind] else { return false }
         return selector.mayMatch(namesWithPrefix: prefix)
     }
 
-    /// Whether it replaced the state by a snapshot. Nothing else loses names of znodes without
-    /// their slash, or all keys together with all services.
+    /// Whether the entry replaced the state by a snapshot. Only a restore leaves an empty common
+    /// prefix for znodes, whose paths all share a slash, or for both keys and services.
     public func isRestore() throws(RecordError) -> Bool {
         guard !isKept else { return false }
         let lost = try lostNames()
         return lost[.znode] == [] || lost[.key] == [] && lost[.service] == []
     }
 
-    /// If it was not kept: how many keys it deleted, and a prefix that they share. Nil if it
-    /// deleted none, or is from below level 9.
+    /// For an entry that was not kept, the number of keys that it deleted and their common prefix.
+    /// Returns nil if it deleted none, or was applied below level 9.
     public func lostDeletion() throws(RecordError) -> (count: UInt64, prefix: [UInt8])? {
         guard !isKept else { return nil }
         var rest = reader
@@ -117,7 +118,7 @@ public struct EntryView: ~Escapable {
         }
     }
 
-    /// nil after the last change.
+    /// Returns the next change, or nil after the last one.
     @_lifetime(copy self)
     @_lifetime(self: copy self)
     public mutating func next() throws(RecordError) -> ChangeView? {
@@ -143,7 +144,7 @@ public struct EntryView: ~Escapable {
 }
 
 extension EntryView {
-    /// The place before its next change.
+    /// The position before the next change, for `resume(at:)`.
     public var bookmark: EntryBookmark {
         EntryBookmark(
             ordinal: ordinal,
@@ -155,8 +156,8 @@ extension EntryView {
         )
     }
 
-    /// Goes on at a bookmark without passing the changes before it. Does nothing if that is of
-    /// another entry, or of a record of this one that carries other previous values.
+    /// Jumps to a bookmark without reading the changes before it. Does nothing if the bookmark is
+    /// from another entry, or from a record of this entry with different previous values.
     @_lifetime(self: copy self)
     public mutating func resume(at bookmark: EntryBookmark) {
         guard bookmark.index == index, bookmark.byteCount == bytes.count,
@@ -167,14 +168,14 @@ extension EntryView {
         node = bookmark.node
     }
 
-    /// Throws if the offset is behind.
+    /// Moves forward to `offset`. Throws if the reader has passed it.
     @_lifetime(self: copy self)
     private mutating func skip(to offset: Int) throws(BytesError) {
         let count = offset - reader.offset
         _ = try reader.bytes(count)
     }
 
-    /// 0 if there is none.
+    /// The hash of the item at `offset`, or 0 if no item is there.
     private func hash(ofItemAt offset: Int) -> UInt64 {
         let rest = reader.span.extracting(offset..<reader.span.byteCount)
         var ahead = SpanReader(rest)
@@ -185,7 +186,7 @@ extension EntryView {
 
 /// A place within an entry's record, so that a large one is read in pieces in linear time.
 public struct EntryBookmark: Equatable, Sendable {
-    /// Of the next change.
+    /// The ordinal of the next change.
     public let ordinal: UInt32
     public let index: UInt64
     fileprivate let byteCount: Int
@@ -228,7 +229,7 @@ struct EntryHead {
 
 struct RecordItem {
     let tag: RecordFormat.Tag
-    /// The place of what follows its length.
+    /// The range of the item's bytes after its tag and length.
     let content: Range<Int>
 
     @_lifetime(reader: copy reader)

@@ -19,7 +19,7 @@ public struct RecordWriter {
         var changeBytesMax: Int
         var previousBytes = 0
         var deletedKeyCount: UInt64 = 0
-        /// Set once it is too large to be kept.
+        /// The common prefixes of the changed names, once the entry is too large to be kept.
         var lost: CommonPrefixes?
         /// Whether older versions must not read its items; see `RecordFormat`.
         var isGuarded = false
@@ -77,12 +77,12 @@ public struct RecordWriter {
         )
     }
 
-    /// The open entry is not kept, and may have changed anything of these kinds.
+    /// Marks the open entry as not kept, and as having possibly changed anything of these kinds.
     public mutating func loseAll(of kinds: [ChangeKind]) {
         entry?.lost = CommonPrefixes(allOf: kinds)
     }
 
-    /// Does nothing outside of an entry.
+    /// Completes the open entry's record. Does nothing if no entry is open.
     public mutating func endEntry() {
         guard let open = entry else { return }
         entry = nil
@@ -141,10 +141,11 @@ public struct RecordWriter {
         endItem()
     }
 
-    /// The count remains if the entry is not kept. Versions before level 9 cannot read it.
+    /// Counts a deleted key. The count is recorded if the entry is not kept; versions before level
+    /// 9 cannot read it.
     public mutating func countDeletedKey() { entry?.deletedKeyCount += 1 }
 
-    /// - Parameter accessList: by `ACLCodec`; empty if it is open.
+    /// - Parameter accessList: encoded by `ACLCodec`; empty if it is open.
     public mutating func changeZnode(
         _ action: ChangeAction,
         path: RawSpan,
@@ -171,7 +172,7 @@ public struct RecordWriter {
         if isKept { endItem() }
     }
 
-    /// Adds the value before to the last change, if there is room.
+    /// Adds the previous value to the last change, if there is room.
     /// - Parameter byteCount: nil for a znode's null.
     /// - Returns: whether `appendPrevious` must follow, with that many bytes in all.
     public mutating func beginPrevious(flags: UInt64, byteCount: Int?) -> Bool {
@@ -206,7 +207,7 @@ public struct RecordWriter {
 
     // MARK: - Services
 
-    /// The node of the instances that are set next.
+    /// Writes the node to which the following `setInstance` calls refer.
     public mutating func setNode(_ node: NodeRecord, checks: [CheckRecord]) {
         guard entry?.lost == nil else { return }
         beginItem(.node, bytesMax: 0) { _ in }
@@ -290,7 +291,7 @@ public struct RecordWriter {
     private mutating func endItem() {
         guard let open = entry else { preconditionFailure("a change outside of an entry") }
         writer.endSection(from: itemStart)
-        // Without previous values, so that all nodes keep the same entries.
+        // Previous values differ between nodes, so they must not decide whether an entry is kept.
         let changeBytes = writer.count - open.itemsStart - open.previousBytes
         if changeBytes > open.changeBytesMax || writer.count > limits.batchBytesMax {
             let lost = names(from: open.itemsStart)

@@ -8,7 +8,7 @@ public struct StreamCursor: Equatable, Sendable {
     public enum Progress: Equatable, Sendable {
         /// The position is at or beyond the end of the range.
         case done
-        /// The receiver asked for it, or the budget is used up. Go on with any records that cover
+        /// `deliver` returned false, or the budget is used up. Go on with any records that cover
         /// `position.nextIndex`.
         case paused
         /// The range begins after `position.nextIndex`; nothing was read.
@@ -19,9 +19,9 @@ public struct StreamCursor: Equatable, Sendable {
 
     public let selector: ChangeSelector
     public private(set) var position: StreamPosition
-    /// Where it last paused.
+    /// The position within an entry at which reading last paused.
     private var bookmark: EntryBookmark?
-    /// Where it last paused in the search for a change's successor.
+    /// The position at which `findSuccessor` last ran out of budget.
     private var lookahead: EntryBookmark?
 
     private enum Successor { case found, absent, unknown }
@@ -31,7 +31,7 @@ public struct StreamCursor: Equatable, Sendable {
         self.position = position
     }
 
-    /// Passes entries that are known to hold nothing for it. Never goes back.
+    /// Skips entries that are known to hold no matching change. The position never goes back.
     public mutating func skip(through index: UInt64) {
         position = max(position, StreamPosition(index: index))
     }
@@ -124,7 +124,7 @@ public struct StreamCursor: Equatable, Sendable {
 public struct MatchExtent: Sendable {
     /// The place before the first match.
     public let first: EntryBookmark
-    /// The ordinal of the last one.
+    /// The ordinal of the last match.
     public let last: UInt32
 
     public init(first: EntryBookmark, last: UInt32) {

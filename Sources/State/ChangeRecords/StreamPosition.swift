@@ -1,4 +1,5 @@
-/// How far a client is: it has seen all up to here. The same on every node.
+/// The point up to which a client has seen all changes. It means the same on every node, so a
+/// client can resume at another server.
 public struct StreamPosition: Hashable, Comparable, Sendable, CustomStringConvertible {
     public var index: UInt64
     /// The last change seen of that entry; nil: all of them.

@@ -37,6 +37,6 @@ public struct AccessRight: Hashable, Sendable {
         isPrefix = true
     }
 
-    /// As errors name it: "service:write".
+    /// The right as error messages name it, such as "service:write".
     public var permission: String { "\(resource.rawValue):\(access.rawValue)" }
 }

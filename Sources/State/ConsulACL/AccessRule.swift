@@ -8,7 +8,7 @@ public struct AccessRule: Hashable, Sendable {
 
         public static func < (left: Level, right: Level) -> Bool { left.rawValue < right.rawValue }
 
-        /// As policies write it.
+        /// The level's name in the text of a policy.
         public var word: String {
             switch self {
             case .read: "read"
@@ -46,9 +46,9 @@ public struct AccessRule: Hashable, Sendable {
         self.init(resource, name: "", isPrefix: true, level: level)
     }
 
-    /// Of the policy `global-management`.
+    /// The rules of the policy `global-management`.
     public static let management = AccessRight.Resource.allCases.map { AccessRule($0, .write) }
-    /// Of the policy `builtin/global-read-only`.
+    /// The rules of the policy `builtin/global-read-only`.
     public static let readOnly = AccessRight.Resource.allCases.map { AccessRule($0, .read) }
 
     /// The rule in HCL, on one line.

@@ -17,7 +17,7 @@ public enum PolicyTemplate: String, CaseIterable, Sendable {
     case apiGateway = "builtin/api-gateway"
     case nomadClient = "builtin/nomad-client"
 
-    /// Whether it has the variable `name`.
+    /// Whether the template has the variable `name`.
     public var needsName: Bool { self == .service || self == .node || self == .apiGateway }
 
     public var summary: String {
@@ -50,7 +50,8 @@ public enum PolicyTemplate: String, CaseIterable, Sendable {
         }
     }
 
-    /// Lower-case letters and digits, with `-` and `_` between them.
+    /// Whether the template accepts the name: lower-case letters and digits, with `-` and `_`
+    /// between them.
     public func isValid(name: ByteString) -> Bool {
         guard needsName else { return true }
         func isAlphanumeric(_ byte: UInt8) -> Bool {
@@ -65,6 +66,6 @@ public enum PolicyTemplate: String, CaseIterable, Sendable {
 }
 
 public enum ACLLimits {
-    /// Length of the name in a service or node identity; Consul's.
+    /// Consul's limit for the name in a service or node identity.
     public static let identityBytesMax = 256
 }

@@ -13,19 +13,19 @@ public final class Rights: Hashable, Sendable {
 
     public struct Decision: Equatable, Sendable {
         public let isAllowed: Bool
-        /// Nil: no rule applies, and the default policy decides.
+        /// The deciding rule, or nil if none applies and the default policy decides.
         public let rule: AccessRule?
     }
 
     public static let all = Rights(AccessRule.management, allowsByDefault: true)
     public static let none = Rights([], allowsByDefault: false)
 
-    /// Merged and sorted.
+    /// The rules of all policies, merged and sorted.
     public let rules: [AccessRule]
     public let allowsByDefault: Bool
-    /// By the resource's number.
+    /// One table for each resource, indexed by `Resource.number`.
     private let tables: [RuleTable]
-    /// By the numbers of the resource and the access.
+    /// The precomputed coverages, indexed by the resource's number and then by the access's.
     private let coverages: [[Coverage]]
     private let digest: Int
 
@@ -56,12 +56,12 @@ public final class Rights: Hashable, Sendable {
         return match(for: right)?.level.allows(right.access) ?? allowsByDefault
     }
 
-    /// For what the default policy does not grant.
+    /// Whether an explicit rule grants the right. A default policy of allow is not enough.
     public func allowsByRule(_ right: AccessRight) -> Bool {
         allows(right) && match(for: right) != nil
     }
 
-    /// For the rows of a list: allocates nothing.
+    /// Decides one name without allocating, since a list calls this for each row.
     public func allows(
         _ access: AccessRight.Access,
         _ resource: AccessRight.Resource,

@@ -40,7 +40,7 @@ extension AccessRight {
         case all, name, prefix
     }
 
-    /// Resource, access and scope in a byte each, then the name if there is one.
+    /// Writes resource, access and scope in a byte each, then the name if there is one.
     public func encode(to writer: inout ByteWriter) {
         writer.integer(UInt8(resource.number))
         writer.integer(UInt8(access.number))
@@ -59,7 +59,8 @@ extension AccessRight {
 }
 
 extension AccessRule {
-    /// The count; then of each rule resource, level and form in a byte each, and the name.
+    /// Writes the count, then for each rule its resource, level and form in a byte each, and its
+    /// name.
     public static func encode(_ rules: [AccessRule], to writer: inout ByteWriter) {
         writer.varint(UInt64(rules.count))
         for rule in rules {

@@ -7,7 +7,7 @@ struct RuleTable {
         let name: [UInt8]
         var exact: AccessRule.Level?
         var prefix: AccessRule.Level?
-        /// The entry with the longest name that this one's begins with.
+        /// The index of the entry whose name is the longest proper prefix of this entry's name.
         var parent: Int?
     }
 

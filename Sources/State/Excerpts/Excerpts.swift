@@ -18,9 +18,10 @@ package import LogCommands
 /// Items follow the head up to the end. Bytes have their count before them, as a varint.
 package struct Excerpt {
     package struct Head {
-        /// Of the state, as its clients saw it.
+        /// The index of the backup's state, as its clients saw it.
         package var index: UInt64 = 0
-        /// A part of a folder has the keys from `start` up to before `end`. Empty: no bound.
+        /// A large folder is sent in parts, each with the keys in `start..<end`. An empty name
+        /// leaves that side open.
         package var start: ByteString = ""
         package var end: ByteString = ""
         /// The next number for a sequential child of the znode above a subtree.
@@ -52,7 +53,8 @@ package struct Excerpt {
     private var items = ByteWriter()
 
     private static let version: UInt8 = 1
-    /// Of an encoded access list, which takes many times as much memory once it is decoded.
+    /// The limit for an encoded access list, which takes many times as much memory once it is
+    /// decoded.
     private static let listBytesMax = 256 << 10
 
     package init(of kind: ChangeKind) { self.kind = kind }

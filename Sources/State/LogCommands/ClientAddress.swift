@@ -7,7 +7,7 @@ public import IPAddresses
 /// | length 1: 0, 4 or 16 | address | port 2, unless the length is 0 |
 /// ```
 public struct ClientAddress: Equatable, Sendable {
-    /// Nil if it is unknown, as on a Unix socket.
+    /// The IP address, or nil if it is unknown, as on a Unix socket.
     public let ip: IPAddress?
     public let port: UInt16
 

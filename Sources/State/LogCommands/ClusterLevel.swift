@@ -61,7 +61,7 @@ public struct ClusterLevel: Hashable, Comparable, Sendable, CustomStringConverti
         left.number < right.number
     }
 
-    /// nil after the last number.
+    /// The following level, or nil if the number would overflow.
     public var next: ClusterLevel? { number < .max ? ClusterLevel(number + 1) : nil }
 
     public var description: String { "\(number)" }

@@ -72,7 +72,7 @@ public struct CommandHeader: Equatable, Sendable {
     @inlinable
     public var skipsACLs: Bool { connection == .max && session == .none }
 
-    /// The header of such a write.
+    /// The header of a write for which `skipsACLs` is true.
     public static func skippingACLs(client: ClientAddress) -> CommandHeader {
         CommandHeader(connection: .max, client: client)
     }
@@ -154,7 +154,7 @@ public struct CommandHeader: Equatable, Sendable {
         return (header, kind)
     }
 
-    /// As `decode`, in place.
+    /// Decodes like `decode`, but into this header.
     @_lifetime(reader: copy reader)
     public mutating func read(from reader: inout SpanReader) throws(CommandError) -> CommandKind {
         let format: UInt8

@@ -66,14 +66,14 @@ public enum CommandKind: UInt8, CaseIterable, Sendable {
     public var isBounded: Bool {
         switch self {
         case .expireZnode: true
-        // They walk subtrees; level 4 begins by counting all quotas.
+        // These commands walk subtrees; level 4 begins by counting all quotas.
         case .deleteZnodeTree, .raiseLevel: false
         case .createSession, .attachSession, .createZnode, .deleteZnode, .setData, .setACL,
             .checkVersion, .multi, .deleteContainer, .setKey, .setKeyIfUnchanged, .lockKey,
             .unlockKey, .deleteKey, .deleteKeyIfUnchanged, .createConsulSession, .initializeTokens,
             .bootstrapTokens, .setToken, .deleteToken, .deleteObject:
             true
-        // They decode stored objects of any size, also when they fail.
+        // These commands decode stored objects of any size, also when they fail.
         case .setPolicy, .setAuthMethod, .setBindingRule: false
         case .beginRestore, .stageRestore, .finishRestore, .abandonRestore: false
         // Work grows with a session's ephemerals or locks, a tree, a node's services, old
@@ -90,9 +90,9 @@ public enum CommandKind: UInt8, CaseIterable, Sendable {
     /// expiry.
     public var showsTime: Bool {
         switch self {
-        // Both date /zookeeper/config.
+        // Both commands can set the mtime of /zookeeper/config.
         case .changeEnsemble, .dismissMember: true
-        // Its time is compared with an mtime.
+        // The entry's time is compared with the znode's mtime.
         case .expireZnode: true
         case .deleteZnodeTree: false
         case .createZnode, .setData, .multi, .initializeTokens, .bootstrapTokens, .setToken,

@@ -18,7 +18,7 @@ public struct CommandSummary: Equatable, Sendable {
     /// The ZooKeeper session; `.none` if there is none.
     public var session: SessionID
     public var connection: UInt64
-    /// "address:port", or empty.
+    /// The client as "address:port"; empty if unknown.
     public var client: String
     /// The accessor of the request's token, or empty.
     public var token: String

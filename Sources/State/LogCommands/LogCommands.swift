@@ -14,9 +14,9 @@ public import Bytes
 /// the log inspector's readable form. `Objects/` holds stored objects and their commands,
 /// `Legacy/` the commands that only older levels use. `TimeSearch` finds the entry at a time.
 public enum CommandError: Error, Equatable, Sendable {
-    /// Cut short, or with a length or tag that no version writes.
+    /// The payload is cut short, or has a length or tag that no version writes.
     case malformed(BytesError)
-    /// Written by a newer version; a guess would let nodes diverge.
+    /// A newer version wrote the command. Guessing its meaning would let nodes diverge.
     case unknownFormat(version: UInt8)
     case unknownKind(UInt8)
     /// A valid command with bytes after its end.
@@ -48,7 +48,7 @@ public struct SessionID: Hashable, Comparable, Sendable, CustomStringConvertible
 
     public static func < (left: SessionID, right: SessionID) -> Bool { left.value < right.value }
 
-    /// As ZooKeeper prints it: 0x and the hexadecimal digits.
+    /// The ID as ZooKeeper prints it: 0x and the hexadecimal digits.
     public var description: String { "0x" + String(UInt64(bitPattern: value), radix: 16) }
 }
 
@@ -62,7 +62,7 @@ public struct ACLID: Hashable, Sendable {
     }
 
     @inlinable public static var open: ACLID { ACLID(0) }
-    /// Set in the ID of every ACL that lets anyone read.
+    /// This bit is set in the ID of every ACL that lets anyone read.
     public static let worldReadableBit: UInt32 = 0x8000_0000
 
     /// Whether anyone may read; no lookup of the ACL is needed.

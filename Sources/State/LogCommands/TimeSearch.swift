@@ -6,7 +6,7 @@
 package struct TimeSearch: Sendable {
     package struct DatedEntry: Equatable, Sendable {
         package let index: UInt64
-        /// Milliseconds since 1970, as all times here.
+        /// The entry's date. All times in this type are milliseconds since 1970.
         package let time: Int64
     }
 
@@ -42,11 +42,12 @@ package struct TimeSearch: Sendable {
     private var passed: (index: UInt64, timeMax: Int64)?
     /// The longest step forward since `next`. A clock may have gone wrong there.
     private var gapMax: Int64 = 0
-    /// The dates pass the time more than once.
+    /// Set if the dates cross the wanted time more than once.
     private var repetition: Ambiguity?
-    /// `next` may have been written before the time, by a clock that was ahead.
+    /// Set if `next` may have been written before the wanted time, by a clock that was ahead.
     private var doubt: Ambiguity?
-    /// The same, unless a later step forward takes this step back.
+    /// Set if a large step back casts the same doubt on `next`. A later step forward of at least
+    /// that size clears it.
     private var largeStep: Ambiguity?
 
     /// - Parameter now: the reader's clock. It is not used if it is before the time.
@@ -63,13 +64,14 @@ package struct TimeSearch: Sendable {
         previous = entry
     }
 
-    /// Another clock showed this time when all entries so far had been written.
+    /// Notes the time that another clock showed after all entries so far had been written.
     package mutating func addReading(_ time: Int64) {
         guard let step = step(to: Self.bounded(time)) else { return }
         if contradictsNext(step) || mayMoveNext(step) { doubt = doubt ?? step }
     }
 
-    /// Call it after the last entry, and before `last` and `next` are used.
+    /// Throws if the result is ambiguous. Call this after the last entry, before reading `last` or
+    /// `next`.
     package mutating func finish() throws(Ambiguity) {
         addReading(now)
         if let ambiguity = repetition ?? doubt ?? largeStep { throw ambiguity }

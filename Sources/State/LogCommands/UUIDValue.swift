@@ -11,7 +11,7 @@ public struct UUIDValue: Hashable, Sendable {
         self.low = low
     }
 
-    /// nil if the text is not such an identifier. Accepts upper and lower case.
+    /// Parses the text in upper or lower case; fails if it is not a UUID.
     public init?(_ text: [UInt8]) {
         guard text.count == 36 else { return nil }
         var (high, low): (UInt64, UInt64) = (0, 0)
@@ -33,7 +33,7 @@ public struct UUIDValue: Hashable, Sendable {
         self.init(high: high, low: low)
     }
 
-    /// As ASCII.
+    /// The UUID as lower-case ASCII text.
     public var text: [UInt8] {
         var text: [UInt8] = []
         text.reserveCapacity(36)

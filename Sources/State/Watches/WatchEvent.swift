@@ -32,7 +32,7 @@ public struct ZnodeWatchEvent: Hashable, Sendable {
     public let path: ByteString
     /// The znode's ACL. Clients that may not read the znode do not get the event.
     public let acl: ACLID
-    /// Of the write that caused it.
+    /// The zxid of the write that caused the event.
     public let zxid: UInt64
 
     public init(kind: Kind, path: ByteString, acl: ACLID, zxid: UInt64) {

@@ -14,13 +14,14 @@ public struct ZnodeWatches: ~Copyable {
     private var byPath: [ByteString: [ClientSlot: Kinds]] = [:]
     private var bySlot: [ClientSlot: Held] = [:]
     private var recursiveCount = 0
-    /// Of the change that is being fired.
+    /// The path of the change that is being fired. Its memory is reused for each change.
     private var changedPath = ByteString([])
 
     /// Number of watches: pairs of a path and a kind, per connection.
     public private(set) var count = 0
 
-    /// As ZooKeeper counts them: a persistent watch is a data watch and a child watch.
+    /// The number of watches as ZooKeeper counts them: a persistent watch is a data watch and a
+    /// child watch.
     public private(set) var reportedCount = 0
 
     public init() {}
@@ -84,8 +85,8 @@ public struct ZnodeWatches: ~Copyable {
         for path in bySlot.removeValue(forKey: slot)?.paths ?? [] { forget(path, of: slot) }
     }
 
-    /// Removes a connection's watches of so many paths at most.
-    /// - Returns: whether none is left.
+    /// Removes a connection's watches on at most `pathsMax` paths.
+    /// - Returns: whether the connection has no watches left.
     public mutating func remove(pathsMax: Int, of slot: ClientSlot) -> Bool {
         guard load(of: slot).paths > pathsMax else {
             removeAll(slot: slot)
@@ -117,7 +118,8 @@ public struct ZnodeWatches: ~Copyable {
         }
     }
 
-    /// Takes constant time. The table is copied if it changes while the listing lives.
+    /// A listing of the current watches, made in constant time. The table is copied if it changes
+    /// while the listing lives.
     public var listing: Listing { Listing(byPath: byPath) }
 
     /// Number of paths with a watch.

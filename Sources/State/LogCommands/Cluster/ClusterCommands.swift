@@ -8,9 +8,9 @@ public struct AdmitMember: Equatable, Sendable {
     /// The lowest number to assign; initial voters did not get theirs from this command.
     public var least: UInt64
     public var name: ByteString
-    /// HOST:PORT of its peer port.
+    /// HOST:PORT of the member's peer port.
     public var address: ByteString
-    /// The random ID of its data directory, 16 bytes.
+    /// The random ID of the member's data directory, 16 bytes.
     public var directoryID: ByteString
 
     public init(least: UInt64, name: ByteString, address: ByteString, directoryID: ByteString) {

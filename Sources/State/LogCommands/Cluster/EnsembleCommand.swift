@@ -89,16 +89,17 @@ public enum EnsembleCommand: Equatable, Sendable {
 ///     | count varint, others | settings' hash 8 | is voter 1 | asks for a vote 1 |
 public struct MemberDescription: Equatable, Sendable {
     public var node: UInt64
-    /// Its own line. Without `hasID` it gets an ID when the command is applied.
+    /// The member's own line. Unless `hasID` is set, an ID is assigned when the command is applied.
     public var server: EnsembleServer
     public var hasID = false
-    /// The port that leads clients to it; 0: none.
+    /// The port at which clients reach the member; 0 if there is none.
     public var clientPort: UInt16 = 0
-    /// Whether only a reconfig adds it to an ensemble that does not list it.
+    /// Whether the member stays out of an ensemble that does not list it until a reconfig adds it.
     public var waitsForReconfig = false
-    /// The other lines of its settings.
+    /// The other servers that the member's settings list.
     public var others: [EnsembleServer] = []
-    /// Stored, so that the member can tell whether the state has its present settings.
+    /// A hash of the settings. The member compares the stored one to tell whether the state is
+    /// current.
     public var settingsHash: UInt64 = 0
     /// A member that neither votes nor asks to is listed as an observer.
     public var isVoter = false

@@ -6,7 +6,7 @@ public import Bytes
 ///     | client's host, empty if it has no client address | client's port 2 |
 public struct EnsembleServer: Hashable, Sendable {
     public struct Client: Hashable, Sendable {
-        /// Without brackets. Clients replace a wildcard by the server's host.
+        /// The host, without IPv6 brackets. Clients replace a wildcard by the server's host.
         public var host: String
         public var port: UInt16
 
@@ -17,10 +17,10 @@ public struct EnsembleServer: Hashable, Sendable {
     }
 
     public var id: Int64
-    /// Without brackets.
+    /// The host, without IPv6 brackets.
     public var host: String
     public var quorumPort: UInt16
-    /// Only shown: elections use the quorum port.
+    /// This port is only displayed. Roost's elections use the quorum port.
     public var electionPort: UInt16
     public var isObserver: Bool
     public var client: Client?
@@ -41,7 +41,7 @@ public struct EnsembleServer: Hashable, Sendable {
         self.client = client
     }
 
-    /// As ZooKeeper writes it.
+    /// The line `server.N=...`, as ZooKeeper writes it.
     public var line: String {
         let role = isObserver ? "observer" : "participant"
         let server = "server.\(id)=\(Self.delimited(host)):\(quorumPort):\(electionPort):\(role)"
@@ -123,7 +123,8 @@ extension EnsembleServer {
         try self.init(id: id, parsing: sides[1])
     }
 
-    /// Lines between commas or line ends, by ID. Of two with one ID the last counts.
+    /// Parses lines separated by commas or newlines, and sorts them by ID. If an ID is repeated,
+    /// its last line wins.
     public static func list(parsing text: String) throws(EnsembleSyntaxError) -> [EnsembleServer] {
         var servers: [Int64: EnsembleServer] = [:]
         for line in text.split(whereSeparator: { $0 == "," || $0.isNewline })
@@ -177,7 +178,6 @@ extension EnsembleServer {
         return parts.map { String($0) }
     }
 
-    /// Without white space at its ends.
     public static func trimmed(_ text: some StringProtocol) -> String {
         guard let first = text.firstIndex(where: { !$0.isWhitespace }),
             let last = text.lastIndex(where: { !$0.isWhitespace })

@@ -14,7 +14,7 @@ public struct Protection: Hashable, Sendable {
         self.zooKeeper = zooKeeper
     }
 
-    /// Nil if no version writes the byte.
+    /// Decodes the byte; fails for a value that no version writes.
     public init?(byte: UInt8) {
         guard let acls = ACLMode.allCases.first(where: { $0.rank == byte & 3 }), byte >> 5 == 0
         else { return nil }
@@ -31,7 +31,7 @@ public struct Protection: Hashable, Sendable {
         )
     }
 
-    /// Whether it demands all that the other does.
+    /// Whether this protection demands everything that `other` does.
     public func covers(_ other: Protection) -> Bool { raised(to: other) == self }
 }
 
@@ -54,9 +54,10 @@ public enum ACLMode: String, CaseIterable, Comparable, Sendable {
     }
 }
 
-/// A ZooKeeper client needs an identity of one of these schemes. Empty: of none.
+/// A ZooKeeper client needs an identity of one of these schemes. If the set is empty, it needs
+/// none.
 public struct RequiredSchemes: OptionSet, Hashable, Sendable, CustomStringConvertible {
-    /// In the order of their bits.
+    /// The names of the schemes, in the order of their bits.
     public static let knownNames = ["sasl", "digest", "x509"]
 
     public let rawValue: UInt8

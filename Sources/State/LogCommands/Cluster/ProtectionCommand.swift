@@ -8,7 +8,7 @@ public enum ProtectionCommand: Equatable, Sendable {
     /// A member tells its settings. The cluster adopts what most voters demand. The state does not
     /// hold Raft's membership, so the command names the voters.
     case declare(Protection, member: UInt64, voters: [UInt64])
-    /// An operator's: the cluster demands no more than this.
+    /// An operator lowers the cluster's protection to at most this.
     case lower(to: Protection)
 
     public static let kind = CommandKind.changeProtection

@@ -10,7 +10,7 @@ public struct RecordCluster: Equatable, Sendable {
     public struct Member: Equatable, Sendable {
         public var node: UInt64
         public var name: ByteString
-        /// HOST:PORT of its peer port.
+        /// HOST:PORT of the member's peer port.
         public var address: ByteString
         public var directoryID: ByteString
 
@@ -23,9 +23,9 @@ public struct RecordCluster: Equatable, Sendable {
     }
 
     public static let kind = CommandKind.recordCluster
-    /// A lower level of the state becomes this one.
+    /// The state is raised to this level if it is lower.
     public var level: ClusterLevel
-    /// 16 bytes.
+    /// The cluster's random ID, 16 bytes.
     public var id: ByteString
     public var members: [Member]
 

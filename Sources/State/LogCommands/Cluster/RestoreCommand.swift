@@ -16,11 +16,12 @@ public struct RestoreCommand: Equatable, Sendable {
         /// Pieces are numbered from 0.
         case stage(number: UInt64, rows: [UInt8])
         case finish(pieceCount: UInt64)
-        /// With a count, only if no piece has been staged since.
+        /// Drops the restore. If a count is given, exactly that many pieces must be staged, so that
+        /// a restore which has made progress since is kept.
         case abandon(ifPieceCount: UInt64?)
     }
 
-    /// Never 0.
+    /// The random ID that all steps of one restore share. It is never 0.
     public var id: UInt64
     public var step: Step
 
@@ -79,7 +80,7 @@ public struct RestoreCommand: Equatable, Sendable {
         }
     }
 
-    /// For the log inspector. The rows are left out: they have secrets.
+    /// The fields for the log inspector. The rows are left out, because they contain secrets.
     var fields: [CommandSummary.Field] {
         var fields = [CommandSummary.Field("restore", Hexadecimal.text(id))]
         switch step {
@@ -111,12 +112,12 @@ public enum RestoreScope: UInt8, Sendable {
 public enum RestoreOutcome: Equatable, Sendable {
     /// The restore goes on.
     case staged
-    /// It has taken effect, by this entry or an earlier one.
+    /// The restore has taken effect, by this entry or an earlier one.
     case restored(index: UInt64)
-    /// Another one is under way.
+    /// Another restore is under way.
     case busy
-    /// It is not under way, and has changed nothing.
+    /// The restore is not under way, and has changed nothing.
     case dropped
-    /// No version sends such a step to this state.
+    /// The step is malformed or does not fit the state; the text says why.
     case invalid(String)
 }

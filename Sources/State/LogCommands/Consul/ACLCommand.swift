@@ -16,7 +16,7 @@ public enum ACLCommand: Equatable, Sendable {
     case setRole(RoleDefinition, policies: [ACLReference], isNew: Bool)
     case setAuthMethod(AuthMethodDefinition, isNew: Bool)
     case setBindingRule(BindingRuleDefinition, isNew: Bool)
-    /// An auth method takes its binding rules and tokens with it.
+    /// Deletes an object. Deleting an auth method also deletes its binding rules and tokens.
     case delete(ACLObjectKind, id: ByteString)
     /// Sent by the leader: deletes tokens that have expired by the entry's time.
     case reapTokens
@@ -163,7 +163,8 @@ public struct LinkNames: Equatable, Sendable {
 
     public init() {}
 
-    /// All that a token can link below level 3.
+    /// The names with `global-management` alone, the only policy that a token can link below level
+    /// 3.
     public static var management: LinkNames {
         var names = LinkNames()
         names.policies[PolicyDefinition.management.id] = PolicyDefinition.management.name

@@ -15,7 +15,7 @@ extension ACLObjectRecord {
 }
 
 extension ACLCommand {
-    /// Without those of a token's definition.
+    /// The command's fields, except those of a token's definition.
     var fields: [CommandSummary.Field] {
         switch self {
         case .writeToken(let command):
@@ -46,7 +46,7 @@ extension ACLCommand {
 }
 
 extension TokenDefinition {
-    /// Those of level 3.
+    /// The fields that level 3 added to tokens.
     public var laterFields: [CommandSummary.Field] {
         let links = self.links
         return shown([
@@ -93,7 +93,7 @@ extension BindingRuleDefinition {
     }
 }
 
-/// Leaves out the empty ones.
+/// Makes fields of the pairs whose values are not empty.
 private func shown(_ fields: KeyValuePairs<String, String>) -> [CommandSummary.Field] {
     fields.filter { !$0.value.isEmpty }.map { CommandSummary.Field($0.key, $0.value) }
 }

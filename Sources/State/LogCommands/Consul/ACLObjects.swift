@@ -12,9 +12,9 @@ public enum ACLObjectKind: UInt8, CaseIterable, Sendable {
 /// The definition of an object of one kind.
 public protocol ACLObject: Definition, Equatable, Sendable {
     static var kind: ACLObjectKind { get }
-    /// In lower case.
+    /// The object's ID, in lower case.
     var id: ByteString { get }
-    /// Unique within its kind, without regard to case; empty if the kind has no names.
+    /// The name, unique within its kind, without regard to case; empty if the kind has no names.
     var name: ByteString { get }
 }
 
@@ -38,7 +38,7 @@ public enum ACLObjectRecord: Equatable, Sendable {
     case authMethod(ACLRecord<AuthMethodDefinition>)
     case bindingRule(ACLRecord<BindingRuleDefinition>)
 
-    /// What all kinds have.
+    /// The fields that all kinds have in common.
     public var head: (kind: ACLObjectKind, id: ByteString, create: UInt64, modify: UInt64) {
         switch self {
         case .policy(let record): Self.head(of: record)
@@ -66,11 +66,11 @@ public struct PolicyDefinition: ACLObject {
     public var id: ByteString
     public var name: ByteString
     public var description: ByteString
-    /// HCL or JSON, as the client sent it.
+    /// The rules in HCL or JSON, as the client sent them.
     public var text: ByteString
     /// What `text` meant when it was proposed, so that no later parser changes anybody's rights.
     public var rules: [AccessRule]
-    /// Where it counts; empty: everywhere.
+    /// The datacenters in which the policy applies; empty means all.
     public var datacenters: [ByteString]
     public var optional = OptionalFields()
 
@@ -118,7 +118,7 @@ public struct RoleDefinition: ACLObject {
     public var id: ByteString
     public var name: ByteString
     public var description: ByteString
-    /// IDs.
+    /// The IDs of the linked policies.
     public var policies: [ByteString]
     public var identities: [ACLIdentity]
     public var optional = OptionalFields()
@@ -164,14 +164,15 @@ public struct AuthMethodDefinition: ACLObject {
     public static let kind = ACLObjectKind.authMethod
 
     public var name: ByteString
-    /// Cannot change.
+    /// The method's type, which an update cannot change.
     public var type: ByteString
     public var displayName: ByteString = ""
     public var description: ByteString = ""
     public var tokenLocality: ByteString = ""
-    /// The state does not read it. It may hold secrets.
+    /// The method's configuration. The state machine does not interpret it, and it may hold
+    /// secrets.
     public var config: ByteString = ""
-    /// 0: its tokens do not expire.
+    /// The lifetime of the method's tokens; 0 if they do not expire.
     public var maxTokenTTLNanoseconds: Int64 = 0
     public var optional = OptionalFields()
 
@@ -210,7 +211,7 @@ public struct BindingRuleDefinition: ACLObject {
     public static let kind = ACLObjectKind.bindingRule
 
     public var id: ByteString
-    /// Its name. Cannot change; empty in an update: it stays.
+    /// The name of the rule's auth method. An update cannot change it, and may leave it empty.
     public var authMethod: ByteString
     public var description: ByteString = ""
     public var selector: ByteString = ""

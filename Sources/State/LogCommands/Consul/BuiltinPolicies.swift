@@ -23,7 +23,7 @@ extension PolicyDefinition {
         rules: AccessRule.readOnly
     )
 
-    /// As Consul 1.8 prints it.
+    /// The text of a built-in policy, as Consul 1.8 prints it.
     private static func builtinText(level: String) -> ByteString {
         func plain(_ resource: String) -> String { "\n\(resource) = \"\(level)\"" }
         func prefix(_ resource: String, _ more: String = "") -> String {

@@ -40,7 +40,7 @@ public struct Deregister: Equatable, Sendable {
     public var node: ByteString
     /// If not empty, only this service and its checks are removed.
     public var serviceID: ByteString
-    /// If not empty, and `serviceID` is, only this check is removed.
+    /// If this is set and `serviceID` is empty, only this check is removed.
     public var checkID: ByteString
 
     public init(node: ByteString, serviceID: ByteString = "", checkID: ByteString = "") {
@@ -62,7 +62,7 @@ public struct UpdateCheck: Equatable, Sendable {
     public var checkID: ByteString
     public var status: CheckStatus
     public var output: ByteString
-    /// Sent by the leader because the TTL expired.
+    /// Whether the leader sent the update because the TTL expired.
     public var expired: Bool
     /// The term of a leader that decided the update itself; the entry does nothing in another term.
     /// 0 for a client's update.
@@ -93,7 +93,7 @@ public struct UpdateCheck: Equatable, Sendable {
 public struct ReapTombstones: Equatable, Sendable {
     public static let kind = CommandKind.reapTombstones
 
-    /// Inclusive.
+    /// The highest index whose tombstones are deleted.
     public var throughIndex: UInt64
 
     public init(throughIndex: UInt64) {

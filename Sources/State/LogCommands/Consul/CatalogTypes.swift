@@ -15,7 +15,7 @@ public struct Metadatum: Hashable, Sendable {
 public struct TaggedAddress: Hashable, Sendable {
     public var name: ByteString
     public var address: ByteString
-    /// 0 for a node's addresses.
+    /// The port of a service's address. A node's addresses have 0.
     public var port: Int32
 
     public init(name: ByteString, address: ByteString, port: Int32 = 0) {
@@ -56,7 +56,7 @@ public struct NodeDefinition: Equatable, Sendable {
 
 /// An instance of a service on a node, as registered.
 public struct ServiceDefinition: Equatable, Sendable {
-    /// "", "connect-proxy", ...
+    /// Consul's service kind, such as "connect-proxy"; empty for an ordinary service.
     public var kind: ByteString
     public var id: ByteString
     public var name: ByteString
@@ -118,7 +118,8 @@ public struct Locality: Equatable, Sendable {
         self.zone = zone
     }
 
-    /// Region and zone, byte strings; nil: there is no such field.
+    /// Decodes an optional field that holds region and zone as byte strings. Fails if the field is
+    /// absent or malformed.
     fileprivate init?(_ field: ByteString?) {
         guard let field else { return nil }
         var reader = SpanReader(field.bytes.rawSpan)
@@ -140,7 +141,7 @@ public struct Locality: Equatable, Sendable {
 public struct ServicePort: Equatable, Sendable {
     public var name: ByteString
     public var port: Int32
-    /// Whether it is the service's `port`.
+    /// Whether this port is also the service's main `port`.
     public var isDefault: Bool
 
     public init(name: ByteString, port: Int32, isDefault: Bool = false) {
@@ -154,8 +155,8 @@ extension CheckDefinition {
     /// Consul's own check of a node: whether its agent is alive.
     public static let ofAgent: ByteString = "serfHealth"
 
-    /// Field 1: how the node that owns the check runs it, as `CheckProbe.definitionJSON`; nil if
-    /// its status is only reported.
+    /// Optional field 1: how the node that owns the check runs it, as `CheckProbe.definitionJSON`;
+    /// nil if its status is only reported.
     public var probe: ByteString? {
         get { optional[1] }
         set { optional[1] = newValue }
@@ -163,7 +164,7 @@ extension CheckDefinition {
 }
 
 extension NodeDefinition {
-    /// Field 1.
+    /// The node's locality, stored as optional field 1.
     public var locality: Locality? {
         get { Locality(optional[1]) }
         set { optional[1] = newValue?.field }
@@ -171,14 +172,14 @@ extension NodeDefinition {
 }
 
 extension ServiceDefinition {
-    /// Field 1.
+    /// The instance's locality, stored as optional field 1.
     public var locality: Locality? {
         get { Locality(optional[1]) }
         set { optional[1] = newValue?.field }
     }
 
-    /// Field 2: for each port its name, a byte string; its number, a zig-zag varint; default 0/1.
-    /// Empty if the service has no port but `port`.
+    /// The named ports, stored as optional field 2: for each port its name, a byte string; its
+    /// number, a zig-zag varint; default 0/1. Empty if the service has no port but `port`.
     public var ports: [ServicePort] {
         get {
             guard let field = optional[2] else { return [] }
@@ -225,12 +226,12 @@ public struct CheckDefinition: Equatable, Sendable {
     public var status: CheckStatus
     public var notes: ByteString
     public var output: ByteString
-    /// Empty for a check of the node itself.
+    /// The ID of the checked service; empty for a check of the node itself.
     public var serviceID: ByteString
-    /// Set by the state, from the service.
+    /// The state machine copies the name and the tags from the service when it writes the check.
     public var serviceName: ByteString
     public var serviceTags: [ByteString]?
-    /// "ttl", "http", ... or empty.
+    /// The check's type, such as "ttl" or "http". It may be empty.
     public var type: ByteString
     /// JSON of Definition, unchanged from the front end; empty: {}.
     public var definition: [UInt8]

@@ -16,12 +16,12 @@ public struct SessionDefinition: Equatable, Sendable {
     public var nodeChecks: [ByteString]?
     /// Checks of services, with the same effect.
     public var serviceChecks: [ServiceCheckReference]?
-    /// As in JSON, in nanoseconds; limited to 60 s.
+    /// How long the session's keys cannot be locked after it ends. At most 60 s take effect.
     public var lockDelayNanoseconds: Int64
     public var behavior: SessionBehavior
-    /// As the client wrote it ("10s"), empty for none.
+    /// The TTL as the client wrote it, such as "10s"; empty if there is none.
     public var ttlText: ByteString
-    /// 0 for none.
+    /// The parsed TTL; 0 if there is none.
     public var ttlMilliseconds: Int64
     public var optional = OptionalFields()
 
@@ -98,7 +98,8 @@ public struct DestroyConsulSession: Equatable, Sendable {
 
     public var id: ByteString
     public var expired: Bool
-    /// The term in which the leader found it expired; the entry does nothing in another term.
+    /// The term in which the leader found the session expired; the entry does nothing in another
+    /// term.
     public var term: UInt64
 
     public init(id: ByteString, expired: Bool = false, term: UInt64 = 0) {

@@ -37,7 +37,7 @@ public struct KeyOperation: Equatable, Sendable {
     public var flags: UInt64
     /// For the `IfUnchanged` verbs: the expected ModifyIndex; 0: the key must not exist.
     public var index: UInt64
-    /// For `lock` and `unlock`.
+    /// The session that locks or unlocks the key. Other verbs ignore it.
     public var session: ByteString
 
     public init(
@@ -65,7 +65,7 @@ public struct KeyRecord: Equatable, Sendable {
     public var createIndex: UInt64
     public var modifyIndex: UInt64
     public var lockIndex: UInt64
-    /// Empty if no session holds the key.
+    /// The session that holds the key; empty if none does.
     public var session: ByteString
 
     public init(

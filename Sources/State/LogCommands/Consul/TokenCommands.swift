@@ -5,12 +5,13 @@ public import ConsulACL
 public struct TokenDefinition: Equatable, Sendable {
     /// Identifies the token; a UUID in lower case, not secret.
     public var accessor: ByteString
-    /// Sent with requests. A UUID, unless it came from a configuration.
+    /// The secret that clients send with requests. It is a UUID, unless it came from a
+    /// configuration.
     public var secret: ByteString
     public var description: ByteString
-    /// IDs of policies.
+    /// The IDs of the linked policies.
     public var policies: [ByteString]
-    /// Not for other datacenters.
+    /// Consul's `Local` flag: the token is meant for this datacenter only.
     public var isLocal: Bool
     public var optional = OptionalFields()
 
@@ -28,9 +29,9 @@ public struct TokenDefinition: Equatable, Sendable {
         self.isLocal = isLocal
     }
 
-    /// The policy that allows everything.
+    /// The ID of the policy that allows everything.
     public static let management: ByteString = "00000000-0000-0000-0000-000000000001"
-    /// The token of requests without one.
+    /// The accessor of the token that stands in when a request has none.
     public static let anonymous: ByteString = "00000000-0000-0000-0000-000000000002"
 }
 
@@ -144,7 +145,7 @@ public struct DeleteToken: Equatable, Sendable {
 }
 
 extension TokenDefinition: Definition {
-    /// The layout in commands and in the state.
+    /// Writes the fixed fields, which have the same layout in commands and in the state.
     public func encodeFixed(into writer: inout ByteWriter) {
         writer.byteString(accessor)
         writer.byteString(secret)
@@ -165,7 +166,7 @@ extension TokenDefinition: Definition {
 
 /// Why an ACL command failed.
 public enum TokenError: Error, Equatable, Sendable {
-    /// Already bootstrapped, by the entry of this index.
+    /// ACLs were already bootstrapped by the entry with this index.
     case bootstrapped(index: UInt64)
     /// The reset index is not that of the last bootstrap.
     case otherBootstrap(named: UInt64, index: UInt64)
@@ -186,12 +187,13 @@ public enum TokenError: Error, Equatable, Sendable {
     /// What a token or binding rule names does not exist.
     case missingLink(ACLObjectKind, ACLReference)
     case missingPolicyOfRole(ACLReference)
-    /// The object of an update, by ID.
+    /// The object to update does not exist. The value is its ID.
     case missingObject(ACLObjectKind, ByteString)
     case nameInUse(ACLObjectKind, ByteString, isNew: Bool)
     case nameTooLong(ACLObjectKind)
     case tooManyObjects(ACLObjectKind, max: UInt64)
-    /// These three name the built-in policy.
+    /// A built-in policy keeps its rules and datacenters, and cannot be deleted. This case and the
+    /// next two carry its name.
     case builtinRules(ByteString)
     case builtinDatacenters(ByteString)
     case builtinDeleted(ByteString)

@@ -3,7 +3,7 @@ public import ConsulACL
 
 /// What a token gets its rules from.
 public struct TokenLinks: Hashable, Sendable {
-    /// IDs. One whose policy or role was deleted stays, and grants nothing.
+    /// The IDs of the linked policies and roles. A link to a deleted one stays, and grants nothing.
     public var policies: [ByteString]
     public var roles: [ByteString]
     public var identities: [ACLIdentity]
@@ -33,9 +33,9 @@ public struct ACLIdentity: Hashable, Sendable {
     }
 
     public var kind: Kind
-    /// Empty for a template without a variable.
+    /// The name that fills the template; empty if the template has no variable.
     public var name: ByteString
-    /// Where it counts; empty: everywhere.
+    /// The datacenters in which the identity applies; empty means all.
     public var datacenters: [ByteString]
 
     public init(_ kind: Kind, name: ByteString, datacenters: [ByteString] = []) {
@@ -121,7 +121,7 @@ extension TokenDefinition {
         }
     }
 
-    /// Milliseconds since 1970.
+    /// When the token expires, in milliseconds since 1970; nil if it never does.
     public var expiresAt: Int64? {
         get {
             guard let field = optional[2] else { return nil }
@@ -138,7 +138,7 @@ extension TokenDefinition {
         }
     }
 
-    /// The name of the method whose login created it; empty: none.
+    /// The name of the auth method whose login created the token; empty for other tokens.
     public var authMethod: ByteString {
         get { optional[3] ?? "" }
         set { optional[3] = newValue.bytes.isEmpty ? nil : newValue }
@@ -155,7 +155,7 @@ extension TokenDefinition {
 
 /// How a token is looked up.
 public enum TokenName: Hashable, Sendable {
-    /// Empty: the anonymous token.
+    /// An empty secret names the anonymous token.
     case secret(ByteString)
     case accessor(ByteString)
 }
@@ -174,7 +174,7 @@ public struct RightsScope: Hashable, Sendable {
 /// A valid token, and what it allows.
 public struct ResolvedToken: Equatable, Sendable {
     public var accessor: ByteString
-    /// Milliseconds since 1970.
+    /// When the token expires, in milliseconds since 1970; nil if it never does.
     public var expiresAt: Int64?
     public var rights: Rights
 

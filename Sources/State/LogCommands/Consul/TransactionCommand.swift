@@ -15,7 +15,8 @@ public enum KeyTransactionVerb: UInt8, CaseIterable, Sendable {
     case delete = 11
     case deleteTree = 12
     case deleteIfUnchanged = 13
-    /// Leaves a key that exists, and then has no result. Made by an undo, from level 8 on.
+    /// Sets the key unless it exists, in which case it succeeds without a result. An undo uses this
+    /// verb from level 8 on.
     case setIfMissing = 14
 }
 

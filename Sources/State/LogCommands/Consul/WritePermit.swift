@@ -10,7 +10,7 @@ public import ConsulACL
 /// A class, so that it adds one word to the header of every other command.
 public final class WritePermit: Equatable, Sendable {
     /// The leader's wall clock, by which tokens expire; 0 until it is stamped. The header's time
-    /// will not do: it stays ahead for good once a leader's clock was.
+    /// will not do: below level 9 it can stay ahead for good once a leader's clock was ahead.
     public let timeMilliseconds: Int64
     /// `TokenTable.aclIndex` when the request's secret was looked up. A token that is created later
     /// with the same accessor is another one.
@@ -68,17 +68,18 @@ public final class WritePermit: Equatable, Sendable {
 /// ```
 public enum WriteRight: Equatable, Sendable {
     case fixed(AccessRight)
-    /// To write the service that has the ID, if there is one.
+    /// The right to write the service that has the ID, if there is one.
     case service(node: ByteString, id: ByteString)
-    /// To write the service or node that the check belongs to, if it exists.
+    /// The right to write the service or node that the check belongs to, if it exists.
     case check(node: ByteString, id: ByteString)
-    /// As `service`, or else to write the node.
+    /// Either the right that `service` names, or the right to write the node.
     case serviceRemoval(node: ByteString, id: ByteString)
-    /// As `check`, or else to write the node.
+    /// Either the right that `check` names, or the right to write the node.
     case checkRemoval(node: ByteString, id: ByteString)
-    /// To write the node, unless it exists with this ModifyIndex; 0: with any.
+    /// The right to write the node, unless it exists with this ModifyIndex. Index 0 matches any.
     case node(ByteString, unlessAt: UInt64)
-    /// To write the node that has the ID under another name, which a registration removes.
+    /// The right to write the node that has the ID under another name, which a registration
+    /// removes.
     case renaming(id: ByteString, to: ByteString)
 
     public static func write(_ resource: AccessRight.Resource, _ name: ByteString) -> WriteRight {
@@ -131,7 +132,7 @@ public enum WriteRight: Equatable, Sendable {
 }
 
 extension WriteRight: CustomStringConvertible {
-    /// As the log inspector shows it.
+    /// The right as the log inspector shows it.
     public var description: String {
         switch self {
         case .fixed(let right):

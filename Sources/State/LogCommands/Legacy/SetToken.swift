@@ -11,7 +11,7 @@ public struct SetToken: Equatable, Sendable {
     public static let kind = CommandKind.setToken
 
     public var token: TokenDefinition
-    /// true: the token must not exist yet; false: it must.
+    /// If true, the token must not exist yet; if false, it must exist.
     public var isNew: Bool
 
     public init(_ token: TokenDefinition, isNew: Bool) {

@@ -59,9 +59,9 @@ public enum ObjectCommand: Equatable, Sendable {
 /// What must hold of the object that has the name.
 public enum ObjectCondition: Equatable, Sendable {
     case always
-    /// It has this ModifyIndex; 0: there is none.
+    /// The object has this ModifyIndex. With 0, it must not exist.
     case index(UInt64)
-    /// It exists, and has this alias: for rights that follow from the alias.
+    /// The object exists and has this alias. A write whose right follows from the alias uses this.
     case alias(ByteString?)
 
     public func holds(for record: ObjectRecord?) -> Bool {
@@ -109,7 +109,7 @@ public enum ObjectCondition: Equatable, Sendable {
 public enum ObjectCapacity: Equatable, Sendable {
     /// A new object beyond that count is refused.
     case atMost(Int)
-    /// Those with the lowest ModifyIndex are deleted.
+    /// Beyond that count, the objects with the lowest ModifyIndex are deleted.
     case newest(Int)
 
     public static let standard = atMost(ObjectLimits.countMax)
@@ -131,7 +131,7 @@ public enum ObjectCapacity: Equatable, Sendable {
 }
 
 public enum ObjectOutcome: Equatable, Sendable {
-    /// Also if there was nothing to delete.
+    /// The command succeeded. Deleting a missing object counts as success.
     case done
     case conditionFailed
     case refused(ObjectRefusal)

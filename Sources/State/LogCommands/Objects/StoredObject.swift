@@ -15,7 +15,7 @@ public enum ObjectKind: UInt8, CaseIterable, Sendable {
 /// ```
 public struct StoredObject: Equatable, Sendable {
     public var kind: ObjectKind
-    /// Compares without regard to ASCII case, as the alias does.
+    /// The object's name. Names and aliases are compared without regard to ASCII case.
     public var name: ByteString
     public var value: [UInt8]
     /// A second name, which no other object of the kind has as its name or alias.
@@ -54,7 +54,7 @@ public struct StoredObject: Equatable, Sendable {
         value = try reader.byteArray()
     }
 
-    /// For the log inspector. Without the value, which may hold a token.
+    /// The fields for the log inspector. The value is left out, because it may hold a token.
     public var fields: [CommandSummary.Field] {
         var fields: [CommandSummary.Field] = [.init("object", "\(kind)")]
         if let alias { fields.append(.init("alias", alias.text)) }
@@ -75,12 +75,13 @@ public struct ObjectRecord: Equatable, Sendable {
     }
 }
 
-/// The rules apply the two sizes, so they change only with a level.
+/// Limits of stored objects. The state machine enforces the two sizes, so changing either needs a
+/// new cluster level.
 public enum ObjectLimits {
-    /// Of a name or alias: with a session's ID it fits a key of LMDB.
+    /// The longest name or alias. Together with a session's ID, it must fit in an LMDB key.
     public static let nameBytesMax = 448
     public static let valueBytesMax = 1 << 20
-    /// Objects of one kind.
+    /// The default limit for the number of objects of one kind.
     public static let countMax = 100_000
 }
 

@@ -40,11 +40,12 @@ public struct ZnodeChange: Equatable, Sendable {
     /// The znode's ACL (the last one if it was deleted), to check that the watcher may read it.
     public var acl: ACLID
     public var parentACL: ACLID
-    /// Has the path at `pathRange`.
+    /// The bytes that hold the path at `pathRange`. They may be the whole command, to save a copy.
     private let storage: [UInt8]
     private let pathRange: Range<Int>
 
-    /// An event loop may keep a change for long, so it keeps no larger command alive.
+    /// The largest command whose bytes a change shares. An event loop may keep a change for long,
+    /// and would keep the command in memory with it.
     private static let sharedBytesMax = 1_024
 
     public init(kind: Kind, path: ByteString, acl: ACLID, parentACL: ACLID) {
@@ -66,7 +67,7 @@ public struct ZnodeChange: Equatable, Sendable {
 
     public var path: ByteString { ByteString(Array(storage[pathRange])) }
 
-    /// Sets `target` to the path, in the memory that it has.
+    /// Copies the path into `target`, reusing its capacity.
     public func copyPath(to target: inout ByteString) {
         target.bytes.removeAll(keepingCapacity: target.bytes.count <= Self.sharedBytesMax)
         target.bytes.append(contentsOf: storage[pathRange])

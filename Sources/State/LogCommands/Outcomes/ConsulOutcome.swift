@@ -107,7 +107,7 @@ public enum ConsulOutcome: Equatable, Sendable {
     case key(Bool)
     indirect case transaction(TransactionOutcome)
     case sessionCreated
-    /// Also if it did not exist.
+    /// The session was destroyed, or did not exist.
     case sessionDestroyed
     case registered
     case deregistered
@@ -115,12 +115,12 @@ public enum ConsulOutcome: Equatable, Sendable {
     case reaped(count: Int)
     /// The token as it is now, also after a bootstrap.
     indirect case token(TokenRecord)
-    /// The same from level 3 on, with the names of what it links.
+    /// The written token and the names of its policies and roles, from level 3 on.
     indirect case linkedToken(TokenRecord, LinkNames)
     indirect case aclObject(ACLObjectRecord, LinkNames)
     case object(ObjectOutcome)
     case tokensInitialized
-    /// Of any ACL object, also if it did not exist.
+    /// A token or other ACL object was deleted, or did not exist.
     case tokenDeleted
     /// Nothing was done: the leader of another term had found the expiry.
     case expiryOutdated

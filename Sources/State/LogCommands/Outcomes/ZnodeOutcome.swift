@@ -73,20 +73,20 @@ public enum ZnodeOutcome: Equatable, Sendable {
     case created(path: ByteString, stat: Stat)
     /// A create with `CreateOptions.keepsExisting` found the znode.
     case existed(path: ByteString)
-    /// delete, also of a tree, an unused container or an expired znode.
+    /// A znode, a tree, an unused container or an expired znode was deleted.
     case deleted
-    /// setData and setACL.
+    /// The znode's stat after a setData or setACL.
     case stat(Stat)
     case checked
-    /// One per operation. If one of them is `failed`, the multi had no effect: those before it are
-    /// `checked` (code 0), those after it `failed(.runtimeInconsistency)`.
+    /// One outcome per operation. If one of them is `failed`, the multi had no effect: those before
+    /// it are `checked` (code 0), those after it `failed(.runtimeInconsistency)`.
     case multi([ZnodeOutcome])
 
     case sessionCreated(timeoutMilliseconds: Int32)
     case sessionAttached(timeoutMilliseconds: Int32)
     /// The session to attach to is unknown, or the password is wrong.
     case sessionRefused
-    /// Also if the session did not exist.
+    /// The session was closed, or did not exist.
     case sessionClosed
     /// Nothing was done: the leader of another term had found the expiry.
     case expiryOutdated

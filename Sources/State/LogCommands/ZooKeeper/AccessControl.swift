@@ -51,7 +51,7 @@ public struct ACLEntry: Hashable, Sendable {
 /// count varint, then for each: scheme and id as byte strings
 /// ```
 public struct IdentityList: Equatable, Sendable {
-    /// The layout in commands.
+    /// The list as commands carry it.
     public let encoded: [UInt8]
     public let identities: [Identity]
 

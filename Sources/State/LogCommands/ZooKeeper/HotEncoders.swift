@@ -71,7 +71,7 @@ public enum ZnodeEncoder {
     }
 }
 
-/// The same for KV writes.
+/// Encodes KV writes from slices of a receive buffer. Allocates the payload only.
 public enum KeyEncoder {
     public static func encode(
         _ header: CommandHeader,

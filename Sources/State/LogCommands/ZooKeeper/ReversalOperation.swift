@@ -17,11 +17,11 @@ public enum ReversalOperation: Equatable, Sendable {
 
         public init(rawValue: UInt8) { self.rawValue = rawValue }
 
-        /// No znode: it is created.
+        /// If the znode is missing, it is created.
         public static let absence = Tolerance(rawValue: 1)
-        /// A znode with `Stat.isPlaceholder`: it is replaced.
+        /// A znode for which `Stat.isPlaceholder` is true is replaced.
         public static let placeholder = Tolerance(rawValue: 2)
-        /// Any other znode: that stays as it is, and the outcome is `existed`.
+        /// Any other znode at the path stays as it is, and the outcome is `existed`.
         public static let occupant = Tolerance(rawValue: 4)
         static let all = Tolerance(rawValue: 7)
     }
@@ -61,7 +61,8 @@ public struct ZnodeStamp: Equatable, Sendable {
 extension Stat {
     public var stamp: ZnodeStamp { ZnodeStamp(czxid: czxid, mzxid: mzxid, aversion: aversion) }
 
-    /// Empty and never written, as the parents are that clients create for the sake of a child.
+    /// Whether the znode is empty and was never changed, like a parent that a client creates only
+    /// to hold a child.
     public var isPlaceholder: Bool { dataLength == 0 && version == 0 && aversion == 0 }
 }
 

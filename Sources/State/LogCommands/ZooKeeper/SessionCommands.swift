@@ -43,10 +43,11 @@ public struct AttachSession: Equatable, Sendable {
 public struct CloseSession: Equatable, Sendable {
     public static let kind = CommandKind.closeSession
 
-    /// Sent by the leader because the session expired, not by the client. The header's connection
-    /// is then the one that the session had; 0 in entries from before version 0.4.
+    /// Whether the leader sent the command because the session expired. The header's connection is
+    /// then the one that the session had; 0 in entries from before version 0.4.
     public var expired: Bool
-    /// The term in which the leader found it expired; the entry does nothing in another term.
+    /// The term in which the leader found the session expired; the entry does nothing in another
+    /// term.
     public var term: UInt64
 
     public init(expired: Bool = false, term: UInt64 = 0) {

@@ -1,7 +1,7 @@
 public import Bytes
 
 extension Command {
-    /// The last name of the znode in which a quota counts. Its creation counts the whole subtree.
+    /// The name of the znode that holds a quota's usage. Creating it walks the whole subtree.
     public static let quotaUsageName: ByteString = "zookeeper_stats"
 
     /// Whether the command's own size limits the work of applying it. A multi that fails puts back

@@ -24,8 +24,8 @@ public import Bytes
 public struct CreateView: ~Escapable {
     public let path: RawSpan
     public let data: RawSpan?
-    /// Encoded by `ACLCodec`. Compare with `ACLCodec.open` before decoding: it is nearly always
-    /// that.
+    /// The access list, encoded by `ACLCodec`. It is nearly always `ACLCodec.open`, so compare
+    /// before decoding.
     public let acl: RawSpan
     public let flags: Int32
     public let request: CreateRequest
@@ -113,7 +113,7 @@ public enum MultiTag: UInt8, Sendable {
         self = tag
     }
 
-    /// Passes the operation that has this tag.
+    /// Skips the operation that has this tag.
     @_lifetime(reader: copy reader)
     public func skipOperation(_ reader: inout SpanReader) throws(BytesError) {
         switch self {
@@ -170,7 +170,8 @@ extension CreateRequest {
 }
 
 extension WriteConditions {
-    /// No version has this value, so a server that does not know conditions cannot miss them.
+    /// The marker that precedes conditions. It is too large for a znode's version, so an older
+    /// server fails to decode it instead of ignoring the conditions.
     private static let introduction: Int64 = 1 << 31
     private static let quotaMark: UInt8 = 1
     private static let indexMark: UInt8 = 2

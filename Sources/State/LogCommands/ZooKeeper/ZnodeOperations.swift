@@ -2,18 +2,18 @@ public import Bytes
 
 /// The type of a create request; it determines which `flags` are valid.
 public enum CreateRequest: Equatable, Sendable {
-    /// create and create2.
+    /// The opcodes create and create2.
     case plain
     case container
     case timeToLive(milliseconds: Int64)
-    /// Made by an undo, from level 7 on. `flags` is 0.
+    /// An undo creates a deleted znode again, from level 7 on. `flags` is 0.
     case revival(ZnodeRevival)
 }
 
 /// What a deleted znode keeps when an undo creates it again. With counters that began anew, a
 /// client's old version would match again, and sequential children would get used numbers.
 public struct ZnodeRevival: Equatable, Sendable {
-    /// As stored: 0, or the mark of a container or of a TTL. Never a session.
+    /// The stored owner: 0, or the mark of a container or of a TTL. It is never a session.
     public var owner: Int64
     public var version: Int32
     /// The number of its next sequential child.
@@ -36,20 +36,20 @@ public struct CreateOptions: OptionSet, Sendable {
         self.rawValue = rawValue
     }
 
-    /// A quota's hard limit refuses it.
+    /// The create fails if it would exceed a quota's hard limit.
     public static var enforcesQuota: CreateOptions { CreateOptions(rawValue: 0x10) }
     /// The modes with a TTL are served.
     public static var allowsTimeToLive: CreateOptions { CreateOptions(rawValue: 0x20) }
-    /// It succeeds without a change if the znode exists.
+    /// The create succeeds without a change if the znode exists.
     public static var keepsExisting: CreateOptions { CreateOptions(rawValue: 0x40) }
     static var all: CreateOptions { CreateOptions(rawValue: 0x70) }
 }
 
 /// What a setData or delete may depend on from level 4 on, besides the version.
 public struct WriteConditions: Equatable, Sendable {
-    /// A quota's hard limit refuses it.
+    /// Whether the write fails if it would exceed a quota's hard limit.
     public var enforcesQuota: Bool
-    /// The znode's mzxid, which unlike its version does not repeat when it is created again.
+    /// The expected mzxid. Unlike a version, it does not repeat when the znode is created again.
     public var modifyIndex: UInt64?
 
     @inlinable
@@ -102,7 +102,7 @@ public struct DeleteOperation: Equatable, Sendable {
 /// Deletes a znode and all below it, or nothing. From level 4 on.
 public struct DeleteTreeOperation: Equatable, Sendable {
     public var path: ByteString
-    /// It fails with `notEmpty` if it would delete more znodes.
+    /// The operation fails with `notEmpty` if the tree has more znodes than this.
     public var countMax: UInt64
 
     public init(path: ByteString, countMax: UInt64) {
@@ -110,7 +110,7 @@ public struct DeleteTreeOperation: Equatable, Sendable {
         self.countMax = countMax
     }
 
-    /// Whether `other` is its znode or lies below it.
+    /// Whether `other` is the tree's root or lies below it.
     public func covers(_ other: ByteString) -> Bool {
         other == path || other.bytes.starts(with: path.bytes + [UInt8(ascii: "/")])
     }

@@ -21,7 +21,7 @@ public struct CommittedEntry: Equatable, Sendable {
 /// An entry's outcome, and which of the batch's changes it made.
 public struct AppliedEntry: Equatable, Sendable {
     public var outcome: Outcome
-    /// As clients see it.
+    /// The entry's index as clients see it, which a restore may have raised above the log's.
     public var index: UInt64
     public var changes: Range<Int>
 }
@@ -32,12 +32,12 @@ public struct AppliedBatch: Equatable, Sendable {
     public var transactionID: UInt64
     /// The index before the batch, as clients see it.
     public var after: UInt64
-    /// As of the batch's end.
+    /// The marks of restores, as of the batch's end.
     public var restores: RestoreMarks
-    /// The cluster's, if the batch changed it.
+    /// The cluster's new protection, or nil if the batch did not change it.
     public var protection: Protection?
     public var entries: [AppliedEntry]
-    /// In log order.
+    /// The changes of all entries, in log order.
     public var changes: [Change]
     /// Whether a change can end the session of a ZooKeeper connection.
     public var endsSessions: Bool
@@ -47,7 +47,7 @@ public struct AppliedBatch: Equatable, Sendable {
     public var digestSince: UInt64?
     /// The entries' change records (`RecordReader`); empty unless `Machine.recording` is set.
     public var records: [UInt8] = []
-    /// For the log and the metrics.
+    /// The writes that exceeded a quota, for the server's log and metrics.
     public var quotaExcesses: [QuotaExcess] = []
 }
 

@@ -5,6 +5,15 @@ internal import LMDB
 internal import LogCommands
 
 /// One LMDB write transaction, and the entry being applied in it.
+///
+/// The rules are extensions of this type. They keep these invariants:
+/// - Single rows are written through `put` and `delete`, which feed the digest and the undo list.
+///   The digest depends on the order of writes, so even reordering them needs a new cluster level.
+/// - A refused command is an `Outcome`, and its entry counts as applied. A thrown `StateError`
+///   means that this node cannot apply the entry, and discards the whole batch.
+/// - The stored summary is written only by `finish`. Within a batch, `summary` is current and
+///   `view.summary` is not.
+/// - The level and the indexes that clients see never go back.
 struct ApplyTransaction: ~Copyable {
     var transaction: WriteTransaction
     let tables: StateTables
@@ -12,7 +21,7 @@ struct ApplyTransaction: ~Copyable {
     var caches: ApplyCaches
     var changes: [Change] = []
     var quotaExcesses: [QuotaExcess] = []
-    /// nil: no change records are made.
+    /// Writes the batch's change records; nil if none are made.
     var recorder: ChangeRecorder?
     var resultBytesMax = TransactionOutcome.bytesMax
     var entry = EntryContext()
@@ -171,7 +180,7 @@ struct ApplyTransaction: ~Copyable {
     private struct UndoStep {
         var table: Table
         var key: [UInt8]
-        /// nil: the key did not exist.
+        /// The value before the write, or nil if the key did not exist.
         var value: [UInt8]?
     }
 
@@ -238,7 +247,7 @@ struct ApplyTransaction: ~Copyable {
 
 /// The entry being applied, as the rules see it.
 struct EntryContext {
-    /// As clients see it: see `RestoreMarks.indexOffset`.
+    /// The entry's index as clients see it; see `RestoreMarks.indexOffset`.
     var index: UInt64 = 0
     var term: UInt64 = 0
     var header = CommandHeader()
@@ -247,17 +256,18 @@ struct EntryContext {
     /// Blobs and tombstones that the entry has created so far; also the next one's ordinal.
     var blobCount: UInt32 = 0
     var tombstoneCount: UInt32 = 0
-    /// The entry's locks were compared with the lock-delays before it changed anything.
+    /// Whether the entry's locks were compared with the lock-delays before it changed anything.
     var hasCheckedDelays = false
     var znodes = ZnodeWork()
-    /// In a command with many operations: the nodes whose services have its index already.
+    /// The nodes whose services already have this entry's index, so that a command with many
+    /// operations updates them once. It is nil for other commands.
     var touchedNodes: Set<ByteString>?
 
     var timeMilliseconds: Int64 { header.timeMilliseconds }
-    /// For durations: a step of the wall clock does not move it.
+    /// The time by which durations are measured. A step of the wall clock does not move it.
     var steadyMilliseconds: Int64 { header.steadyMilliseconds ?? header.timeMilliseconds }
 
-    /// Forgets the entry before, except for a header that the command's own is about to replace.
+    /// Resets the context for a new entry. A command's header is left for `dispatch` to overwrite.
     mutating func begin(_ committed: CommittedEntry, at index: UInt64) {
         (self.index, term) = (index, committed.term)
         (hasResponse, payload) = (committed.hasResponse, committed.payload)

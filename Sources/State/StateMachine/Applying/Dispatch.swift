@@ -11,7 +11,8 @@ extension ApplyTransaction {
         } catch {
             throw .undecodable(index: entry.index, error)
         }
-        // Its server was behind, and did not know that the cluster denies by default.
+        // The server that accepted the write was behind, and did not know that the cluster denies
+        // by default.
         if entry.header.skipsACLs, summary.protection.acls == .deny {
             return .consul(.failed(.token(.revoked)))
         }

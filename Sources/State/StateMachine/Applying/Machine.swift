@@ -5,14 +5,21 @@ public import LMDB
 public import LogCommands
 
 /// Applies committed entries to the state. Used by one thread at a time.
+///
+/// Every node must reach the same state from the same log, so the machine keeps these invariants:
+/// - Entries are applied in order and without a gap. The applied index is committed together with
+///   the rows, so a restart neither repeats nor skips an entry's effect.
+/// - An entry's effect depends only on the entry and the state before it. Batch boundaries, caches
+///   and `recording` differ between nodes, and must not affect the state.
+/// - Readers see all of a batch or none of it.
 public final class Machine {
     private let environment: Environment
     private let tables: StateTables
-    /// As of the last committed batch.
+    /// The summary as of the last committed batch.
     public private(set) var summary: StateSummary
-    /// nil: batches have no change records.
+    /// How change records are made; nil turns them off.
     public var recording: Recording?
-    /// A transaction's results are not collected beyond it. That never affects the state.
+    /// A transaction's results are not collected beyond this size. That never affects the state.
     public var resultBytesMax = TransactionOutcome.bytesMax
     private var caches = ApplyCaches()
     private let levelMax: ClusterLevel

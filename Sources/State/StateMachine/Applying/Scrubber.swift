@@ -46,7 +46,7 @@ extension ApplyTransaction {
     }
 }
 
-/// The position, and what was read in this step.
+/// The scrubber's position, and what it has read in this step.
 private struct ScrubberWalk {
     var table: UInt8 = 0
     /// The last key read; empty: none in this table yet.

@@ -10,7 +10,7 @@ extension ApplyTransaction {
         var check = given
         check.node = node.definition.name
         if check.status.text.bytes.isEmpty { check.status = .critical }
-        // May go when `ClusterLevel.oldest` is 2.
+        // Level 1 drops the given name and tags. Remove this when `ClusterLevel.oldest` is 2.
         if summary.level < .two {
             check.serviceName = ""
             check.serviceTags = nil
@@ -52,7 +52,7 @@ extension ApplyTransaction {
             if old.definition.serviceID != check.serviceID { try touchOwner(of: old.definition) }
         }
         try put(record, CatalogKey(CatalogKey.check, check.node, check.id), in: tables.catalog)
-        // Most updates change the output alone.
+        // Most updates change only the output, which no index covers.
         if old?.definition.status != check.status || old?.definition.serviceID != check.serviceID {
             try reindex(from: old, to: record)
         }
@@ -133,7 +133,7 @@ extension ApplyTransaction {
         }
         var check = old.definition
         if command.expired {
-            // May go when `ClusterLevel.oldest` is 2.
+            // Level 1 keeps a critical check's output. Remove this when `ClusterLevel.oldest` is 2.
             if summary.level < .two, check.status == .critical { return .checkUpdated }
             if check.isExpired { return .checkUpdated }
             check.status = .critical
@@ -165,7 +165,7 @@ extension CheckDefinition {
         return ByteString(expiryText.bytes + follows + last.bytes)
     }
 
-    /// Whether its TTL has expired since its last update.
+    /// Whether the check's TTL has expired since its last update.
     public var isExpired: Bool {
         status == .critical
             && (id == CheckDefinition.ofAgent

@@ -27,7 +27,7 @@ extension ApplyTransaction {
             let stale = CatalogKey(CatalogKey.nodeID, known)
             try delete(stale.span, in: tables.catalog)
         }
-        // After a rename this is not `existing`.
+        // After a rename, the row under this name differs from `existing`.
         let replaced = try view.node(node.name)
         recorder?.catalog.touch(node: node.name, was: replaced)
         try put(record, CatalogKey(CatalogKey.node, node.name), in: tables.catalog)

@@ -40,7 +40,7 @@ extension ApplyTransaction {
         try remove(service, node: node, checks: try view.checks(of: service))
     }
 
-    /// - Parameter checks: all of the service's.
+    /// - Parameter checks: all checks of the service.
     mutating func remove(
         _ service: ServiceRecord,
         node: ByteString,

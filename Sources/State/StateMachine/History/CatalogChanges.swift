@@ -4,9 +4,9 @@ internal import LogCommands
 /// The instances that an entry has touched. They are recorded at its end, each once and as the
 /// entry left it: a registration writes node, service and checks one by one.
 struct CatalogChanges {
-    /// In the order in which they were first touched.
+    /// The touched nodes, in the order in which they were first touched.
     private(set) var nodes: [Node] = []
-    /// By name in lower case.
+    /// The positions in `nodes` by lower-case name. The first node is not listed.
     private var places: [ByteString: Int] = [:]
 
     /// What was there before the entry.
@@ -19,11 +19,12 @@ struct CatalogChanges {
 
     struct Node {
         let name: ByteString
-        /// The spelling of its name.
+        /// How the node's name was spelled before the entry.
         var before = Before<ByteString>.unchanged
         /// The node or one of its own checks changed, which concerns all its instances.
         var isWhole = false
-        /// IDs in lower case, in the order in which they were first touched.
+        /// The lower-case IDs of the touched instances, in the order in which they were first
+        /// touched.
         var ids: [ByteString] = []
         var instances: [ByteString: Before<ServiceDefinition>] = [:]
 
@@ -38,7 +39,7 @@ struct CatalogChanges {
         }
     }
 
-    /// A node is written or removed.
+    /// Notes that a node is written or removed.
     mutating func touch(node name: ByteString, was old: NodeRecord?) {
         let place = place(of: name)
         nodes[place].isWhole = true
@@ -46,13 +47,13 @@ struct CatalogChanges {
         nodes[place].before = old.map { .present($0.definition.name) } ?? .missing
     }
 
-    /// An instance is written or removed.
+    /// Notes that an instance is written or removed.
     mutating func touch(instance id: ByteString, node: ByteString, was old: ServiceRecord?) {
         let place = place(of: node)
         nodes[place].touch(id, was: old.map { .present($0.definition) } ?? .missing)
     }
 
-    /// A check is written or removed, or leaves its service.
+    /// Notes that a check is written or removed, or leaves its service.
     mutating func touch(check: CheckDefinition) {
         let place = place(of: check.node)
         if check.serviceID.bytes.isEmpty { return nodes[place].isWhole = true }

@@ -22,7 +22,7 @@ final class ChangeRecorder {
     var writer: RecordWriter
     var catalog = CatalogChanges()
 
-    /// What a record has besides the entry's own bytes, as a rule.
+    /// The typical number of bytes by which a record exceeds its entry.
     private static let extraBytes = 64
 
     init(_ recording: Machine.Recording, entries: [CommittedEntry]) {

@@ -3,7 +3,7 @@ internal import Crypto
 internal import GoFormats
 internal import LogCommands
 
-/// Clients' identities without what is secret in them, remembered for the clients that write.
+/// Strips the secrets from clients' identities for the history, and caches the results.
 struct IdentityNames {
     private var slots: [(identities: [UInt8], names: [UInt8])] = []
 
@@ -11,7 +11,7 @@ struct IdentityNames {
     private static let rememberedBytesMax = 4_096
 
     /// - Parameter identities: an encoded `IdentityList`, or empty.
-    /// - Returns: the same for their names; empty if there are none.
+    /// - Returns: the encoded list without secrets; empty if there are none.
     mutating func of(_ identities: RawSpan) throws(BytesError) -> [UInt8] {
         guard identities.byteCount > 1 else { return [] }
         if slots.isEmpty { slots = Array(repeating: ([], []), count: Self.slotCount) }

@@ -19,13 +19,15 @@ extension ApplyTransaction {
         if !recorder.writer.isInEntry {
             let names: [UInt8]
             do throws(BytesError) { names = try caches.identityNames.of(identities) } catch {
-                // The rules decode them only where an access list asks for it.
+                // The rules decode identities only if an access list needs them. Failing here would
+                // let recording change an outcome.
                 names = []
             }
             recorder.open(entry, identities: names)
         }
         var stat = record.stat
-        // So that an undo knows a container or a TTL. Clients do not see a deletion's stat.
+        // An undo needs the stored owner to recognise a container or a TTL. Clients do not see a
+        // deletion's stat.
         if action == .delete { stat.ephemeralOwner = record.owner }
         let view = self.view
         recorder.writer.changeZnode(
@@ -92,7 +94,8 @@ extension ApplyTransaction {
 }
 
 extension Stat {
-    /// Also right for the stat in the record of a deletion, which has any kind of owner.
+    /// Whether a session owns the znode. This also works for a deletion's record, whose owner may
+    /// mark a container or a TTL.
     public var isOfEphemeral: Bool { ZnodeRecord.isSession(owner: ephemeralOwner) }
 
     /// The number that the next sequential child gets.

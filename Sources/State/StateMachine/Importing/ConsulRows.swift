@@ -8,14 +8,14 @@ package import LogCommands
 /// tables, and of each service and node, are that entry's: a blocking query from before the import
 /// returns once.
 package final class ConsulRows {
-    /// That entry's. A record without indexes gets it too.
+    /// The index of the notional entry that writes the rows. Records without indexes get it too.
     package let index: UInt64
     /// The highest index of all that was written.
     package private(set) var lastIndex: UInt64
 
     private let state: StateImport
     private let timeMilliseconds: Int64
-    /// The highest in the table of keys.
+    /// The highest key that has been written to the table `keys`.
     private var lastStoredKey: [UInt8] = []
 
     /// About what a row of the catalog writes, with its index entries.
@@ -30,8 +30,8 @@ package final class ConsulRows {
 
     // MARK: Keys
 
-    /// Its session must exist.
-    /// - Returns: false if the key does.
+    /// Adds a key. The session that holds it must have been added before.
+    /// - Returns: false if the key exists already.
     package func add(_ record: KeyRecord) throws(StateError) -> Bool {
         let (created, modified) = (own(record.createIndex), own(record.modifyIndex))
         let (key, value) = (record.key.bytes, record.value)
@@ -79,7 +79,8 @@ package final class ConsulRows {
         try raiseIndexes(ofTombstones: index)
     }
 
-    /// Deletes have raised them above the records that are left.
+    /// Raises the tables' indexes. After deletions, Consul's are higher than those of the remaining
+    /// records.
     package func raiseIndexes(
         ofKeys keys: UInt64 = 0,
         ofTombstones tombstones: UInt64 = 0
@@ -194,7 +195,7 @@ package final class ConsulRows {
         }
     }
 
-    /// Without it, anybody could make a management token.
+    /// Records that ACLs were bootstrapped. Otherwise anybody could create a management token.
     package func markBootstrapped(at bootstrapIndex: UInt64) throws(StateError) {
         try applying { batch throws(StateError) in
             var table = try batch.view.tokenTable

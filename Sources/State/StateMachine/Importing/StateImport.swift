@@ -9,18 +9,18 @@ package final class StateImport {
     /// Ensures room on the disk for a transaction of this many bytes.
     package typealias Reserve = (_ bytes: Int) throws(StateError) -> Void
 
-    /// The IDs of imported blobs. Clients' entries have neither index.
+    /// The range of IDs for imported blobs. It uses index 0 or 1, which no client's entry has.
     package enum BlobRange: Sendable {
         case newCluster
-        /// For rows that go into a running cluster, whose others may have been imported or
-        /// restored. Each has half of the ordinals.
+        /// The ranges for rows that go into a running cluster, which may keep blobs of an earlier
+        /// import or restore. Keys and znodes each get half of the ordinals.
         case restoredKeys, restoredZnodes
 
         var index: UInt64 { self == .newCluster ? 0 : 1 }
         var firstOrdinal: UInt32 { self == .restoredZnodes ? 1 << 31 : 0 }
     }
 
-    /// With the writes that are not committed yet.
+    /// The summary, including the writes that are not committed yet.
     package private(set) var summary: StateSummary
 
     private let environment: Environment
@@ -75,7 +75,7 @@ package final class StateImport {
         return result
     }
 
-    /// Sees the writes that are not committed yet. The view's own `summary` does not.
+    /// Runs `body` with a view that includes uncommitted writes, except in its `summary`.
     package func read<Result>(
         _ body: (borrowing StateView) throws(StateError) -> Result
     ) throws(StateError) -> Result {

@@ -8,7 +8,7 @@ package struct StoredZnode: Equatable, Sendable {
     /// containers and TTLs.
     package var stat: Stat
     package var acl: ACLID
-    /// nil: ZooKeeper's null.
+    /// The data, or nil for ZooKeeper's null.
     package var data: [UInt8]?
 
     package init(stat: Stat, acl: ACLID, data: [UInt8]?) {
@@ -19,7 +19,7 @@ package struct StoredZnode: Equatable, Sendable {
 }
 
 extension ZnodeRecord {
-    /// Without data.
+    /// Makes a record from a stored stat. The caller adds the data.
     init(stored stat: Stat, acl: ACLID, dataIsNull: Bool, path: RawSpan) {
         self.init(
             createdAt: stat.czxid,

@@ -148,7 +148,7 @@ package struct ZnodeImport {
         }
     }
 
-    /// Its ephemeral znodes stay.
+    /// Removes a session, but not its ephemeral znodes.
     package func removeSession(_ id: SessionID) throws(StateError) {
         try state.write(bytes: 0) { batch throws(StateError) in
             var key = KeyBuffer()

@@ -5,7 +5,7 @@ internal import LogCommands
 extension StateView {
     /// Compares the indexes with what the rows call for. Below level 3 there must be none.
     func catalogIndexFlaws() throws(StateError) -> [StateFlaw] {
-        // Only naming the flaws takes memory for the whole catalog.
+        // Compare sums first, because naming the flaws takes memory for the whole catalog.
         if try areIndexSumsEqual() { return [] }
         var expected = try expectedIndexRecords()
         var flaws: [StateFlaw] = []
@@ -32,7 +32,7 @@ extension StateView {
     /// Sums of hashes do not depend on the order, and a tally counts as often as it says.
     private func areIndexSumsEqual() throws(StateError) -> Bool {
         func hash(_ key: RawSpan, _ text: ByteString?) -> UInt64 {
-            // Odd, so that no multiple of it is 0.
+            // The hash is made odd, so that multiplying it by a tally's count cannot wrap to 0.
             XXH64.hash(key, seed: text.map { XXH64.hash($0.bytes) } ?? 0) | 1
         }
         var sum: UInt64 = 0

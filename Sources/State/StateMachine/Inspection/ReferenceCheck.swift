@@ -21,7 +21,7 @@ public struct ReferenceCheck: ~Escapable {
     private let flaw: (StateFlaw) -> Bool
     private var znodes = ZnodeCounts()
     private var pieces = 0
-    /// Known to exist; siblings are adjacent.
+    /// The last parent that was found to exist. Siblings are adjacent, so this saves lookups.
     private var lastParent: [UInt8] = []
 
     private struct ZnodeCounts {

@@ -5,9 +5,9 @@ internal import LogCommands
 /// A record that differs between two states.
 public struct StateDifference: Equatable, Sendable {
     public var table: String
-    /// As stored, except that the hash of a token's secret is cut.
+    /// The stored key, except that the hash of a token's secret is cut.
     public var key: [UInt8]
-    /// nil if the state has no such record.
+    /// The record in each state, or nil where that state lacks it.
     public var left: Side?
     public var right: Side?
 
@@ -83,7 +83,8 @@ extension StateView {
         found.table == "meta" && (found.key == summaryKey || found.key == Scrubber.key)
     }
 
-    /// Below, equal to or above 0, in LMDB's key order: bytewise, the shorter first.
+    /// Compares keys as LMDB does: bytewise, the shorter first. The result is negative, 0 or
+    /// positive.
     private static func order(_ left: RawSpan, _ right: RawSpan) -> Int {
         if left.hasSameBytes(as: right) { return 0 }
         for offset in 0..<min(left.byteCount, right.byteCount)

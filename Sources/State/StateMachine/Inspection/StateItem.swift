@@ -46,7 +46,7 @@ public enum StateItem: Equatable, Sendable {
         }
     }
 
-    /// Path, key, ID or name.
+    /// The item's path, key, ID or name.
     public var name: ByteString {
         switch self {
         case .znode(let znode): znode.path
@@ -87,7 +87,7 @@ public struct ZnodeItem: Equatable, Sendable {
     public var isContainer: Bool
     public var timeToLiveMilliseconds: Int64?
     public var acl: [ACLEntry]
-    /// nil: ZooKeeper's null, which differs from an empty buffer.
+    /// The data, or nil for ZooKeeper's null, which differs from an empty buffer.
     public var data: [UInt8]?
 
     public init(

@@ -274,7 +274,8 @@ extension ApplyTransaction {
     /// whose index is the table's.
     mutating func deleteTree(_ prefix: RawSpan) throws(StateError) {
         var erased = false
-        // From the prefix, each round would pass the marks of all keys that are erased.
+        // Each round resumes at the last key. Starting from the prefix again would step over the
+        // deletion marks of all keys erased so far.
         var start: [UInt8] = []
         while true {
             var keys: [[UInt8]] = []

@@ -264,7 +264,8 @@ extension TransactionOutcome {
 
     /// Drops the results if there are errors or if they are too long.
     mutating func end(_ room: ResponseRoom) {
-        // May go when `ClusterLevel.oldest` is 2: `delayedLocks` reports them first.
+        // Lock-delays hide all other errors. Remove this when `ClusterLevel.oldest` is 2, since
+        // `delayedLocks` then reports them first.
         let delayed = failures.filter { $0.error.isLockDelay }
         if !delayed.isEmpty { failures = delayed }
         isTooLong = room.isExceeded

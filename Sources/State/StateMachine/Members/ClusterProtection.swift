@@ -7,7 +7,7 @@ public import LogCommands
 /// close it. Only an operator's command lowers it.
 public struct ClusterProtection: Equatable, Sendable {
     public private(set) var mode: Protection
-    /// The settings that each member told last.
+    /// The settings that each member declared last.
     public private(set) var declared: [UInt64: Protection]
 
     public init(mode: Protection = .open, declared: [UInt64: Protection] = [:]) {
@@ -43,7 +43,7 @@ public struct ClusterProtection: Equatable, Sendable {
 }
 
 extension MemberRecord {
-    /// Its settings; nil until it has told them.
+    /// The protection that the member's settings demand; nil until it has declared them.
     public fileprivate(set) var protection: Protection? {
         get { optional[2]?.bytes.first.flatMap(Protection.init(byte:)) }
         set { optional[2] = newValue.map { ByteString([$0.byte]) } }

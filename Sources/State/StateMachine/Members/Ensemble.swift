@@ -13,9 +13,10 @@ public import LogCommands
 public struct Ensemble: Equatable, Sendable {
     public struct Entry: Equatable, Sendable {
         public var server: EnsembleServer
-        /// False: a member that a reconfig has removed, or not added yet. It only replicates.
+        /// Whether the server is in the list. A member that a reconfig has removed, or not yet
+        /// added, only replicates.
         public var isListed = true
-        /// Nil for a server that has not joined.
+        /// The member behind this line, or nil if the server has not joined.
         public var member: Member?
 
         public var isToVote: Bool { isListed && !server.isObserver }
@@ -25,21 +26,22 @@ public struct Ensemble: Equatable, Sendable {
         public var node: UInt64
         public var settingsHash: UInt64
         public var clientPort: UInt16
-        /// Whether its settings give its ID.
+        /// Whether the member's ID comes from its settings, instead of being assigned.
         public var hasID: Bool
-        /// As its settings say; the entry's role may have been changed since.
+        /// Whether the settings make the member an observer. Its role may have been changed since.
         public var isSetAsObserver: Bool
-        /// It has left Raft's membership, and keeps its place for its return.
+        /// Whether the member has left Raft's membership, and keeps its place for its return.
         public var isAway = false
-        /// Its line is to wait for the server that takes its ID.
+        /// Whether the member's line outlives its removal, for the server that takes over its ID.
         var isReplaced = false
-        /// The other servers of its settings; none if only reconfigs change the list.
+        /// The IDs of the other servers in the member's settings; none if only reconfigs change the
+        /// list.
         public var otherIDs: [Int64] = []
     }
 
     /// The index of the last reconfig, or of a later entry that changed the list.
     public internal(set) var version: UInt64 = 0
-    /// By ID.
+    /// The entries, sorted by server ID.
     public private(set) var entries: [Entry] = []
 
     public static let path = "/zookeeper/config"
@@ -57,12 +59,12 @@ public struct Ensemble: Equatable, Sendable {
 
     public func entry(id: Int64) -> Entry? { entries.first { $0.server.id == id } }
 
-    /// Nil until the member has described itself.
+    /// The member's entry, or nil until it has described itself.
     public func entry(of node: UInt64) -> Entry? { entries.first { $0.member?.node == node } }
 
     // MARK: Changes
 
-    /// The command must have passed the checks that need the rest of the state.
+    /// Applies a command. The command must have passed the checks that need the rest of the state.
     /// - Returns: the member that has the ID which a description asks for; nothing changes then.
     @discardableResult
     public mutating func apply(_ command: EnsembleCommand, at index: UInt64) -> UInt64? {
@@ -116,8 +118,8 @@ public struct Ensemble: Equatable, Sendable {
         }
     }
 
-    /// An ID of the settings takes precedence over one that was assigned; the member that loses
-    /// its entry so describes itself again.
+    /// Enters a member's description. A configured ID takes precedence over an assigned one, and
+    /// the member that loses its entry to it describes itself again.
     private mutating func describe(_ description: MemberDescription) -> UInt64? {
         let isFirst = entries.isEmpty
         let id = description.hasID ? description.server.id : assignedID(for: description)
@@ -171,7 +173,8 @@ public struct Ensemble: Equatable, Sendable {
         return own
     }
 
-    /// The one that it has, that of a line with its address, or the first free one from its number.
+    /// Chooses an ID for a member whose settings give none: its present ID, that of an unclaimed
+    /// line with its address, or the first free one from its node number up.
     private func assignedID(for description: MemberDescription) -> Int64 {
         let address = (description.server.host, description.server.quorumPort)
         let known =
@@ -189,7 +192,7 @@ public struct Ensemble: Equatable, Sendable {
 // MARK: - Stored form
 
 extension Ensemble {
-    /// A restore keeps the keys that begin with "member".
+    /// The key in `meta`. It begins with "member", because a restore keeps such keys.
     static let key = Array("memberList".utf8)
 
     func encode(into writer: inout ByteWriter) {

@@ -2,7 +2,8 @@ internal import Bytes
 internal import LogCommands
 
 extension StateView {
-    /// Nil until a member has described itself, which a single node without settings never does.
+    /// The ensemble, or nil until a member has described itself, which a single node without
+    /// settings never does.
     public var ensemble: Ensemble? {
         get throws(StateError) {
             let key = Ensemble.key
@@ -63,7 +64,8 @@ extension ApplyTransaction {
         try publishEnsemble()
     }
 
-    /// For a new cluster from this state: its clients must not be sent to the old one.
+    /// Deletes the ensemble before this state starts a new cluster, whose clients must not be sent
+    /// to the old servers.
     mutating func forgetEnsemble() throws(StateError) {
         guard try view.ensemble != nil else { return }
         let key = Ensemble.key
@@ -74,7 +76,7 @@ extension ApplyTransaction {
         try publishEnsemble()
     }
 
-    /// Writes the ensemble's text to /zookeeper/config, unless that has it.
+    /// Writes the ensemble's text to /zookeeper/config, if it differs.
     mutating func publishEnsemble(by identities: IdentityList = .none) throws(StateError) {
         let text = Array((try view.ensemble?.text ?? "").utf8)
         var key = KeyBuffer()

@@ -8,9 +8,9 @@ public import LogCommands
 public struct MemberRecord: Equatable, Sendable {
     public var node: UInt64
     public var name: ByteString
-    /// HOST:PORT of its peer port.
+    /// HOST:PORT of the member's peer port.
     public var address: ByteString
-    /// The random ID of its data directory.
+    /// The random ID of the member's data directory.
     public var directoryID: ByteString
     public var optional = OptionalFields()
 
@@ -58,7 +58,7 @@ public struct MemberRecord: Equatable, Sendable {
 }
 
 extension [MemberRecord] {
-    /// Nil until `RecordCluster`.
+    /// The cluster's ID, or nil until `RecordCluster` has been applied.
     public var clusterID: ByteString? { lazy.compactMap(\.clusterID).first }
 }
 

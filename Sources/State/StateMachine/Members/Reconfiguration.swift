@@ -8,19 +8,19 @@ public import LogCommands
 ///     | joining, leaving, members: each 0, or 1 and a byte string | version signed varint
 ///     | least voters varint | an empty `EnsembleCommand.reconfigure` with header and identities |
 public struct Reconfiguration: Equatable, Sendable {
-    /// Lines between commas, whose `server.` may be left out.
+    /// The servers to add, as comma-separated lines. The prefix `server.` may be left out.
     public var joining: String?
-    /// IDs between commas.
+    /// The IDs of the servers to remove, separated by commas.
     public var leaving: String?
-    /// The whole list; `joining` and `leaving` do not count then.
+    /// The complete new list. If it is given, `joining` and `leaving` are ignored.
     public var members: String?
-    /// -1: any.
+    /// The version that the ensemble must have; -1 matches any.
     public var version: Int64 = -1
     public var votersMin = 2
     public var header = CommandHeader()
     public var identities = IdentityList.none
 
-    /// Of the three texts together.
+    /// The limit for `joining`, `leaving` and `members` together.
     public static let textBytesMax = 32 << 10
     static let serversMax = 255
 
@@ -35,7 +35,8 @@ public struct Reconfiguration: Equatable, Sendable {
         for ensemble: Ensemble,
         synced: Set<UInt64>
     ) throws(ZnodeError) -> EnsembleCommand {
-        // As a standalone ZooKeeper responds; so does a cluster below level 4.
+        // A standalone ZooKeeper returns this error. A cluster below level 4 has no ensemble
+        // either.
         guard !ensemble.entries.isEmpty else { throw .unimplemented }
         guard version == -1 || UInt64(bitPattern: version) == ensemble.version else {
             throw .badVersion
@@ -98,8 +99,8 @@ public struct Reconfiguration: Equatable, Sendable {
             .filter { !$0.isEmpty }
     }
 
-    /// A member does not move to another port as a ZooKeeper server does, and Curator would go
-    /// where nobody listens.
+    /// Whether the line's client port is the member's real one. Unlike ZooKeeper, a member does not
+    /// move to a new port, so Curator would be sent where nobody listens.
     private static func leadsToMember(_ server: EnsembleServer, of ensemble: Ensemble) -> Bool {
         guard let port = server.client?.port, let member = ensemble.entry(id: server.id)?.member
         else { return true }
@@ -108,7 +109,7 @@ public struct Reconfiguration: Equatable, Sendable {
 }
 
 extension EnsembleServer {
-    /// Those that no other server may have: all but wildcards and loopback.
+    /// The addresses that no other server may have: all but wildcards and loopback.
     fileprivate var addresses: [Client] {
         var all = [quorumPort, electionPort].map { Client(host: host, port: $0) }
         if let client { all.append(client) }

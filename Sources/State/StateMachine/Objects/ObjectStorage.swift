@@ -14,7 +14,8 @@ enum ObjectKey {
     static let aliasTag = Array("objectAlias".utf8) + [0]
     static let ownerTag = Array("objectOwner".utf8) + [0]
     static let tableTag = Array("objectTable".utf8) + [0]
-    /// What a key has room for beside the longest name. A session's ID has 36 bytes.
+    /// The longest session ID that fits in a key beside the longest name. A session's ID has 36
+    /// bytes.
     static let sessionBytesMax = 48
 
     static func object(_ kind: ObjectKind, _ name: ByteString) -> [UInt8] {
@@ -45,7 +46,7 @@ enum ObjectKey {
 
 /// What is known of all objects of one kind.
 public struct ObjectTable: Equatable, Sendable {
-    /// Of the last write or deletion; 0: there was none.
+    /// The index of the last write or deletion; 0 if there was none.
     public var index: UInt64 = 0
     public var count = 0
 }
@@ -76,7 +77,7 @@ extension StateView {
         return try object(kind, name: ByteString(copying: span))
     }
 
-    /// Those whose names begin with `prefix`, by name.
+    /// The objects whose names begin with `prefix`, sorted by name.
     public func objects(
         _ kind: ObjectKind,
         prefix: ByteString = ""

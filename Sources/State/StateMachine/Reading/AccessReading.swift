@@ -7,10 +7,10 @@ public struct AccessCheck {
     /// The work that long lists have caused; a step is about as much as reading a row.
     public private(set) var steps = 0
     let rules: AccessRules
-    /// By the list's ID and the permissions.
+    /// The cached verdicts for long lists, keyed by the list's ID and the wanted permissions.
     private var verdicts: [UInt64: Bool] = [:]
 
-    /// Such a list is read as fast as its verdict is looked up.
+    /// A list up to this size is not cached, since reading it is as fast as a lookup.
     private static let shortBytesMax = 256
     private static let bytesPerStep = 8
 
@@ -52,7 +52,7 @@ extension StateView {
         }
     }
 
-    /// An access list by `ACLCodec`; empty if it is open.
+    /// An access list encoded by `ACLCodec`; empty if it is open.
     @inline(__always)
     @_lifetime(copy self)
     package func encodedList(_ id: ACLID) throws(StateError) -> RawSpan {

@@ -4,7 +4,7 @@ public import LogCommands
 
 /// What lists need of a node.
 public struct NodeOutline: Sendable {
-    /// Its key in the table; rows come in this order.
+    /// The node's key in the table; rows come in this order.
     public let position: ByteString
     public let name: ByteString
     public let address: ByteString
@@ -32,10 +32,10 @@ public struct CheckOutline: Sendable {
 /// Passes over the catalog that decode a few fields of each row. They use no index, and so are
 /// the same at every level.
 extension StateView {
-    /// Names with their tags that one pass remembers.
+    /// How many decoded pairs of a name and its tags one scan caches.
     private static let rememberedNamesMax = 16_384
 
-    /// Whether there are more nodes, instances and checks than this. Reads no more keys.
+    /// Whether nodes, instances and checks together exceed `limit`. Stops counting there.
     public func hasCatalogRows(above limit: UInt64) throws(StateError) -> Bool {
         var rows: UInt64 = 0
         for tag in [CatalogKey.service, CatalogKey.check, CatalogKey.node] where rows <= limit {
@@ -44,7 +44,7 @@ extension StateView {
         return rows > limit
     }
 
-    /// - Parameter name: nil: all.
+    /// Visits the node with this name, or all nodes if the name is nil.
     public func forEachNode(
         named name: ByteString?,
         _ body: (NodeOutline) -> Void
@@ -63,7 +63,7 @@ extension StateView {
         }
     }
 
-    /// - Parameter node: nil: on all.
+    /// Visits the instances on this node, or on all nodes if it is nil.
     public func forEachInstance(
         on node: ByteString?,
         _ body: (InstanceOutline) -> Void
@@ -79,7 +79,8 @@ extension StateView {
         }
     }
 
-    /// - Parameter names: by their encoding. Most instances are alike, and are not decoded whole.
+    /// - Parameter names: a cache of names with tags, keyed by their encoding. Most instances are
+    ///   alike, and are not decoded whole.
     private static func instance(
         at key: RawSpan,
         in row: RawSpan,
@@ -102,7 +103,7 @@ extension StateView {
         return InstanceOutline(position: position, node: node, id: id, service: service)
     }
 
-    /// - Parameter node: nil: on all.
+    /// Visits the checks on this node, or on all nodes if it is nil.
     public func forEachCheck(
         on node: ByteString?,
         skippingPassing: Bool,

@@ -5,7 +5,8 @@ public import LogCommands
 /// Reads nodes, services, checks and Consul's sessions. Lists are sorted by name.
 extension StateView {
     /// Whether the catalog has the indexes of level 3. Without them reads give the same results,
-    /// but pass over more rows. A record tells, since the summary lags within a batch.
+    /// but pass over more rows. This reads a marker row, since the stored summary lags within a
+    /// batch.
     public var isCatalogIndexed: Bool {
         get throws(StateError) {
             let marker = CatalogKey(CatalogKey.total)
@@ -78,7 +79,7 @@ extension StateView {
         return checks.filter { $0.definition.status == status }
     }
 
-    /// May go when `ClusterLevel.oldest` is 3.
+    /// Finds checks without the index. May go when `ClusterLevel.oldest` is 3.
     private func scannedChecks(status: CheckStatus) throws(StateError) -> [CheckRecord] {
         let prefix = CatalogKey(CatalogKey.check)
         let wanted = status.text.bytes
@@ -151,7 +152,7 @@ extension StateView {
         }
     }
 
-    /// Reads keys only.
+    /// Counts the rows under a prefix, up to `limit`, without decoding them.
     func count(
         _ prefix: borrowing CatalogKey,
         in table: Table,
@@ -228,7 +229,7 @@ extension StateView {
     }
 
     /// Visits all rows with a tag, one at a time, until `body` returns false.
-    /// - Returns: whether it never did.
+    /// - Returns: whether all rows were visited.
     @discardableResult
     func forEachRow<Row: CatalogRow>(
         _ type: Row.Type,

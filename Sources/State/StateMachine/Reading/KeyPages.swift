@@ -24,7 +24,7 @@ extension StateView {
         return borders != nil
     }
 
-    /// The keys from which on another rule may count, in order.
+    /// The sorted keys at which the deciding rule may change.
     public static func borders(of rights: Rights, below prefix: [UInt8]) -> ArraySlice<ByteString> {
         var borders: [ByteString] = []
         for rule in rights.rules

@@ -8,22 +8,22 @@ public struct ServiceInstance: Equatable, Sendable {
     public var service: ServiceRecord
     /// The checks of the node itself, sorted by ID.
     public var nodeChecks: [CheckRecord]
-    /// Sorted by ID.
+    /// The checks of this instance, sorted by ID.
     public var serviceChecks: [CheckRecord]
 }
 
 /// The checks of a node by their services.
 public struct NodeChecks: Sendable {
-    /// By the service's ID in lower case.
+    /// The checks, keyed by the service's ID in lower case.
     fileprivate var groups: [ByteString: [CheckRecord]] = [:]
 
-    /// Those without a service, sorted by ID.
+    /// The checks of the node itself, sorted by ID.
     public var ofNode: [CheckRecord] { of(service: "") }
 
-    /// Sorted by ID.
+    /// The checks of one service, sorted by ID.
     public func of(service id: ByteString) -> [CheckRecord] { groups[id.lowercased] ?? [] }
 
-    /// Those that decide a service's health: its own and its node's, sorted by ID.
+    /// The checks that decide a service's health: its own and its node's, sorted by ID.
     public func concerning(service id: ByteString) -> [CheckRecord] {
         if id.bytes.isEmpty { return ofNode }
         return (ofNode + of(service: id)).sorted {
@@ -63,7 +63,8 @@ extension StateView {
         return try referenced(by: index, under: CatalogKey(CatalogKey.check, node))
     }
 
-    /// Decodes no other checks. May go when `ClusterLevel.oldest` is 3.
+    /// Finds checks without the index, and decodes only the wanted ones. May go when
+    /// `ClusterLevel.oldest` is 3.
     private func scannedChecks(
         node: ByteString,
         services ids: [ByteString]
@@ -93,7 +94,8 @@ extension StateView {
         try checks(node: service.node, service: service.definition.id)
     }
 
-    /// Joins instances with their nodes and checks. Neighbours on one node share its reading.
+    /// Joins instances with their nodes and checks. A node is read once for consecutive instances
+    /// on it.
     public func instances(of services: [ServiceRecord]) throws(StateError) -> [ServiceInstance] {
         let scanned = try isCatalogIndexed ? nil : checks(concerning: services)
         func read(node: ByteString, service id: ByteString) throws(StateError) -> [CheckRecord] {
@@ -110,7 +112,7 @@ extension StateView {
             }
             var nodeChecks = previous?.nodeChecks ?? []
             if previous == nil { nodeChecks = try read(node: name, service: "") }
-            // Whoever looks at the instances goes through these for each.
+            // The caller goes through the node's checks again for each instance.
             try spend(steps: 10 * nodeChecks.count)
             instances.append(
                 ServiceInstance(

@@ -8,14 +8,14 @@ public enum PageStep: Sendable {
     case next
     /// The next page begins with this row.
     case stop
-    /// The same for a row that the client may not see, and that its position must not name.
+    /// Stops at a row that the client may not see, so the position must not reveal the row's name.
     case stopUnseen
 }
 
 /// Scans that a later request continues. Each takes a position, empty for the first page, and
 /// returns that of the next page, or nil at the end. A position comes from a client: any is safe.
 extension StateView {
-    /// How much of the ID of a session that it may not see a client learns from a position.
+    /// How many bytes of a hidden row's key, such as a session's ID, a position may reveal.
     private static let revealedBytes = 8
     private static let ownerBytes = 8
 
@@ -61,7 +61,7 @@ extension StateView {
     }
 
     /// Visits locked keys, by session.
-    /// - Parameter session: one that exists; nil: all.
+    /// - Parameter session: an existing session, or nil for all sessions.
     public func scanHeldKeys(
         of session: ByteString?,
         from start: [UInt8],
@@ -74,7 +74,7 @@ extension StateView {
     }
 
     /// Visits ephemeral znodes, by session. Positions are sealed, since they contain paths.
-    /// - Parameter session: nil: all.
+    /// - Parameter session: the owner, or nil for all sessions.
     public func scanEphemerals(
         of session: SessionID?,
         from sealed: [UInt8],
@@ -134,7 +134,8 @@ extension StateView {
         return writer.bytes
     }
 
-    /// Made of the session's password, which every server has, and no client but the owner.
+    /// Derives the key from the session's password, which every server has, and no client but the
+    /// owner.
     private func sealingKey(of owner: [UInt8]) throws(StateError) -> [UInt8]? {
         guard owner.count == Self.ownerBytes,
             let session = try zooKeeperSession(Self.sessionID(owner.rawSpan))
@@ -155,7 +156,8 @@ extension StateView {
         return owner + [UInt8](box.combined)
     }
 
-    /// The owner's first row if the seal does not open, as after the session's end.
+    /// Decrypts a position. If that fails, as after the session's end, the scan resumes at the
+    /// owner's first row.
     private func opened(_ sealed: [UInt8]) throws(StateError) -> [UInt8] {
         let owner = Array(sealed.prefix(Self.ownerBytes))
         guard let key = try sealingKey(of: owner),

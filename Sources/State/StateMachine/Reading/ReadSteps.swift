@@ -1,10 +1,11 @@
 package import Fairness
 
-/// What a view with a budget counts for the rows that it reads. Its user adds what is made of them.
+/// What a view with a budget counts for the rows that it reads. The caller adds the cost of
+/// processing them.
 enum ReadSteps {
-    /// A row takes these, and one for each of its bytes.
+    /// The steps for a row, in addition to one for each of its bytes.
     static let perRow = 100
-    /// A row that was deleted since the last merge of the state's buffer.
+    /// The steps for skipping a row that was deleted since the last merge of the state's buffer.
     static let perMark = 20
 }
 

@@ -5,7 +5,7 @@ public import LogCommands
 /// A service's name, with the tags of all its instances.
 public struct ServiceName: Equatable, Sendable {
     public var name: ByteString
-    /// Sorted.
+    /// The tags, sorted.
     public var tags: [ByteString]
 
     /// The names and tags of these instances, sorted by name.
@@ -23,9 +23,9 @@ public struct ServiceName: Equatable, Sendable {
 public struct ServiceUsage: Equatable, Sendable {
     public var names: UInt64 = 0
     public var instances: UInt64 = 0
-    /// Those that speak the mesh's protocol themselves.
+    /// The instances that speak the mesh's protocol themselves.
     public var native: UInt64 = 0
-    /// Those without a kind, apart from the servers' own service.
+    /// The instances without a kind, apart from the servers' own service.
     public var billable: UInt64 = 0
     public var byKind: [ByteString: UInt64] = [:]
 
@@ -82,7 +82,8 @@ extension StateView {
         tag.isPlainASCII ? tag.lowercased : ByteString(tag.text.lowercased())
     }
 
-    /// A tag that few instances have. Counts little further than its list is long.
+    /// Picks a tag that few instances have. The limit grows in rounds, so a common tag's long list
+    /// is not counted to its end.
     private func rarest(
         of tags: [ByteString],
         named name: ByteString
@@ -120,7 +121,8 @@ extension StateView {
 
     // MARK: Names
 
-    /// Sorted by name. Names and tags that differ in case are listed separately.
+    /// All services with their tags, sorted by name. Names and tags that differ in case are listed
+    /// separately.
     public func serviceNames() throws(StateError) -> [ServiceName] {
         guard try isCatalogIndexed else { return ServiceName.all(of: try distinctServices()) }
         var names: [ServiceName] = []
@@ -151,7 +153,8 @@ extension StateView {
         }
     }
 
-    /// Of instances with equal names and tags only the first. Decodes no others: most are alike.
+    /// The first instance of each combination of name and tags. Most are alike, and are not
+    /// decoded.
     private func distinctServices() throws(StateError) -> [ServiceRecord] {
         let prefix = CatalogKey(CatalogKey.service)
         var services: [ServiceRecord] = []

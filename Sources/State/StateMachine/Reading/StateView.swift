@@ -10,7 +10,7 @@ internal import LogCommands
 public struct StateView: ~Escapable {
     let reader: Reader
     let tables: StateTables
-    /// Nil: its reads are not counted.
+    /// The budget that reads are charged to; nil if they are not counted.
     package internal(set) var budget: StepBudget?
 
     @_lifetime(copy reader)

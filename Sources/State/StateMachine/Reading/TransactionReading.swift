@@ -21,7 +21,7 @@ extension StateView {
         return outcome
     }
 
-    /// nil for an operation that writes.
+    /// Runs one operation if it only reads; returns nil if it writes.
     func readOnlyStep(
         _ operation: TransactionOperation,
         _ restores: RestoreMarks,

@@ -14,13 +14,13 @@ public struct ZnodeView: ~Escapable {
 
     public var stat: Stat { record.stat }
     public var acl: ACLID { record.acl }
-    /// As stored: 0, a session, or the mark of a container or of a TTL.
+    /// The stored owner: 0, a session, or the mark of a container or of a TTL.
     public var owner: Int64 { record.owner }
     public var kind: ZnodeKind { ZnodeKind(owner: owner) }
     /// Whether the data is ZooKeeper's null, which differs from an empty buffer.
     public var dataIsNull: Bool { record.dataIsNull }
     public var dataBytes: Int { record.dataBytes }
-    /// How long it lives after its last change, unless it has children.
+    /// How long the znode lives after its last change, unless it has children.
     public var timeToLiveMilliseconds: Int64? { record.timeToLiveMilliseconds }
 
     /// The data if it is stored in the record, as up to about 1,900 bytes are; otherwise nil.
@@ -34,8 +34,8 @@ public struct ZnodeView: ~Escapable {
 }
 
 extension StateView {
-    /// nil if it does not exist. A path without a leading slash names no znode, though its key may
-    /// equal that of another path.
+    /// The znode, or nil if it does not exist. A path without a leading slash names no znode,
+    /// though its key may equal that of another path.
     @_lifetime(copy self)
     public func znode(_ path: RawSpan) throws(StateError) -> ZnodeView? {
         guard path.byteCount > 0, path[byte: 0] == NameKey.slashByte else { return nil }

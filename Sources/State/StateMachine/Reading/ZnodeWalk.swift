@@ -58,7 +58,7 @@ public struct ZnodeWalk: Sendable {
         Array(path[(path.lastIndex(of: NameKey.slashByte).map { $0 + 1 } ?? 0)...])
     }
 
-    /// The root is its own parent.
+    /// The parent's path. The root is its own parent.
     public static func parent(of path: [UInt8]) -> [UInt8] {
         let slash = path.lastIndex(of: NameKey.slashByte) ?? 0
         return slash == 0 ? [NameKey.slashByte] : Array(path[..<slash])

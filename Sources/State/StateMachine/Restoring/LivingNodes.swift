@@ -25,7 +25,7 @@ extension StateView {
             let isAlive = health.status != .critical
             let isAgent = health.ttlMilliseconds > 0
             if isAgent {
-                // One with notes is an import's, which no agent has taken over.
+                // A check with notes comes from an import, and no agent has taken it over.
                 guard isAlive, health.notes.bytes.isEmpty else { continue }
             } else {
                 let isServer = try service(node: name, id: LivingNode.serverService) != nil
@@ -45,7 +45,8 @@ extension StateView {
 }
 
 extension ApplyTransaction {
-    /// Writes them over the snapshot's catalog, whose other servers are none of this cluster.
+    /// Writes the living nodes over the snapshot's catalog, and deregisters the snapshot's servers
+    /// that are not in this cluster.
     mutating func reinstate(_ living: [LivingNode]) throws(StateError) {
         let names = Set(living.map(\.node.name.lowercased))
         for server in try view.services(named: LivingNode.serverService)
@@ -54,7 +55,7 @@ extension ApplyTransaction {
         {
             try removeService(node: server.node, id: server.definition.id)
             try releaseName(ofNode: server.node)
-            // Nothing else would ever end these, or free their locks.
+            // Nothing else would ever end these sessions, or free their locks.
             for session in try view.consulSessions(
                 node: server.node,
                 check: CheckDefinition.ofAgent

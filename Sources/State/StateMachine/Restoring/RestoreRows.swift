@@ -11,13 +11,14 @@ public enum RestoreLimits {
     /// Disk space for the last step, in sizes of the snapshot: the buffer's overflow and its run.
     /// The merge then puts the rows into the pages of the staged ones.
     public static let finishCopies = 2
-    /// A row takes up to so much more in the buffer than in a page.
+    /// The most bytes by which a row is larger in the buffer than in a page.
     static let bufferedRowBytes = 32
-    /// Of a snapshot. Leaves room for all further entries in a signed zxid.
+    /// The highest index that a snapshot may have. It leaves room for all further entries in a
+    /// signed zxid.
     static let indexMax: UInt64 = 1 << 62
-    /// Of a staged record: one page of LMDB, so that it needs no adjacent free pages.
+    /// The size of a staged record: one page of LMDB, so that it needs no adjacent free pages.
     static let chunkBytes = 4_080
-    /// LMDB's limit.
+    /// The longest key that LMDB accepts.
     static let keyBytesMax = 511
     /// Records held in memory while live ones are deleted.
     static let rowsPerStep = 1_024
@@ -33,7 +34,8 @@ enum RestoredTable: UInt8, CaseIterable {
         prefixes("member", "summary", "patrol", "restore") + prefixes(of: .event)
     private static let consulPrefixes = prefixes("token", "secret", "expiry", "acl", "object")
     private static let znodePrefixes = prefixes("lists")
-    /// Consul's configuration of autopilot was chosen for other servers.
+    /// The keys that a restore of Consul's data alone leaves as they are. They include autopilot's
+    /// configuration, since the snapshot's was chosen for other servers.
     private static let unimportedPrefixes = clusterPrefixes + prefixes(of: .autopilot)
 
     private static func prefixes(_ texts: String...) -> [[UInt8]] { texts.map { Array($0.utf8) } }
@@ -57,7 +59,7 @@ enum RestoredTable: UInt8, CaseIterable {
         }
     }
 
-    /// Whether a restore replaces all of it.
+    /// Whether a restore replaces the whole table.
     func isWhole(in scope: RestoreScope) -> Bool {
         switch self {
         case .meta: false
@@ -100,7 +102,7 @@ enum RestoredTable: UInt8, CaseIterable {
 /// ```
 struct RestoredRow {
     var table: RestoredTable
-    /// Places in the piece.
+    /// The ranges of the key and the value within the piece.
     var key: Range<Int>
     var value: Range<Int>
 
@@ -115,7 +117,7 @@ struct RestoredRow {
         writer.varBytes(value)
     }
 
-    /// Nil if the piece is malformed.
+    /// The rows of a piece, or nil if it is malformed.
     static func all(in piece: [UInt8]) -> [RestoredRow]? {
         var rows: [RestoredRow] = []
         var reader = SpanReader(piece.rawSpan)
@@ -133,7 +135,7 @@ struct RestoredRow {
         return rows
     }
 
-    /// Its table and key, which rise from row to row.
+    /// The row's table and key. Positions must rise from row to row.
     func position(in piece: [UInt8]) -> ByteString {
         ByteString([table.rawValue] + piece[key])
     }

@@ -50,7 +50,7 @@ public struct RestoreSource: Sendable {
         return bytes
     }
 
-    /// Nil after the last.
+    /// Returns the next piece, or nil after the last one.
     public mutating func nextPiece() throws(StateError) -> [UInt8]? {
         let reading = try Self.reading(environment)
         let view = StateView(reading.reader, tables: tables)

@@ -30,7 +30,7 @@ extension ApplyTransaction {
             try reinstate(living)
         }
         try restoreEnsemble()
-        // Everything has changed, which `RestoreMarks` tells.
+        // No single changes are reported: `RestoreMarks` tells readers that everything has changed.
         changes.removeSubrange(changeCount...)
         recorder = recording
         recorder?.open(entry)
@@ -86,7 +86,8 @@ extension ApplyTransaction {
         summary.zooKeeperSessionCount = snapshot.zooKeeperSessionCount
     }
 
-    /// Every `RightsCache` goes by these indexes, which the snapshot's may equal by chance.
+    /// Raises the indexes of ACLs, so that every `RightsCache` is invalidated. The snapshot's
+    /// indexes might equal the cached ones by chance.
     private mutating func touchTokenTable(wasBootstrapped: Bool) throws(StateError) {
         var table = try view.tokenTable
         // A bootstrap needs no token: neither 0 nor the number of a used reset file may come back.
@@ -102,14 +103,14 @@ extension ApplyTransaction {
     /// Clients that follow /zookeeper/config must not move to the snapshot's servers.
     private mutating func restoreEnsemble() throws(StateError) {
         let path: ByteString = "/zookeeper/config"
-        // A snapshot without it must not stop the members.
+        // A snapshot that lacks this znode must not stop the members.
         guard try view.znode(path.bytes.rawSpan) != nil else { return }
         try publishEnsemble()
     }
 
     // MARK: Deleting in steps
 
-    /// Those of all znodes, or of all keys.
+    /// Deletes the blobs of all znodes, or those of all keys.
     private mutating func deleteBlobs(ofZnodes: Bool) throws(StateError) {
         let table = ofZnodes ? tables.znodes : tables.keys
         var next: [UInt8]? = []

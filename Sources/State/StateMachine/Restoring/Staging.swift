@@ -17,7 +17,7 @@ public struct Staging: Equatable, Sendable {
     var byteCount: UInt64 = 0
     var steppedAtMilliseconds: Int64
     var scope: RestoreScope
-    /// See `RestoredRow.position`.
+    /// The `RestoredRow.position` of the last staged row.
     var position: ByteString = ""
     var snapshot: StateSummary
 
@@ -187,7 +187,7 @@ extension Staging {
             guard last < next, (1...RestoreLimits.keyBytesMax).contains(key.byteCount),
                 row.table.takes(key, in: scope)
             else { return nil }
-            // Later blobs are appended.
+            // Later entries append their blobs, so no restored blob may sort after theirs.
             if row.table == .blobs, key.byteCount != 16 || key[word: 0] > snapshot.clientIndex {
                 return nil
             }

@@ -4,7 +4,7 @@ internal import Bytes
 /// They are in the record while it fits half an LMDB page. Larger ones go to `blobs` in pieces of
 /// that size, so that LMDB never needs several adjacent free pages.
 enum BlobPlace: Equatable {
-    /// From `start` to the end of the record.
+    /// The bytes reach from `start` to the end of the record.
     case inline(start: Int, byteCount: Int)
     case pieces(BlobID, byteCount: Int)
 
@@ -12,7 +12,7 @@ enum BlobPlace: Equatable {
     static let pieceBytes = 2_000
     /// Limit of a record with its key, by the same rule.
     static let recordBytesMax = 2_030
-    /// More than the other fields of any record take.
+    /// An upper limit for the size of a record's other fields.
     static let fieldBytesMax = 110
 
     var byteCount: Int {

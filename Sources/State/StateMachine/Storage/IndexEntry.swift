@@ -47,7 +47,7 @@ extension Tally: CatalogRow {
 }
 
 protocol IndexedRow: CatalogRow {
-    /// No two have the same key.
+    /// The row's index entries, whose keys are all different.
     var indexEntries: [IndexEntry] { get }
 }
 

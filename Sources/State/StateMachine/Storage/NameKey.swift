@@ -47,7 +47,7 @@ enum NameKey {
         append(scratch.bytes.rawSpan, to: &buffer)
     }
 
-    /// The same for a path that is not shortened.
+    /// Appends the key of a znode whose path needs no shortening.
     static func append(plainPath path: RawSpan, to buffer: inout KeyBuffer) {
         let start = buffer.count
         buffer.append(path)

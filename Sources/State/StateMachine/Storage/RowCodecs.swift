@@ -96,7 +96,8 @@ extension ServiceRecord: CatalogRow {
 }
 
 extension ServiceRecord {
-    /// Equal for two rows only if their names and tags are.
+    /// The encoded name and tags. Two rows have equal bytes here only if their names and tags are
+    /// equal.
     @_lifetime(copy row)
     static func nameAndTags(in row: RawSpan) throws(BytesError) -> RawSpan {
         var reader = SpanReader(row)
@@ -131,15 +132,16 @@ extension CheckRecord: CatalogRow {
 }
 
 extension CheckRecord {
-    /// The service of a row; empty for a check of the node. Reads no more of it: a node with many
-    /// services is asked for the health of one.
+    /// The service of a row; empty for a check of the node. It decodes nothing else, since a health
+    /// query skips the checks of a node's other services.
     @_lifetime(copy row)
     static func serviceID(in row: RawSpan) throws(BytesError) -> RawSpan { try text(6, in: row) }
 
     @_lifetime(copy row)
     static func status(in row: RawSpan) throws(BytesError) -> RawSpan { try text(3, in: row) }
 
-    /// - Parameter place: among node, ID, name, status, notes, output and service.
+    /// - Parameter place: the field's position among node, ID, name, status, notes, output and
+    ///   service.
     @_lifetime(copy row)
     private static func text(_ place: Int, in row: RawSpan) throws(BytesError) -> RawSpan {
         var reader = SpanReader(row)

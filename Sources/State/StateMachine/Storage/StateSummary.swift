@@ -14,7 +14,7 @@ public import LogCommands
 public struct StateSummary: Equatable, Sendable {
     /// The rules by which entries are applied.
     public internal(set) var level = ClusterLevel.one
-    /// In the log; clients see `clientIndex`.
+    /// The log index of the last applied entry. Clients see `clientIndex` instead.
     public internal(set) var appliedIndex: UInt64 = 0
     public internal(set) var appliedTerm: UInt64 = 0
     /// Hash of all entries since `digestSince`, of what they wrote, and of records at rest; equal
@@ -31,14 +31,14 @@ public struct StateSummary: Equatable, Sendable {
     public internal(set) var keyCount: UInt64 = 0
     /// Interned ACLs besides the open one.
     public internal(set) var aclCount: UInt64 = 0
-    /// The number of the newest one.
+    /// The number of the most recently interned ACL.
     public internal(set) var aclNewest: UInt64 = 0
     public internal(set) var zooKeeperSessionCount: UInt64 = 0
 
     public internal(set) var indexes = TableIndexes()
 
     public internal(set) var restores = RestoreMarks()
-    /// What every server enforces at least. A restore into the running cluster leaves it.
+    /// What every server enforces at least. A restore into the running cluster does not change it.
     public internal(set) var protection = Protection.open
 
     /// The index of the last applied entry, as clients see it.
@@ -66,22 +66,22 @@ public struct StateSummary: Equatable, Sendable {
 public struct RestoreMarks: Equatable, Sendable {
     /// By how much clients' indexes are above the log's, so that they exceed a snapshot's.
     public internal(set) var indexOffset: UInt64 = 0
-    /// Of the last restore. Rows may be older, but no query reports a lower one.
+    /// The index of the last restore. Rows may be older, but no query reports a lower index.
     public internal(set) var index: UInt64 = 0
-    /// Of the last one that replaced the znodes.
+    /// The index of the last restore that replaced the znodes.
     public internal(set) var znodesIndex: UInt64 = 0
-    /// The last one's `RestoreCommand.id`.
+    /// The last restore's `RestoreCommand.id`.
     var id: UInt64 = 0
 
     public init() {}
 
-    /// What clients see of an index of the log since the last restore.
+    /// Converts a log index from after the last restore to the index that clients see.
     public func clientIndex(ofEntry index: UInt64) -> UInt64 {
         let (sum, isPast) = index.addingReportingOverflow(indexOffset)
         return isPast ? .max : sum
     }
 
-    /// The reverse.
+    /// Converts an index that clients see back to the log's.
     public func entry(ofClientIndex index: UInt64) -> UInt64 { index - min(index, indexOffset) }
 
     /// Whether a condition on a key's ModifyIndex holds. Some clients take that from the index of
@@ -99,9 +99,9 @@ public struct TableIndexes: Equatable, Sendable {
     public internal(set) var services: UInt64 = 0
     public internal(set) var checks: UInt64 = 0
     public internal(set) var sessions: UInt64 = 0
-    /// The last time that any service lost its last instance.
+    /// The last index at which any service lost its last instance.
     public internal(set) var serviceExtinction: UInt64 = 0
-    /// The last removal of any node.
+    /// The last index at which any node was removed.
     public internal(set) var nodeExtinction: UInt64 = 0
 }
 

@@ -46,7 +46,7 @@ struct ZnodeRecord: Equatable {
     static let timeToLiveOwner: Int64 = -1 << 56
     static let timeToLiveMillisecondsMax: Int64 = 1 << 40 - 1
 
-    /// nil if no znode can have this TTL.
+    /// The owner that marks this TTL, or nil if the TTL is out of range.
     static func owner(timeToLiveMilliseconds: Int64) -> Int64? {
         guard timeToLiveMilliseconds > 0, timeToLiveMilliseconds <= timeToLiveMillisecondsMax
         else { return nil }
@@ -79,17 +79,17 @@ struct ZnodeRecord: Equatable {
         Self.isTimeToLive(owner: owner) ? owner & Self.timeToLiveMillisecondsMax : nil
     }
 
-    /// After this time it expires, if it has no children; nil without a TTL.
+    /// The time after which the znode expires, if it has no children; nil without a TTL.
     var deadlineMilliseconds: Int64? {
         guard let lifetime = timeToLiveMilliseconds else { return nil }
         return min(max(mtimeMilliseconds, -lifetime), .max - lifetime) + lifetime
     }
 
-    /// Owned by a session, and deleted with it.
+    /// Whether a session owns the znode, which is then deleted with the session.
     var isEphemeral: Bool { Self.isSession(owner: owner) }
 
-    /// As clients see it. As in ZooKeeper's DataNode.copyStat, cversion counts deleted children
-    /// too.
+    /// The stat as clients see it. As in ZooKeeper's DataNode.copyStat, cversion counts deleted
+    /// children too.
     var stat: Stat {
         Stat(
             czxid: czxid,

@@ -164,7 +164,7 @@ extension ApplyTransaction {
         for token in tokens { _ = try apply(DeleteToken(accessor: token.definition.accessor)) }
     }
 
-    /// - Returns: whether it was stored.
+    /// - Returns: whether the object existed.
     @discardableResult
     private mutating func remove<Object: ACLObject>(
         _ type: Object.Type,
@@ -188,7 +188,7 @@ extension ApplyTransaction {
 }
 
 extension ACLReference {
-    /// Spellings in other cases lead to the same object.
+    /// The reference in lower case, since lookups ignore case.
     fileprivate var lowercased: ACLReference {
         switch self {
         case .id(let id): .id(id.lowercased)

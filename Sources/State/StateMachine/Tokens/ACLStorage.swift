@@ -10,7 +10,7 @@ public import LogCommands
 enum ACLKey {
     static let tag = Array("acl".utf8) + [0]
     static let nameTag = Array("aclName".utf8) + [0]
-    /// Of an ID or name: Consul's longest, and within LMDB's limit for a key.
+    /// The longest ID or name. It covers Consul's limits, and fits in an LMDB key.
     static let textBytesMax = 256
 
     static func objects(_ kind: ACLObjectKind) -> [UInt8] { tag + [kind.rawValue] }
@@ -26,7 +26,7 @@ enum ACLKey {
     }
 }
 
-/// CreateIndex varint, ModifyIndex varint, the definition (`Definition`).
+/// The stored form: CreateIndex varint, ModifyIndex varint, the definition (`Definition`).
 extension ACLRecord {
     func encode(into writer: inout ByteWriter) {
         writer.varint(createIndex)
@@ -56,7 +56,8 @@ extension ACLObjectRecord {
     }
 }
 
-/// IDs and names are found in any case. The built-in policies are among the policies.
+/// Reads ACL objects. Lookups by ID or name ignore case. The built-in policies are among the
+/// policies.
 extension StateView {
     public func aclObject<Object: ACLObject>(
         _ type: Object.Type,
@@ -90,7 +91,7 @@ extension StateView {
         }
     }
 
-    /// All of a kind, by ID.
+    /// All objects of a kind, sorted by ID.
     public func aclObjects<Object: ACLObject>(
         _ type: Object.Type
     ) throws(StateError) -> [ACLRecord<Object>] {

@@ -20,7 +20,7 @@ extension StateView {
         return nil
     }
 
-    /// Decodes nothing else of the row: each check of a registration asks for it.
+    /// Reads only the service's name from its row, since each check of a registration asks for it.
     private func serviceName(node: ByteString, id: ByteString) throws(StateError) -> ByteString? {
         let key = CatalogKey(CatalogKey.service, node, id)
         guard let row = try get(key.span, in: tables.catalog) else { return nil }
@@ -84,7 +84,7 @@ extension ApplyTransaction {
 }
 
 extension ApplyCaches {
-    /// Members that differ in their settings bring few scopes.
+    /// How many scopes are cached. There are several only if members differ in their settings.
     private static let scopesMax = 4
 
     fileprivate mutating func rights(in scope: RightsScope) -> RightsCache {

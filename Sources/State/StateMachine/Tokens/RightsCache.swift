@@ -11,11 +11,12 @@ public import LogCommands
 public final class RightsCache {
     public let scope: RightsScope
     private let weightMax: Int
-    /// As of `aclIndex`. Only tokens that exist, so that a client cannot fill it.
+    /// The resolved tokens as of `aclIndex`. Misses are not cached, so that a client cannot fill
+    /// the cache with invented secrets.
     private var tokens: [TokenName: ResolvedToken] = [:]
-    /// The state's, at the last call.
+    /// The state's `TokenTable.aclIndex` at the last call.
     public private(set) var aclIndex: UInt64 = 0
-    /// As of `rulesIndex`.
+    /// The compiled rights as of `rulesIndex`.
     private var compiled: [TokenLinks: Rights] = [:]
     private var rulesIndex: UInt64 = 0
     private var distinct: Set<Rights> = []
@@ -23,14 +24,14 @@ public final class RightsCache {
     private(set) var weight = 0
     private(set) var compilations = 0
 
-    /// - Parameter weightMax: links and rules above which it starts anew. Tokens are limited by the
-    ///   state.
+    /// - Parameter weightMax: the number of links and rules above which the cache is emptied. The
+    ///   state already limits the number of tokens.
     public init(scope: RightsScope, weightMax: Int = 250_000) {
         self.scope = scope
         self.weightMax = weightMax
     }
 
-    /// nil if the token does not exist or has expired.
+    /// Returns the token with its rights, or nil if it does not exist or has expired.
     /// - Parameter time: milliseconds since 1970.
     public func resolve(
         _ name: TokenName,

@@ -12,7 +12,7 @@ public struct RuleSource: Equatable, Sendable {
     }
 
     public var origin: Origin
-    /// The name of the role through which the token has it; nil: directly.
+    /// The name of the role that gives the token these rules; nil if they are linked directly.
     public var role: ByteString?
     public var rules: [AccessRule]
 }
@@ -30,8 +30,8 @@ extension StateView {
         return ResolvedToken(accessor: token.accessor, expiresAt: token.expiresAt, rights: rights)
     }
 
-    /// What counts in the datacenter: the token's own policies and identities, then those of each
-    /// role. One that is linked several times is listed the first time.
+    /// The rules that apply in the datacenter: the token's own policies and identities, then those
+    /// of each role. One that is linked several times is listed the first time.
     public func ruleSources(
         of links: TokenLinks,
         in datacenter: ByteString
@@ -64,7 +64,8 @@ extension StateView {
         return sources
     }
 
-    /// Also of an expired token. Until the anonymous token is created, it is one without links.
+    /// Looks up a token, even an expired one. Until the anonymous token is created, a token without
+    /// links stands in for it.
     public func definition(of name: TokenName) throws(StateError) -> TokenDefinition? {
         let anonymous = TokenDefinition.anonymous
         switch name {

@@ -119,7 +119,7 @@ extension ApplyTransaction {
         return keepsExpiry ? nil : .expiryChanged(old.accessor)
     }
 
-    /// Tokens that one entry reaps; the leader sends another for the rest.
+    /// The most tokens that one entry reaps; the leader sends another for the rest.
     private static let reapedMax = 4_096
 
     mutating func reapTokens() throws(StateError) -> ConsulOutcome {

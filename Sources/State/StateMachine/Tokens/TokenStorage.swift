@@ -23,7 +23,7 @@ enum TokenKey {
         secretTag + Array(SHA256.hash(data: secret.bytes))
     }
 
-    /// nil if the token does not expire.
+    /// The token's key in the index of expiries, or nil if it does not expire.
     static func expiry(of token: TokenDefinition) -> [UInt8]? {
         guard let time = token.expiresAt else { return nil }
         var writer = ByteWriter(reserving: 64)
@@ -56,22 +56,23 @@ public struct TokenTable: Equatable, Sendable {
         var count: UInt64 = 0
     }
 
-    /// Of tokens below level 3.
+    /// The most tokens that a cluster below level 3 may have.
     public static let countMax: UInt64 = 10_000
-    /// Of each kind from level 3 on. Keeps a list of all small enough for a response.
+    /// The most tokens, and the most objects of each other kind, from level 3 on. The limit keeps a
+    /// full list small enough for one response.
     public static let objectsMax: UInt64 = 100_000
 
     public init() {}
 
-    /// Of the last change to a policy or role.
+    /// The index of the last change to a policy or role.
     public var rulesIndex: UInt64 { max(policies.index, roles.index) }
 
-    /// Of the last change to anything about ACLs.
+    /// The index of the last change to anything about ACLs.
     public var aclIndex: UInt64 {
         max(max(modifyIndex, rulesIndex), max(authMethods.index, bindingRules.index))
     }
 
-    /// Of the last change to an object of this kind; 0: none.
+    /// The index of the last change to an object of this kind; 0 if there was none.
     public func index(of kind: ACLObjectKind) -> UInt64 { self[kind].index }
 
     subscript(kind: ACLObjectKind) -> Totals {
@@ -122,7 +123,8 @@ public struct TokenTable: Equatable, Sendable {
     }
 }
 
-/// CreateIndex varint, ModifyIndex varint, time zig-zag varint, the definition (`Definition`).
+/// The stored form: CreateIndex varint, ModifyIndex varint, time zig-zag varint, the definition
+/// (`Definition`).
 extension TokenRecord {
     func encode(into writer: inout ByteWriter) {
         writer.varint(createIndex)

@@ -14,7 +14,7 @@ internal import LogCommands
 enum AccessListSweep {
     static let key = Array("lists".utf8)
     static let recordsMax = 256
-    /// /zookeeper/config always uses a list.
+    /// No sweep is needed up to this many lists, since /zookeeper/config always uses one.
     static let countMin: UInt64 = 1
 
     static func mark(of id: ACLID) -> KeyBuffer {
@@ -108,7 +108,7 @@ extension ApplyTransaction {
 }
 
 extension ACLID {
-    /// Nil if the key in `acls` is not that of a list.
+    /// Reads the ID from a key of `acls`; fails if the key is not a list's.
     init?(listKey key: RawSpan) {
         guard key.byteCount == 5, key[byte: 0] == UInt8(ascii: "i") else { return nil }
         var value: UInt32 = 0

@@ -8,9 +8,10 @@ struct AccessRules {
     private let identities: [Identity]
     private let client: ClientAddress
     private let isSuper: Bool
-    /// The SASL user "super" stands for every other.
+    /// Whether the client is the SASL user "super", who matches every `sasl` entry.
     private let isSASLSuper: Bool
-    /// Of the identities' IDs; empty if there are few enough to compare each with each entry.
+    /// The hashes of the identities' IDs; empty if there are few enough to compare each with each
+    /// entry.
     private let hashes: [UInt64]
 
     private static let world: ByteString = "world"
@@ -109,19 +110,21 @@ struct AccessRules {
         }
     }
 
-    /// Any name without `@`, or `user@REALM`, or `user/host@REALM`.
+    /// Whether the ID is a valid principal: any name without `@`, or `user@REALM`, or
+    /// `user/host@REALM`.
     private static func isPrincipal(_ id: ByteString) -> Bool {
         let marks = id.bytes.filter { "/@".utf8.contains($0) }
         return !marks.contains(UInt8(ascii: "@")) || marks.elementsEqual("@".utf8)
             || marks.elementsEqual("/@".utf8)
     }
 
-    /// Empty, or with an attribute: `NAME=VALUE`.
+    /// Whether the ID can be an X.509 subject: it is empty, or has an attribute `NAME=VALUE`.
     private static func isSubject(_ id: ByteString) -> Bool {
         id.bytes.isEmpty || id.bytes.dropFirst().contains(UInt8(ascii: "="))
     }
 
-    /// As in Java, where `split(":")` drops empty parts at the end.
+    /// Whether the ID has the form `user:hash`. Empty parts at the end are dropped, as by Java's
+    /// `split(":")`.
     private static func isDigest(_ id: ByteString) -> Bool {
         let colon = UInt8(ascii: ":")
         var parts = id.bytes.split(separator: colon, omittingEmptySubsequences: false)

@@ -3,7 +3,7 @@ internal import ChangeRecords
 import Invariants
 internal import LogCommands
 
-/// create, create2, createContainer and createTTL.
+/// The rule for create, create2, createContainer and createTTL.
 extension ApplyTransaction {
     /// A decoded CreateMode.
     private struct Mode {

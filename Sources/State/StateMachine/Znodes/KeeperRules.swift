@@ -3,7 +3,8 @@ internal import LogCommands
 
 /// The operations that ClickHouse Keeper adds to ZooKeeper's, by the rules of its KeeperStorage.
 extension ApplyTransaction {
-    /// Needs the right to read the parent, if that exists.
+    /// Fails if the znode exists in the given version. Needs the right to read the parent, if that
+    /// exists.
     mutating func checkMissing(
         _ operation: borrowing VersionedPathView,
         _ identities: RawSpan
@@ -31,7 +32,7 @@ extension ApplyTransaction {
         }
         guard let parent = try parentRecord(of: root.rawSpan) else { return .deleted }
         guard try allows(.delete, parent.acl, identities) else { return .failed(.noAuth) }
-        // Parents before their children.
+        // The list has parents before their children, and is deleted in reverse.
         var paths = [root]
         var visited = 0
         while visited < paths.count {

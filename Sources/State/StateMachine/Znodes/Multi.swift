@@ -34,7 +34,8 @@ extension ApplyTransaction {
         return .multi(Self.failure(outcomes, count: count))
     }
 
-    /// Code 0 before the operation that failed, its own error, and -2 after it.
+    /// The outcomes of a failed multi: code 0 before the operation that failed, its own error, and
+    /// -2 after it.
     private static func failure(_ outcomes: [ZnodeOutcome], count: Int) -> [ZnodeOutcome] {
         invariant(
             outcomes.firstIndex { $0.error != nil } == outcomes.count - 1,

@@ -23,7 +23,7 @@ enum OwnedRow {
         NameKey.append(path, to: &key)
     }
 
-    /// nil unless it is the row of a znode with a TTL.
+    /// The deadline in a row's key, or nil if the znode has no TTL.
     static func deadline(in key: RawSpan) -> UInt64? {
         guard key.byteCount >= ownerBytes + deadlineBytes,
             key[word: 0] == UInt64(bitPattern: ZnodeRecord.timeToLiveOwner)

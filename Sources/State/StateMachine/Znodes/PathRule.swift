@@ -36,7 +36,7 @@ enum PathRule {
         return isName(path, nameStart, offset)
     }
 
-    /// Not empty, not "." and not "..".
+    /// Whether the range is a valid name: not empty, "." or "..".
     private static func isName(_ path: RawSpan, _ start: Int, _ end: Int) -> Bool {
         switch end - start {
         case 0: false

@@ -67,10 +67,10 @@ public struct QuotaExcess: Equatable, Sendable {
         case count, bytes
     }
 
-    /// The quota's.
+    /// The root of the quota's subtree.
     public var path: ByteString
     public var measure: Measure
-    /// With the write.
+    /// The usage including the write.
     public var amount: Int64
     public var limit: Int64
     public var isHard: Bool
@@ -88,7 +88,7 @@ public struct QuotaFigures: Equatable, Sendable {
     public var countHardLimit: Int64 = -1
     public var byteHardLimit: Int64 = -1
 
-    /// Longer data gives no figure; it would be read at every write.
+    /// Longer data is ignored, since every write to the subtree would have to parse it.
     static let textBytesMax = 1_024
 
     /// Count and bytes, as in zookeeper_stats.
@@ -96,7 +96,7 @@ public struct QuotaFigures: Equatable, Sendable {
 }
 
 extension QuotaFigures {
-    /// Clients write the text, so what is no figure is passed over.
+    /// Parses the figures. Clients write this text, so anything malformed is skipped.
     public init(text: [UInt8]) {
         for pair in text.split(whereSeparator: { $0 == 0x2c || $0 == 0x3b }) {
             let parts = pair.split(separator: UInt8(ascii: "="), omittingEmptySubsequences: false)
@@ -147,7 +147,7 @@ extension StateView {
         return try quota(of: path.extracting(first: nearest))
     }
 
-    /// nil unless both of its znodes exist.
+    /// The subtree's quota, or nil unless both its limits and its usage exist.
     private func quota(of subtree: RawSpan) throws(StateError) -> Quota? {
         guard let limits = try figures(at: Quota.limitsPath(of: subtree)),
             let usage = try figures(at: Quota.usagePath(of: subtree))

@@ -18,7 +18,7 @@ extension ApplyTransaction {
         return try view.quota(covering: path)
     }
 
-    /// Whether a write that adds so much is refused.
+    /// Whether the excess refuses the write. A refusal is added to `quotaExcesses`.
     mutating func refuses(_ excess: QuotaExcess?, isEnforced: Bool) -> Bool {
         guard var excess, excess.isHard, isEnforced else { return false }
         excess.isRefused = true
@@ -37,7 +37,7 @@ extension ApplyTransaction {
         try store(usage, of: quota.path.bytes.rawSpan)
     }
 
-    /// Follows a znode below /zookeeper/quota that was created or deleted.
+    /// Updates the quotas after a znode below /zookeeper/quota was created or deleted.
     mutating func quotaZnodeChanged(_ path: RawSpan, isCreated: Bool) throws(StateError) {
         caches.hasQuotas = nil
         guard isCreated, summary.level >= .four, let subtree = Quota.subtree(countedIn: path)

@@ -125,7 +125,7 @@ extension ApplyTransaction {
             !ZnodeRecord.isSession(owner: revival.owner)
         else { return .failed(.badArguments) }
         if old.isEphemeral {
-            // Its owner's watch must see that the session has lost it.
+            // The znode is deleted and created anew, so that its owner's watch sees the loss.
             let outcome = try deleteLeaf(wanted.path, identities)
             return outcome.error == nil ? try revive(wanted, identities) : outcome
         }
@@ -189,8 +189,8 @@ extension ApplyTransaction {
 }
 
 extension ZnodeRecord {
-    /// A counter that has overflowed is beyond all others.
-    /// - Returns: whether it was lower.
+    /// Raises the counter of sequential children, unless it has overflowed.
+    /// - Returns: whether the counter changed.
     fileprivate mutating func raiseSequence(to sequence: Int32) -> Bool {
         guard cversion >= 0, cversion < sequence else { return false }
         cversion = sequence

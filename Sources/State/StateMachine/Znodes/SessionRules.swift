@@ -24,7 +24,7 @@ extension ApplyTransaction {
     mutating func createSession(_ command: CreateSession) throws(StateError) -> ZnodeOutcome {
         let id = entry.header.session
         if id == .none { return .sessionRefused }
-        // Its ephemeral znodes would be taken for znodes with a TTL.
+        // With such an ID, the session's ephemeral znodes would be taken for znodes with a TTL.
         if summary.level >= .four, ZnodeRecord.isTimeToLive(owner: id.value) {
             return .sessionRefused
         }

@@ -5,7 +5,7 @@ public enum ZnodeKind: Equatable, Sendable {
     case timeToLive(milliseconds: Int64)
     case ephemeral
 
-    /// - Parameter owner: as stored.
+    /// - Parameter owner: the stored owner, which also marks containers and TTLs.
     public init(owner: Int64) {
         if ZnodeRecord.isTimeToLive(owner: owner) {
             self = .timeToLive(milliseconds: owner & ZnodeRecord.timeToLiveMillisecondsMax)

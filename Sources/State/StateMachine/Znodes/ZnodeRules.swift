@@ -149,12 +149,13 @@ extension ApplyTransaction {
         return .deleted
     }
 
-    /// Sent by the leader; the container may have a new child since.
+    /// Deletes a container that the leader found unused, unless it has gained a child since.
     mutating func deleteContainer(_ path: ByteString) throws(StateError) -> ZnodeOutcome {
         try deleteChildless(path) { $0.isContainer && $0.cversion > 0 }
     }
 
-    /// Sent by the leader; the znode may have been written, replaced or given a child since.
+    /// Deletes a znode that the leader found expired. The conditions are checked again, since it
+    /// may have been written, replaced or given a child since.
     mutating func expireZnode(_ path: ByteString) throws(StateError) -> ZnodeOutcome {
         let now = entry.timeMilliseconds
         return try deleteChildless(path) { ($0.deadlineMilliseconds ?? .max) < now }

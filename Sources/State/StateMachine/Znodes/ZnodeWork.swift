@@ -6,13 +6,14 @@ struct ZnodeWork {
     fileprivate var access: AccessCheck?
     /// The lists that the entry has stored, as the client gave them.
     fileprivate var lists: [[UInt8]: ACLID]?
-    /// A step is about as much as reading a row.
+    /// The entry's work so far. A step is about as much as reading a row.
     var steps = 0
 
-    /// From level 6 on. These numbers decide outcomes, so they change only with a level.
+    /// The limit for one entry's work, from level 6 on. These numbers decide outcomes, so they
+    /// change only with a level.
     fileprivate static let stepsMax = 500_000
     static let stepsPerRemoval = 4
-    /// Of what `auth` adds to a list.
+    /// Expanding `auth` costs a step for this many bytes that it adds to a list.
     fileprivate static let addedBytesPerStep = 2
 }
 
@@ -37,7 +38,7 @@ extension ApplyTransaction {
     ) throws(StateError) -> Bool {
         if acl == .open { return true }
         var check = try accessCheck(identities)
-        // So that its verdicts are not copied.
+        // Dropping this reference lets `check` update its cache without copying it.
         entry.znodes.access = nil
         let verdict = try check.allows(wanted, by: acl, in: view)
         entry.znodes.access = check
@@ -57,7 +58,8 @@ extension ApplyTransaction {
         }
     }
 
-    /// Nil if the list is invalid, which ZooKeeper reports before a missing right.
+    /// Decodes a client's list. Returns nil if it is invalid, which ZooKeeper reports before a
+    /// missing right.
     mutating func givenList(
         _ encoded: RawSpan,
         _ identities: RawSpan
@@ -73,11 +75,13 @@ extension ApplyTransaction {
             return nil
         }
         if summary.level >= .six { return .pending(entries) }
-        // A refused request stores its list too. May go when `ClusterLevel.oldest` is 6.
+        // Below level 6, a refused request stores its list too. May go when `ClusterLevel.oldest`
+        // is 6.
         return .stored(try store(.pending(entries), encoded: encoded, identities))
     }
 
-    /// For an operation that has passed all its checks.
+    /// Expands and interns a list. From level 6 on, only an operation that has passed its checks
+    /// does so.
     mutating func store(
         _ given: GivenList,
         encoded: RawSpan,
@@ -101,6 +105,6 @@ extension ApplyTransaction {
         }
     }
 
-    /// Has the operations of a multi expand equal lists once.
+    /// Turns on the cache by which a multi's operations expand equal lists only once.
     mutating func shareLists() { entry.znodes.lists = [:] }
 }
