@@ -58,7 +58,7 @@ import ZooKeeperAuth
         }
     }
 
-    /// Nil: any key of the keytab is tried.
+    /// The service's imported name, or nil if any key of the keytab may be tried.
     private func serviceName() throws(AuthenticationError) -> UnsafeMutableRawPointer? {
         guard let text = acceptor.service else { return nil }
         var name: UnsafeMutableRawPointer?

@@ -14,7 +14,7 @@ package struct KerberosAcceptor: Sendable {
     let keytab: String
     private(set) var principal: String
     let replayCache: String
-    /// Of krb5.conf; "" if it names none.
+    /// The default realm of krb5.conf; empty if it names none.
     package let defaultRealm: String
 
     /// Checks that the library loads, and that the keytab has a key of the principal.
@@ -47,7 +47,7 @@ package struct KerberosAcceptor: Sendable {
         try AcceptingContext(self).acquireCredentials()
     }
 
-    /// Of `service/_HOST`.
+    /// The service, if the principal has the form `service/_HOST`.
     var service: String? {
         let parts = principal.prefix { $0 != "@" }.split(separator: "/")
         return parts.count == 2 && parts[1] == "_HOST" ? String(parts[0]) : nil

@@ -49,7 +49,7 @@ import ZooKeeperAuth
         unsafe freeMessage = try library.symbol("krb5_free_error_message")
     }
 
-    /// Of krb5.conf; "" if it names none.
+    /// The default realm of krb5.conf; empty if it names none.
     func defaultRealm() throws(AuthenticationError) -> String {
         let context = unsafe try makeContext()
         defer { unsafe closeContext(context) }

@@ -25,7 +25,7 @@ import ZooKeeperAuth
     /// Room for a `krb5_keytab_entry`, whose second word is its principal.
     private static let entryWords = 16
 
-    /// - Parameter keytab: "": the system's.
+    /// - Parameter keytab: the keytab's name; empty for the system's default.
     init(of principal: String, in keytab: String, _ library: KerberosLibrary)
         throws(AuthenticationError)
     {
@@ -53,7 +53,7 @@ import ZooKeeperAuth
         unsafe library.closeContext(context)
     }
 
-    /// - Returns: whether there are any.
+    /// - Returns: whether the source has any key of the principal.
     private func copyKeys(of principal: Handle, from source: Handle, comparison: Int32)
         throws(AuthenticationError) -> Bool
     {

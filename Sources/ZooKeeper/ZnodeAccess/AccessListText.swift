@@ -6,12 +6,12 @@ extension Permissions {
         (.create, "c"), (.delete, "d"), (.read, "r"), (.write, "w"), (.admin, "a"),
     ]
 
-    /// As zkCli writes them: "cdrwa".
+    /// The permissions as zkCli writes them, such as "cdrwa".
     package var letters: String {
         String(Self.lettered.filter { contains($0.permission) }.map(\.letter))
     }
 
-    /// Nil if a letter names no permission.
+    /// Parses zkCli's letters; fails if one names no permission.
     package init?(letters: String) {
         var found: Permissions = []
         for letter in letters {
@@ -23,7 +23,7 @@ extension Permissions {
 }
 
 extension ACLEntry {
-    /// "user:x" in place of "user:hash".
+    /// The entry with a digest's hash hidden: "user:x" in place of "user:hash".
     package var masked: ACLEntry {
         guard identity.scheme == "digest" else { return self }
         let user = identity.id.bytes.prefix { $0 != UInt8(ascii: ":") }
@@ -36,19 +36,21 @@ extension ACLEntry {
 }
 
 extension [ACLEntry] {
-    /// As zkCli writes it, without digests.
+    /// The list as zkCli writes it, without digests.
     package var auditedText: String {
         map { "\($0.identity.auditedName):\($0.permissions.letters)" }.joined(separator: ",")
     }
 }
 
 extension Identity {
-    /// Nil for another text, which may be a password in the wrong place.
+    /// The scheme's name if it is a known one. Other text must not be logged, since it may be a
+    /// password in the wrong place.
     package static func knownScheme(_ scheme: ByteString) -> String? {
         ["world", "auth", "digest", "ip", "sasl", "x509"].first { $0 == scheme.text }
     }
 
-    /// Of an ACL's entry. Clients put "user:password" into the ID of `auth`, which is ignored.
+    /// The identity as the audit log shows it in an access list. The ID of `auth` is left out,
+    /// because clients put "user:password" there.
     fileprivate var auditedName: String {
         switch Self.knownScheme(scheme) {
         case nil: "?:"

@@ -9,26 +9,28 @@ package struct AuthenticationRules: Sendable {
     package var takesCertificates = false
     /// Schemes that access lists may name although no client can prove them: `authProvider`.
     package var preparedSchemes: [String] = []
-    /// `zookeeper.superUser`.
+    /// The SASL users that bypass access lists (`zookeeper.superUser`).
     package var saslSuperUsers: Set<String> = []
-    /// `X509AuthenticationProvider.superUser`.
+    /// The subject that bypasses access lists (`X509AuthenticationProvider.superUser`).
     package var certificateSuperUser: String?
-    /// `allowSaslFailedClients`.
+    /// Whether a client stays connected after SASL fails (`allowSaslFailedClients`).
     package var allowsFailedClients = false
-    /// `enforce.auth.schemes`: a client needs an identity of one of them. Empty: of none.
+    /// A client needs an identity of one of these schemes, unless the list is empty
+    /// (`enforce.auth.schemes`).
     package var requiredSchemes: [String] = []
 
     package init() {}
 }
 
-/// The rules that count now. Open connections and streams follow them, by `generation`.
+/// The rules in force. Open connections and streams notice a change by comparing `generation`.
 package final class CurrentAuthenticationRules: Sendable {
     private let stored = Mutex((own: AuthenticationRules(), clusterSchemes: [String]()))
     private let changeCount = Atomic(0)
 
     package init() {}
 
-    /// Set them from this server's settings. The cluster's required schemes count too.
+    /// The setter takes this server's own rules. The getter also applies the schemes that the
+    /// cluster requires.
     package var rules: AuthenticationRules {
         get {
             stored.withLock { stored in
@@ -46,7 +48,7 @@ package final class CurrentAuthenticationRules: Sendable {
         }
     }
 
-    /// Those that this server's settings require.
+    /// The schemes that this server's settings require.
     package var configuredSchemes: [String] { stored.withLock { $0.own.requiredSchemes } }
 
     package func adopt(clusterSchemes: [String]) {
@@ -54,6 +56,7 @@ package final class CurrentAuthenticationRules: Sendable {
         if former != clusterSchemes { changeCount.add(1, ordering: .releasing) }
     }
 
-    /// Rises after each change of `rules`, and takes no lock. Read it before them.
+    /// A counter that rises after each change of `rules`, and needs no lock. Read it before the
+    /// rules, so that no change is missed.
     package var generation: Int { changeCount.load(ordering: .acquiring) }
 }

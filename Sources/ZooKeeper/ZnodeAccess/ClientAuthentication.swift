@@ -8,7 +8,7 @@ package import ZooKeeperProtocol
 package struct ClientAuthentication {
     package enum SASLResult: Equatable {
         case reply([UInt8]?)
-        /// - Parameter code: nil: the client stays, and is told nothing.
+        /// - Parameter code: the error to send, or nil if the client stays and is told of none.
         case failed(code: ErrorCode?, reason: String)
     }
 
@@ -22,10 +22,10 @@ package struct ClientAuthentication {
     private var exchange = SASLExchange()
     /// Whether another thread has the exchange.
     package private(set) var isLent = false
-    /// What that thread has made of the token that waits.
+    /// The other thread's result for the token that is waiting.
     private var taken: Result<SASLExchange.Step, AuthenticationError>?
 
-    /// - Parameter subject: of the client's verified certificate.
+    /// - Parameter subject: the subject of the client's verified certificate.
     package init(rules: AuthenticationRules, subject: String?) {
         self.rules = rules
         isAdmitted = rules.requiredSchemes.isEmpty
@@ -47,7 +47,7 @@ package struct ClientAuthentication {
         return !isRevoked
     }
 
-    /// An auth request.
+    /// Handles an auth request.
     /// - Returns: false if it proves nothing, or the client has too many identities.
     package mutating func authenticate(
         scheme: ByteString,
@@ -75,8 +75,8 @@ package struct ClientAuthentication {
         )
     }
 
-    /// The step for this token, if it may block and is not taken yet. Call `sasl` with the token
-    /// after `takeBack`.
+    /// Returns a step for another thread to run, if this token may block and has no result yet.
+    /// After `takeBack`, call `sasl` with the same token.
     package mutating func lend(token: [UInt8]) -> LentStep? {
         guard case nil = taken, exchange.mayBlock(on: token, policy: rules.sasl) else { return nil }
         isLent = true

@@ -1,7 +1,8 @@
 package import Settings
 
 extension ResolvedSettings {
-    /// Without one, no other port serves znodes to ordinary clients.
+    /// Whether a ZooKeeper port is open. If none is, no other port serves znodes to ordinary
+    /// clients.
     package var hasZooKeeperPort: Bool {
         port(.zookeeperPort) != nil || port(.zookeeperSecurePort) != nil
     }

@@ -3,7 +3,7 @@ package import LogCommands
 
 /// Which access lists one client may give. The state machine knows no settings, and cannot decide.
 package struct ProvableLists: Sendable {
-    /// Of the client's identities, for which each `auth` entry stands.
+    /// The size of the client's identities, for which each `auth` entry stands.
     let identitiesBytes: Int
     let allowsSASL: Bool
     let allowsX509: Bool

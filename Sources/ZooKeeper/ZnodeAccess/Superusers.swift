@@ -7,7 +7,7 @@ package struct Superusers: Sendable {
     private let rules: AuthenticationRules
     private let superDigest: String?
 
-    /// Nil if no setting has ZooKeeper's clients authenticate.
+    /// Fails if no setting makes ZooKeeper's clients authenticate.
     package init?(rules: AuthenticationRules, superDigest: String?) {
         guard
             rules.sasl.isOn || rules.takesCertificates || !rules.requiredSchemes.isEmpty
@@ -24,7 +24,7 @@ package struct Superusers: Sendable {
         if let subject, rules.certificateSuperUser?.utf8.elementsEqual(subject.utf8) == true {
             return true
         }
-        // Hashes, so that the time of a comparison tells nothing of a password.
+        // Hashes are compared, so that the timing reveals nothing about a password.
         let ofSASL = rules.saslSuperUsers.compactMap { user in
             rules.sasl.passwords[user].map { SHA256.hash(data: Array("\(user):\($0)".utf8)) }
         }

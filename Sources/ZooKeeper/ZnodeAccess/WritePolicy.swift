@@ -3,12 +3,12 @@ package import LogCommands
 /// A server's settings for writes of znodes. They travel in the command, so that all nodes apply it
 /// alike, and have no effect below level 4.
 package struct WritePolicy: Equatable, Sendable {
-    /// `extendedTypesEnabled`.
+    /// Whether znodes with a TTL may be created (`extendedTypesEnabled`).
     package var allowsTimeToLive = false
-    /// `enforceQuota`.
+    /// Whether a quota's hard limit refuses writes (`enforceQuota`).
     package var enforcesQuota = false
 
-    /// Znodes that one recursive deletion takes, by either protocol.
+    /// The most znodes that one recursive deletion may remove, by either protocol.
     package static let treeCountMax: UInt64 = 100_000
 
     package init() {}

@@ -8,13 +8,14 @@
 /// `WritePolicy` is what a server's settings add to a write. `AuditRules` applies the rows' column
 /// for the audit log. `ProvableLists` decides which access lists a client may give.
 package enum IdentityLimits {
-    /// Identities of one connection, or of one request over HTTP.
+    /// The most identities of one connection, or of one request over HTTP.
     package static let countMax = 64
-    /// Bytes of their IDs, which every write carries into the log.
+    /// The total size of their IDs, which every write carries into the log.
     static let bytesMax = 4 << 10
     /// Entries of an access list that a client gives, and the bytes of their schemes and IDs.
     static let listCountMax = 2_048
     static let listBytesMax = 128 << 10
-    /// What its entries of `auth` become, each of which stands for all the client's identities.
+    /// The size to which a list's `auth` entries may expand. Each stands for all the client's
+    /// identities.
     static let expandedBytesMax = 32 << 10
 }

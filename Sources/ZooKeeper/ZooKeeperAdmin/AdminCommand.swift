@@ -8,7 +8,7 @@ package struct AdminCommand: Sendable {
         case leader, lastSnapshot, environment, getTraceMask, setTraceMask, snapshot, restore
     }
 
-    /// When it is performed.
+    /// When a command is available.
     enum Availability: Sendable {
         case always
         /// While the node serves clients.
@@ -17,7 +17,8 @@ package struct AdminCommand: Sendable {
 
     package let name: String
     let aliases: [String]
-    /// The right that it needs follows from this (`CommandAccess`), and so does its audit.
+    /// What the command reveals or changes. This decides the right that it needs (`CommandAccess`),
+    /// and whether it is audited.
     package let exposure: Exposure
     let availability: Availability
     let action: Action
@@ -46,7 +47,7 @@ package struct AdminCommand: Sendable {
     private typealias Bodies = CommandBodies
 
     // swift-format-ignore
-    /// By name.
+    /// All commands, sorted by name.
     package static let all: [AdminCommand] = [
         .init("configuration", ["conf", "config"], .status, when: .serving,
             .report(.conf, Bodies.configuration)),

@@ -6,7 +6,7 @@ import Listeners
 import LogCommands
 package import NIOCore
 
-/// One of the two ports.
+/// The AdminServer's port, or the port for Prometheus.
 package final class AdminPort: Sendable {
     private let respond: @Sendable (PortRequest) async -> PortAction
     private let gate: ProbeGate?
@@ -63,7 +63,7 @@ package final class AdminPort: Sendable {
 package struct RequestBody: Sendable {
     fileprivate let connection: NIOLoopBound<AdminConnection>
 
-    /// Nil at its end. For one caller at a time.
+    /// Returns the next piece, or nil at the body's end. Only one call may be pending at a time.
     package func next() async throws(AdminFailure) -> [UInt8]? {
         let loop = connection.eventLoop
         let piece = loop.flatSubmit { connection.value.nextPiece(on: loop) }
@@ -72,7 +72,8 @@ package struct RequestBody: Sendable {
         }
     }
 
-    /// Closing a socket with unread bytes would reset it, and lose the response.
+    /// Reads and discards the rest of the body. Closing a socket with unread bytes would reset it,
+    /// and lose the response.
     fileprivate func drop() async throws(AdminFailure) {
         connection.eventLoop.execute { connection.value.dropsBody = true }
         while try await next() != nil { continue }
@@ -92,7 +93,7 @@ struct PortRequest: Sendable {
         return pair.map { String($0.dropFirst(name.count + 1)) }
     }
 
-    /// The response to another method, as Jetty's.
+    /// Jetty's response to a method outside `methods`; nil if the request's method is among them.
     func refusal(unless methods: [String]) -> Response? {
         guard !methods.contains(method) else { return nil }
         var response = Response(status: ["OPTIONS": 200, "TRACE": 403][method] ?? 405)

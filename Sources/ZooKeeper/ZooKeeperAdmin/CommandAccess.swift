@@ -11,11 +11,11 @@ struct CommandAccess {
     enum Right {
         case read
         case change
-        /// The whole tree, whatever its lists say. Unlike in ZooKeeper, world:anyone grants none of
-        /// it, and each permission is needed, not just one.
+        /// Access to the whole tree, whatever its lists say. Unlike in ZooKeeper, world:anyone
+        /// grants none of it, and each permission is needed, not just one.
         case all
 
-        /// Nil: it needs none.
+        /// The right for a command with this exposure, or nil if it needs none.
         init?(for exposure: Exposure) {
             switch exposure {
             case .status: return nil
@@ -29,7 +29,7 @@ struct CommandAccess {
     private let sources: AdminSources
     private let client: ClientAddress
     private var proved: ClientAuthentication
-    /// Nil without a header.
+    /// Whether the `Authorization` header proved an identity; nil if there is no such header.
     private var isHeaderValid: Bool?
 
     init(header: String?, from client: ClientAddress, sources: AdminSources) {

@@ -24,7 +24,7 @@ enum CommandBodies {
         ]
     }
 
-    /// Not zoo.cfg itself, which may have passwords.
+    /// Shows the text of `conf` instead of zoo.cfg, which may contain passwords.
     static func initialConfiguration(_ facts: ServerFacts) -> Members {
         [
             (

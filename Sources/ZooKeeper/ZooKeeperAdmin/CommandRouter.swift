@@ -4,7 +4,7 @@ import ZooKeeperProtocol
 
 /// Responds to the requests of the AdminServer.
 struct CommandRouter: Sendable {
-    /// Of the list of commands, without a slash at its end.
+    /// The URL path of the list of commands, without a trailing slash.
     let path: String
     let sources: AdminSources
 

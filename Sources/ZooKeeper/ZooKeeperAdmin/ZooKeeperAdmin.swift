@@ -21,7 +21,7 @@ package struct AdminSources: Sendable {
 
     /// What only a node that serves can tell.
     package struct Node: Sendable {
-        /// The word's resets are performed.
+        /// Returns what a four-letter word reports, after performing the word's resets.
         let facts: @Sendable (FourLetterWord) async -> ServerFacts?
         /// Sets the mask unless it is nil, and returns it.
         let traceMask: @Sendable (Int64?) -> Int64
@@ -38,7 +38,7 @@ package struct AdminSources: Sendable {
             self.lastSnapshot = lastSnapshot
         }
 
-        /// While the node starts or stops. The mask is ZooKeeper's default.
+        /// The stand-in while the node starts or stops. The mask is ZooKeeper's default.
         package static let absent = Node(
             facts: { _ in nil },
             traceMask: { $0 ?? 306 },
@@ -47,7 +47,7 @@ package struct AdminSources: Sendable {
     }
 
     package var node: Node
-    /// Nil if the command is disabled.
+    /// Makes snapshots; nil if the command is disabled.
     package var snapshot: SnapshotCommand?
     /// Returns the zxid of the restore; nil if the command is disabled.
     package var restore: Restore?
@@ -57,7 +57,7 @@ package struct AdminSources: Sendable {
     package var superDigest: String?
     /// Whether a port of ZooKeeper serves clients without a certificate.
     package var servesUncertified = true
-    /// Nil: off.
+    /// The audit log, or nil if auditing is off.
     package var audit: AuditLog?
 
     package init(node: Node, processMetrics: @escaping @Sendable () -> [Metric]) {
@@ -78,9 +78,10 @@ package struct AdminFailure: Error {
 }
 
 enum AdminLimits {
-    /// For a request to arrive, and for each piece of a response to leave: Jetty's idle timeout.
+    /// The time for a request to arrive, and for each piece of a response to leave: Jetty's idle
+    /// timeout.
     static let timeoutSeconds: Int64 = 30
-    /// Of a snapshot, in memory at a time.
+    /// How much of a snapshot is held in memory at a time.
     static let pieceBytes = 256 << 10
     /// Open connections of one port; further ones are closed.
     static let connectionsMax = 256

@@ -53,7 +53,7 @@ struct DigestExchange {
             let own = Self.digest(secret: secret, fields: fields, method: "")
             return .proved(name: user, reply: Array("rspauth=".utf8) + own)
         }
-        // An unknown name may be a password in the wrong place.
+        // An unknown name is not reported, since it may be a password in the wrong place.
         throw AuthenticationError(password == nil ? "unknown user" : "wrong password for \(user)")
     }
 
@@ -70,7 +70,7 @@ struct DigestExchange {
         )
     }
 
-    /// Of the parts with colons between them.
+    /// The MD5 hash of the parts, joined by colons.
     private static func md5(_ parts: [[UInt8]]) -> [UInt8] {
         Array(Insecure.MD5.hash(data: Array(parts.joined(separator: [UInt8(ascii: ":")]))))
     }
@@ -85,12 +85,12 @@ struct DigestExchange {
         return bytes.count == text.unicodeScalars.count ? bytes : Array(text.utf8)
     }
 
-    /// In a time that does not tell where they differ.
+    /// Compares in constant time, so that the timing does not reveal where the values differ.
     private static func areEqual(_ left: [UInt8], _ right: [UInt8]) -> Bool {
         left.count == right.count && zip(left, right).reduce(0) { $0 | ($1.0 ^ $1.1) } == 0
     }
 
-    /// `name=value` and `name="value"` between commas.
+    /// Parses a comma-separated list of `name=value` and `name="value"`.
     private static func directives(
         in response: [UInt8]
     ) throws(AuthenticationError) -> [String: [UInt8]] {

@@ -12,7 +12,7 @@ package struct JAASFile: Equatable, Sendable {
     /// The users of a section with Kerberos. ZooKeeper serves no DIGEST-MD5 then, so their
     /// passwords may be long forgotten.
     package private(set) var ignoredUsers: [String] = []
-    /// Of the Kerberos module, if there is one; "" where it names none.
+    /// The Kerberos module's keytab: nil if there is no such module, and empty if it names none.
     package private(set) var keytab: String?
     package private(set) var principal = ""
 

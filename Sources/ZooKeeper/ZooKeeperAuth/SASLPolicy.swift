@@ -1,6 +1,6 @@
 /// Whom SASL admits, and under which name.
 package struct SASLPolicy: Sendable {
-    /// By user, for DIGEST-MD5.
+    /// The passwords for DIGEST-MD5, keyed by user.
     package var passwords: [String: String] = [:]
     /// See `JAASFile.ignoredUsers`.
     package var ignoredUsers: [String] = []

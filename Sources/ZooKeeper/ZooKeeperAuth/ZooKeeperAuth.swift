@@ -15,8 +15,8 @@ package struct AuthenticationError: Error, Equatable, CustomStringConvertible, S
 }
 
 enum SASLLimits {
-    /// A client's response in DIGEST-MD5 (RFC 2831, 2.1.2).
+    /// The limit for a client's response in DIGEST-MD5 (RFC 2831, 2.1.2).
     static let digestBytesMax = 4_096
-    /// A Kerberos token; Windows issues none above 65,535 bytes.
+    /// The limit for a Kerberos token; Windows issues none above 65,535 bytes.
     static let tokenBytesMax = 128 << 10
 }

@@ -4,16 +4,16 @@ package import Settings
 /// of the JVM.
 package struct ZooCfg {
     let path: String
-    /// Trimmed, as ZooKeeper does.
+    /// The properties of zoo.cfg, trimmed as ZooKeeper trims them.
     private(set) var keys = PropertySet()
-    /// The JVM's, with their whole names.
+    /// The JVM's `-D` properties, with their full names.
     private(set) var flags = PropertySet()
     let dataDirectory: Property
     let ensemble: ServerList
-    /// Nil without `myid`.
+    /// The server's ID, from `myid` or else the image's variable; nil if there is neither.
     private(set) var serverID: Property?
     private(set) var image: ContainerImage?
-    /// Of the image's variable, which counts with a mounted file too.
+    /// The level from the image's variable, which applies even if a zoo.cfg is mounted.
     private(set) var logLevel: Property?
     private(set) var warnings: [String] = []
     private let script: ShellScript
@@ -35,7 +35,8 @@ package struct ZooCfg {
         return try ZooCfgTranslation(file, own: settings, on: host).result
     }
 
-    /// - Parameter isNamed: false: the image's variables count if there is no such file.
+    /// - Parameter isNamed: whether the operator gave the path. If not, the image's variables stand
+    ///   in for a missing file.
     init(
         path: String,
         isNamed: Bool,

@@ -18,13 +18,14 @@ import Settings
 /// applies it, with `PortTranslation` and `AccessTranslation`.
 package struct ZooKeeperHost {
     package var environment: [String: String] = [:]
-    /// Stands for 0.0.0.0 in this server's own line.
+    /// The host name, which stands for 0.0.0.0 in this server's own line.
     package var name = "localhost"
     package var hasIPv6 = false
     package var hasDirectory: (_ path: String) -> Bool = { _ in false }
-    /// Of a directory, without those of directories. It throws if there is no such directory.
+    /// Lists a directory's files, without subdirectories. Throws if the directory does not exist.
     package var fileNames: (_ directory: String) throws -> [String] = { _ in [] }
-    /// Nil if the file does not exist. Reads at most one byte more than `bytesMax`.
+    /// Returns a file's contents, or nil if it does not exist. Reads at most one byte more than
+    /// `bytesMax`.
     private let contents: (_ path: String, _ bytesMax: Int) throws -> [UInt8]?
 
     package init(contents: @escaping (_ path: String, _ bytesMax: Int) throws -> [UInt8]?) {
@@ -52,7 +53,7 @@ package struct ZooKeeperHost {
         return path
     }
 
-    /// Without the line break at its end.
+    /// Reads a secret from a file, and drops a trailing line break.
     func secret(in path: String, namedBy source: Property) throws(ConfigurationError) -> String {
         guard let bytes = try file(path) else { throw source.invalid("there is no file \(path)") }
         let text = String(decoding: bytes, as: UTF8.self)
@@ -63,23 +64,22 @@ package struct ZooKeeperHost {
 /// Limits of files and their contents, above what any installation needs.
 enum ZooCfgLimits {
     static let fileBytesMax = 1 << 20
-    /// Keys of a file.
+    /// The most keys in one file.
     static let keysMax = 2_000
-    /// A krb5.conf with all that it includes.
+    /// The most files that are read for one krb5.conf, counting its includes.
     static let kerberosFilesMax = 200
-    /// With `group` lines, for which each set of voters is tried.
+    /// The most voters for which `group` lines are checked, since every subset of them is tried.
     static let groupedVotersMax = 9
-    /// All that scripts read and expand.
+    /// The total bytes that scripts may read and expand.
     static let expandedBytesMax = 4 << 20
     /// What each command that is run counts towards `expandedBytesMax`.
     static let commandBytes = 32
-    /// Of a script's commands, quotes, functions and sourced files.
+    /// The deepest nesting of a script's commands, quotes, functions and sourced files.
     static let nestingMax = 48
-    /// Of a `for` loop that is followed turn by turn.
+    /// The most iterations of a `for` loop that are evaluated one by one.
     static let loopTurnsMax = 64
-    /// `@argfile` and `-XX:VMOptionsFile`.
+    /// The most files that `@argfile` and `-XX:VMOptionsFile` may name.
     static let flagFilesMax = 16
-    /// The path of a Unix socket.
     static let socketPathBytesMax = 103
     /// Characters of a key or value in a message.
     static let shownCharactersMax = 120
@@ -109,7 +109,7 @@ struct Property: Equatable, Sendable {
         return isTemplate ? "; fill in the template's placeholders" : ""
     }
 
-    /// As Java's `Integer.parseInt`.
+    /// Parses the value as Java's `Integer.parseInt` does.
     func integer() throws(ConfigurationError) -> Int {
         guard let number = Int32(value) else { throw unexpected("a number") }
         return Int(number)
@@ -118,38 +118,38 @@ struct Property: Equatable, Sendable {
     /// The file of `java.security.auth.login.config`, which may be a URL.
     var jaasPath: String { String(value.trimmingPrefix("=").trimmingPrefix("file:")) }
 
-    /// As Java's `Boolean.parseBoolean`: anything else is false.
+    /// Whether the value is "true" in any case, as in Java's `Boolean.parseBoolean`.
     var isTrue: Bool { value.lowercased() == "true" }
 }
 
 extension StringProtocol {
-    /// As Java's `trim`.
+    /// The text without blanks and control characters at its ends, like Java's `trim`.
     var trimmed: String {
         let scalars = Array(unicodeScalars.drop { $0.value <= 0x20 })
         let end = scalars.lastIndex { $0.value > 0x20 } ?? -1
         return String(String.UnicodeScalarView(scalars[..<(end + 1)]))
     }
 
-    /// Shortened, and without control characters.
+    /// The text for a message: shortened, and with control characters replaced.
     var shown: String {
         let start = unicodeScalars.prefix(ZooCfgLimits.shownCharactersMax)
         let parts = start.map { $0.properties.generalCategory == .control ? "?" : String($0) }
         return parts.joined() + (start.count < unicodeScalars.count ? "..." : "")
     }
 
-    /// As Java's `split`, which drops empty parts only at the end.
+    /// Splits like Java's `split`, which drops empty parts only at the end.
     func parts(between separator: Character) -> [String] {
         var parts = split(separator: separator, omittingEmptySubsequences: false).map { String($0) }
         while parts.count > 1, parts.last == "" { parts.removeLast() }
         return parts
     }
 
-    /// As `dirname`.
+    /// The path's parent, as `dirname` prints it.
     var directory: String {
         let parents = split(separator: "/").dropLast().joined(separator: "/")
         return hasPrefix("/") ? "/" + parents : parents.isEmpty ? "." : parents
     }
 
-    /// As a shell splits a variable without quotes.
+    /// The words into which a shell splits an unquoted variable.
     var words: [String] { split(whereSeparator: \.isWhitespace).map { String($0) } }
 }

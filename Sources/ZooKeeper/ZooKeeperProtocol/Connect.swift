@@ -12,7 +12,8 @@ package struct ConnectRequest: Equatable, Sendable {
     package var timeoutMilliseconds: Int32
     package var session: Int64
     package var password: [UInt8]
-    /// nil: the client is too old for the field; the reply then omits it too.
+    /// Whether the client accepts a read-only server. It is nil if the client is too old for the
+    /// field; the reply then omits it too.
     package var readOnly: Bool?
 
     package init(
@@ -41,7 +42,7 @@ package struct ConnectRequest: Equatable, Sendable {
         readOnly = reader.remaining > 0 ? try reader.bool() : nil
     }
 
-    /// Includes the frame's length.
+    /// Writes the request, preceded by the frame's length.
     package func encodeFrame(into writer: inout ByteWriter) {
         let fixed = 28 + password.count
         writer.integer(Int32(readOnly == nil ? fixed : fixed + 1))
@@ -81,7 +82,7 @@ package struct ConnectReply: Equatable, Sendable {
         self.readOnly = readOnly
     }
 
-    /// The session has expired or does not exist.
+    /// The reply for a session that has expired or does not exist.
     package static func refusal(readOnly: Bool?) -> ConnectReply {
         ConnectReply(
             timeoutMilliseconds: 0,
@@ -100,7 +101,7 @@ package struct ConnectReply: Equatable, Sendable {
         readOnly = reader.remaining > 0 ? try reader.bool() : nil
     }
 
-    /// Includes the frame's length.
+    /// The reply's size, including the frame's length field.
     package var frameBytes: Int { 24 + password.count + (readOnly == nil ? 0 : 1) }
 
     @_lifetime(output: copy output)

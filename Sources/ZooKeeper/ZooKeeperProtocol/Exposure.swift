@@ -17,7 +17,7 @@ package enum Exposure: CaseIterable, Sendable {
 /// When a request reaches the audit log. One that is denied always does.
 package enum AuditRule: Sendable {
     case always
-    /// If the log includes reads.
+    /// The request is logged if the audit log includes reads.
     case asRead
     case denials
 }

@@ -20,7 +20,7 @@ package enum FourLetterWord: String, CaseIterable, Sendable {
     case wchp
     case wchs
 
-    /// Sent by an interrupted telnet client: IAC IP IAC TM.
+    /// What an interrupted telnet client sends: IAC IP IAC TM.
     package static let telnetClose: UInt32 = 0xfff4_fffd
 
     /// - Parameter code: the four letters, big-endian.
@@ -48,24 +48,24 @@ package enum FourLetterWord: String, CaseIterable, Sendable {
 }
 
 extension FourLetterWord {
-    /// All that is known of a word but its text. Each needs its place in the whitelist, and no
-    /// identity.
+    /// The properties of a word. To use it, a client needs no identity, but the word must be in the
+    /// whitelist.
     package struct Row: Sendable {
         package let exposure: Exposure
         package let source: Source
-        /// What follows the four letters.
+        /// The number of bytes that follow the four letters.
         package let bodyBytes: Int
     }
 
     /// Where the response comes from.
     package enum Source: Sendable {
-        /// It responds even while no clients are served.
+        /// The process itself, so the word works even while no clients are served.
         case process
         /// The connection's event loop.
         case loop
         /// All event loops: their counts, and also their connections or watches.
         case counts, connections, watches
-        /// Their connections, and the state's sessions with their ephemeral znodes.
+        /// All loops' connections, and the state's sessions with their ephemeral znodes.
         case sessions
         /// All event loops, which reset those counters.
         case connectionReset, serverReset

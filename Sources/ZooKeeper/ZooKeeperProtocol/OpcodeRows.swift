@@ -1,9 +1,9 @@
 package import LogCommands
 
 extension Opcode {
-    /// All that is known of a request but its record. The longest of each is `jute.maxbuffer`.
+    /// The properties of an opcode. It has no size limit, since `jute.maxbuffer` applies to all.
     package struct Row: Sendable {
-        /// As `cons` prints a connection's last operation (Request.op2String).
+        /// The name with which `cons` prints a connection's last operation (Request.op2String).
         package let shortName: StaticString
         package let needs: Need
         package let work: Work
@@ -16,14 +16,15 @@ extension Opcode {
 
     package enum Need: Sendable {
         case nothing
-        /// An identity of a required scheme, if the server requires one. So do the cases below.
+        /// An identity of a required scheme, if the server requires one. The cases below include
+        /// this.
         case admission
-        /// By the access list of the znode.
+        /// Permissions that the znode's access list must grant.
         case read, readOrAdmin
-        /// What the state machine's rule asks for, in the order of the log.
+        /// Whatever the state machine's rule requires when the entry is applied.
         case rule
 
-        /// One of which the event loop must find in the znode's list.
+        /// The permissions that the event loop checks. The znode's list must grant at least one.
         package var permissions: Permissions {
             switch self {
             case .read: .read
@@ -37,9 +38,9 @@ extension Opcode {
         case logged(LoggedRequest)
         /// Reads at the path that its record begins with.
         case readsPath
-        /// Any other that the event loop responds to by itself.
+        /// Any other request that the event loop responds to by itself.
         case local
-        /// No request of its own: the connection closes.
+        /// The opcode is not valid as a request of its own, and closes the connection.
         case unserved
 
         package var logged: LoggedRequest? {

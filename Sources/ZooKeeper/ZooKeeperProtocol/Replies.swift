@@ -4,7 +4,7 @@ package import LogCommands
 /// The start of every reply and every watch event.
 package struct ReplyHeader: Equatable, Sendable {
     package static let byteCount = 16
-    /// Includes the frame's length.
+    /// The header's size, including the frame's length field.
     package static let frameBytes = 20
 
     package var xid: Int32

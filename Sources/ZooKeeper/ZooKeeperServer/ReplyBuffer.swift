@@ -60,7 +60,7 @@ struct ReplyBuffer {
         }
     }
 
-    /// A path only: create, sync.
+    /// The reply to create and sync, which is only a path.
     mutating func path(_ header: ReplyHeader, _ path: RawSpan) {
         let bodyBytes = 4 + path.byteCount
         let size = ReplyHeader.frameBytes + bodyBytes
@@ -70,7 +70,7 @@ struct ReplyBuffer {
         }
     }
 
-    /// create2, createContainer, createTTL.
+    /// The reply to create2, createContainer and createTTL.
     mutating func pathAndStat(_ header: ReplyHeader, _ path: RawSpan, _ stat: Stat) {
         let bodyBytes = 4 + path.byteCount + Stat.byteCount
         let size = ReplyHeader.frameBytes + bodyBytes

@@ -7,7 +7,8 @@ package final class SessionIDGenerator: Sendable {
     private let next: Atomic<UInt64>
     let randomWord: @Sendable () -> UInt64
 
-    /// - Parameter wallMilliseconds: with which ids begin, so that they are new after a restart.
+    /// - Parameter wallMilliseconds: the time that seeds the IDs, so that they are new after a
+    ///   restart.
     package init(
         serverID: UInt8,
         wallMilliseconds: Int64,
@@ -40,6 +41,6 @@ package final class SessionIDGenerator: Sendable {
         return bytes
     }
 
-    /// Says which connection a session belongs to; never 0.
+    /// A random token that identifies a connection. It is odd, and so never 0.
     func connection() -> UInt64 { randomWord() | 1 }
 }

@@ -42,7 +42,7 @@ final class ZooKeeperConnection {
     /// Formats the response to a four-letter word.
     var reportJob: WorkerJob?
 
-    /// - Parameter subject: of the client's verified certificate.
+    /// - Parameter subject: the subject of the client's verified certificate.
     init(loop: ZooKeeperLoop, frontEnd: ZooKeeperFrontEnd, subject: String?) {
         self.loop = loop
         replica = loop.replica
@@ -169,7 +169,7 @@ final class ZooKeeperConnection {
         return false
     }
 
-    /// For the work of a four-letter word, which reads no further frames.
+    /// Runs a four-letter word's work in the connection's next turn. No further frames are read.
     func inTurn(of share: ShareID, _ body: @escaping () -> Void) {
         guard isAttached else { return }
         let turns = loop.turns
@@ -339,7 +339,7 @@ final class ZooKeeperConnection {
 
     // MARK: Closing
 
-    /// Called regularly by the loop.
+    /// Checks timeouts and the backlog, and frees unused memory. The loop calls this regularly.
     func sweep(at time: Int64) {
         followRules()
         if isAttached { dispatcher.watches.releaseUnusedMemory() }
@@ -375,7 +375,7 @@ final class ZooKeeperConnection {
         if client.session.hasTimedOut(at: time - limits.touchMilliseconds) { close(.sessionEnded) }
     }
 
-    /// Whether it stays open while the node is read-only.
+    /// Whether the connection stays open while the node is read-only.
     var needsNoLeader: Bool { client.session.isReadOnly || client.session.id == .none }
 
     /// Finishes what is in work, then closes.
@@ -464,7 +464,7 @@ extension ZooKeeperConnection: LoopClient {
             if case .znode(.sessionAttached) = outcome { loop.usage.resumedSessions += 1 }
             action = output.write { out in out.respond(to: request, outcome, zxid: index) }
         case .barrier(let index):
-            // Not lower than what the client has seen already.
+            // The zxid must not be lower than one that the client has already seen.
             let index = max(Int64(bitPattern: index), meter.statistics.lastZxid)
             zxid = index
             action = output.write { out in out.respond(toSync: request, zxid: index) }

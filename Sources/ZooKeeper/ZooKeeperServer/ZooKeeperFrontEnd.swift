@@ -34,7 +34,7 @@ package final class ZooKeeperFrontEnd: Sendable {
         var ports = (plain: -1, secure: -1)
     }
 
-    /// On which clients are served; -1: off.
+    /// The ports on which clients are served; -1 for one that is off.
     package var ports: (plain: Int, secure: Int) {
         get { state.withLock { $0.ports } }
         set { state.withLock { $0.ports = newValue } }
@@ -85,7 +85,7 @@ package final class ZooKeeperFrontEnd: Sendable {
 
     /// Adds the connection's handler to an accepted channel; called on the channel's loop, after
     /// the handlers of TLS were added.
-    /// - Parameter subject: of the client's verified certificate.
+    /// - Parameter subject: the subject of the client's verified certificate.
     package func initialize(_ channel: any Channel, subject: String? = nil) throws {
         guard let loop = loop(of: channel) else { throw ZooKeeperRejection.noPort }
         let address = ClientAddress(channel.remoteAddress)

@@ -5,7 +5,7 @@ import ZnodeAccess
 
 /// Limits of the ZooKeeper front end, with the real server's defaults where it has them.
 package struct ZooKeeperLimits: Sendable {
-    /// Size of a JAAS file.
+    /// The largest JAAS file.
     static let jaasBytesMax = 4 << 20
     /// Kerberos tickets that wait to be accepted; the clients of further ones are disconnected.
     static let waitingTicketsMax = 4_096
@@ -22,7 +22,8 @@ package struct ZooKeeperLimits: Sendable {
     /// Maximum response to a multiRead; a larger one is a marshalling error. The real server's
     /// limit is 2 GiB, its clients' is jute.maxbuffer: 1 or 4 MiB by default.
     package var multiReadBytesMax = 32 << 20
-    /// What a multiRead reserves, until its response is longer and it reserves that maximum.
+    /// The memory that a multiRead reserves at first. If its response grows beyond this, it
+    /// reserves `multiReadBytesMax`.
     static let multiReadBytesUsual = 1 << 20
     /// A longer multi is decoded by a worker: a megabyte of small steps takes 20 ms.
     package var multiBytesOnLoopMax = 128 << 10
@@ -41,7 +42,7 @@ package struct ZooKeeperLimits: Sendable {
     static let removedWatchesMax = 64
     /// Lines of the audit log for the failed operations of one multi or multiRead.
     static let auditedFailuresMax = 1_000
-    /// For a frame to arrive once memory is reserved for it.
+    /// The time for a frame to arrive once memory is reserved for it.
     package var frameMilliseconds: Int64 = 120_000
     /// Connections, watches and sessions that a four-letter word formats on its event loop.
     package var reportedItemsMax = 2_000
@@ -72,7 +73,7 @@ package struct ZooKeeperLimits: Sendable {
     /// How long a client may read nothing from a full socket before its connection is closed. A
     /// slow reader is never timed out.
     package var unsentMilliseconds: Int64 = 30_000
-    /// The same while events are waiting.
+    /// The shorter timeout that applies once more than `unsentEventBytes` of events are waiting.
     package var unsentEventMilliseconds: Int64 = 3_000
     /// Minimum time between two renewals of a session at the leader, however busy the client is.
     package var touchMilliseconds: Int64 = 100

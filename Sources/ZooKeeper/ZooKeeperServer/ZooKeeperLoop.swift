@@ -20,7 +20,7 @@ final class ZooKeeperLoop {
     let logger: Logger
     /// Receives reports of slow and traced requests.
     let watch: RequestWatch
-    /// Nil: off.
+    /// The audit log, or nil if auditing is off.
     let audit: AuditLog?
     var sampler: Sampler
     var traffic = TrafficCounts()
@@ -102,7 +102,7 @@ final class ZooKeeperLoop {
         return knownLevel
     }
 
-    /// For a fact without which the request can go on. Nil if the read failed.
+    /// Reads something that the request can do without. A failure is logged, and gives nil.
     func readOrLog<Result>(_ body: (borrowing StateView) throws(StateError) -> Result) -> Result? {
         do { return try replica.read(body) } catch {
             stateFailed(error)
@@ -123,7 +123,7 @@ final class ZooKeeperLoop {
 
     private var connectionsInOrder: [ZooKeeperConnection] { inOrder(connections.values) }
 
-    /// Sorts them, so that simulations are reproducible.
+    /// Sorts connections by slot, so that simulations are reproducible.
     private func inOrder(_ chosen: some Sequence<ZooKeeperConnection>) -> [ZooKeeperConnection] {
         chosen.sorted { $0.client.slot.rawValue < $1.client.slot.rawValue }
     }

@@ -13,18 +13,18 @@ package struct ZooKeeperSettings: Sendable {
     /// Limits to which a client's timeout is adjusted; 2 and 20 ticks by default.
     package var minSessionTimeoutMilliseconds: Int32 = 4_000
     package var maxSessionTimeoutMilliseconds: Int32 = 40_000
-    /// `4lw.commands.whitelist`.
+    /// The words that the server responds to (`4lw.commands.whitelist`).
     package var fourLetterWords: Set<FourLetterWord> = [.srvr]
     /// `standaloneEnabled`. Without it the only voter calls itself the leader.
     package var mayBeStandalone = true
-    /// `readonlymode.enabled`.
+    /// Whether a node without a leader serves read-only clients (`readonlymode.enabled`).
     package var hasReadOnlyMode = false
     /// `DigestAuthenticationProvider.superDigest`: "super:" and the hash; nil: there is no
     /// superuser.
     package var superDigest: String?
     /// Sessions get the passwords that ZooKeeper would give them.
     package var derivesPasswords = false
-    /// Nil: reconfigs are disabled.
+    /// How reconfigs reach the leader; nil if they are disabled.
     package var reconfig: ReconfigSettings?
     package var authentication = CurrentAuthenticationRules()
     package var writes = WritePolicy()
@@ -32,13 +32,13 @@ package struct ZooKeeperSettings: Sendable {
     package var requestMemory = AddressBudget.requestMemory
     package var responseMemory = AddressBudget.responseMemory
     package var watchMemory = ZooKeeperLimits().makeWatchBudget()
-    /// For long counts, and the long responses of four-letter words.
+    /// The threads for long counts, and the long responses of four-letter words.
     package var workers = WorkerPool.shared
     /// Selects slow and traced requests, and receives their reports.
     package var requests = RequestWatch.off
-    /// Nil: off.
+    /// The audit log, or nil if auditing is off.
     package var audit: AuditLog?
-    /// For `conf` and `envi`.
+    /// The facts that `conf` and `envi` report.
     package var process = ProcessFacts()
 
     package init() {}

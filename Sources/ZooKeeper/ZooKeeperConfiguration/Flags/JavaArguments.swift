@@ -2,7 +2,8 @@ import Settings
 
 /// How Java splits text into options.
 enum JavaArguments {
-    /// Of a variable that Java reads itself, or of a `-XX:VMOptionsFile`: quotes, and no escapes.
+    /// Splits a variable that Java reads itself, or a `-XX:VMOptionsFile`. These have quotes, but
+    /// no escapes.
     static func split(_ text: String, at place: String) throws(ConfigurationError) -> [String] {
         var words = [""]
         var quote: Character?
@@ -21,7 +22,8 @@ enum JavaArguments {
         return words.filter { !$0.isEmpty }
     }
 
-    /// Of an `@argfile`: comments, quotes that end with their line, and escapes within quotes.
+    /// Splits an `@argfile`, which has comments, quotes that end with their line, and escapes
+    /// within quotes.
     static func split(file text: String) -> [(word: String, line: Int)] {
         var words = [(word: "", line: 1)]
         var (rest, line) = (text[...], 1)

@@ -2,7 +2,7 @@ import Settings
 
 /// The `-D` properties that the JVM would get from its own variables and from the start scripts.
 struct JavaFlags {
-    /// Only those that concern ZooKeeper, with their whole names. The last one of a name wins.
+    /// The properties that concern ZooKeeper, with their whole names. The last one of a name wins.
     private(set) var properties: [Property] = []
     private let host: ZooKeeperHost
     private var fileCount = 0
@@ -19,7 +19,8 @@ struct JavaFlags {
         "java.security.krb5.conf", "java.security.krb5.realm", "java.net.preferIPv4Stack",
     ]
     private static let optionsFile = "-XX:VMOptionsFile="
-    /// The last is OpenJ9's, whose files have comments as an argfile has.
+    /// The prefixes of words that name a file of flags. The last is OpenJ9's, whose files have
+    /// comments as an argfile has.
     private static let fileMarks = ["@", optionsFile, "-Xoptionsfile="]
 
     init(on host: ZooKeeperHost) { self.host = host }
@@ -120,7 +121,8 @@ struct JavaFlags {
         let advice = "depends on a program, a missing file or an unknown condition; write it out"
         if let property = property(known, at: place) {
             let use = KnownProperties.use(of: String(property.key.trimmingPrefix("zookeeper.")))
-            // No value of it would count, as with -Dzookeeper.log.dir=$ZOOBINDIR/../logs.
+            // The property is ignored whatever its value is, as with
+            // -Dzookeeper.log.dir=$ZOOBINDIR/../logs.
             if case .absent = use, known.contains("=") { return }
             throw property.invalid(advice)
         }

@@ -65,7 +65,7 @@ struct ShellParser {
         character.isWhitespace || ";&|()<>".contains(character)
     }
 
-    /// Also skips a comment.
+    /// Skips blanks, line continuations and a trailing comment.
     private mutating func skipBlanks() {
         repeat { _ = take { $0.isWhitespace && $0 != "\n" } } while skip("\\\n")
         if rest.first == "#" { _ = take { $0 != "\n" } }
@@ -94,7 +94,7 @@ struct ShellParser {
         guard skip(text) else { throw invalid("expected \(text)") }
     }
 
-    /// Up to the bracket that closes one which is open.
+    /// Skips past the bracket that closes the one just read.
     private mutating func skipBrackets(_ opening: Character, _ closing: Character) {
         var open = 1
         while open > 0, let next = take() { open += next == opening ? 1 : next == closing ? -1 : 0 }
@@ -209,7 +209,7 @@ struct ShellParser {
         return .iteration(variable: variable, over: list, body: body, line: start)
     }
 
-    /// Behind `[[`, where operators are words.
+    /// Parses what follows `[[`, where operators count as words.
     private mutating func test() throws(ConfigurationError) -> ShellCommand {
         let start = line
         var words = [ShellWord(parts: [.text("[[")])]
@@ -251,7 +251,7 @@ struct ShellParser {
         return isOne ? digits : nil
     }
 
-    /// - Returns: whether there was one.
+    /// - Returns: whether a redirection was parsed.
     private mutating func redirection(input: inout ShellWord?) throws(ConfigurationError) -> Bool {
         guard let digits = redirectionStart else { return false }
         rest = rest.dropFirst(digits)
@@ -280,7 +280,7 @@ struct ShellParser {
         return words
     }
 
-    /// With the blanks around it.
+    /// Parses a word, and skips the blanks around it.
     private mutating func word() throws(ConfigurationError) -> ShellWord {
         skipBlanks()
         var word = try text(isQuoted: false, until: Self.endsWord)
@@ -336,7 +336,7 @@ struct ShellParser {
         return .output(try Self.parse(inner, path: path, line: start, depth: depth), source: inner)
     }
 
-    /// Behind a dollar sign.
+    /// Parses what follows a dollar sign.
     private mutating func expansion(isQuoted: Bool) throws(ConfigurationError) -> ShellWord.Part {
         if skip("(") {
             guard rest.first == "(" else {

@@ -1,7 +1,8 @@
 import Settings
 
-/// The variables that scripts such as java.env leave, as far as they can be told without running a
-/// program. `ShellText` marks the rest. A command's status is nil if it cannot be told.
+/// Evaluates scripts such as java.env without running any program, to find the variables that they
+/// set. `ShellText` marks the values that cannot be determined that way, and a command's status is
+/// nil if it is unknown.
 struct ShellScript {
     private(set) var variables: [String: Property] = [:]
     /// The arguments of commands that only a shell can run.
@@ -16,26 +17,27 @@ struct ShellScript {
     private(set) var exported: Set<String>
 
     private let host: ZooKeeperHost
-    /// After `set -a`.
+    /// Whether `set -a` is in effect, which exports every assigned variable.
     private var exportsAll = false
     /// For each function that is being run, what its local variables hide.
     private var hidden: [[String: Property?]] = []
     private var functions: [String: (body: ShellCommand, source: String, definition: Frame)] = [:]
     private var frame = Frame(path: "")
-    /// Whether the current command runs only under a condition that cannot be told.
+    /// Whether the current command runs only under a condition whose result is unknown.
     private var isDoubtful = false
     private var depth = 0
-    /// Commands run and bytes expanded.
+    /// The cost of the commands and expansions so far, limited by `ZooCfgLimits.expandedBytesMax`.
     private var work = 0
 
     /// A file or function that is being run.
     private struct Frame {
         var path: String
         var line = 1
-        /// Nil: those of the start script.
+        /// The positional parameters; nil stands for the start script's, which are unknown.
         var arguments: [String]?
         var hasReturned: Bool? = false
-        /// By `break` or `continue`, which leave the rest of the loop in doubt.
+        /// Whether a `break` or `continue` may have run, which leaves the rest of the loop in
+        /// doubt.
         var mayHaveJumped = false
         /// Whether it is, or is read by, /etc/profile or the like.
         var isOfLogin = false
@@ -66,7 +68,7 @@ struct ShellScript {
         let isOfLogin = frame.isOfLogin || ["profile", "bashrc"].contains(where: path.hasSuffix)
         let script: ShellCommand
         do { script = try ShellParser.parse(text, path: path, depth: depth) } catch {
-            // `StrayFlags` still finds a protection in it.
+            // Keep the text, so that `StrayFlags` can still find a protective flag in it.
             otherCommands.append(Property(key: "this script", value: text, place: path))
             return try refuse(error, unless: isOfLogin)
         }
@@ -91,7 +93,7 @@ struct ShellScript {
         try run(body)
     }
 
-    /// - Parameter condition: nil: the command may run or not.
+    /// - Parameter condition: whether the command runs; nil if that is unknown.
     @discardableResult
     private mutating func run(
         _ command: ShellCommand,
@@ -194,7 +196,7 @@ struct ShellScript {
 
     // MARK: Commands
 
-    /// Without `command` or the like before a builtin that sets variables.
+    /// Drops `command` or the like before a builtin that sets variables.
     private static func unwrapped(_ words: [ShellWord]) -> [ShellWord] {
         let rest = words.drop { ["command", "builtin", "time", "-p", "--"].contains($0.plain) }
         let setters = [".", "source", "eval"] + declarations
@@ -313,7 +315,8 @@ struct ShellScript {
         }
     }
 
-    /// Refuses what could set any flag. Scripts for logins are full of that, for other purposes.
+    /// Throws for a construct that could set any flag, or only warns if it is excused. Login
+    /// scripts are full of such constructs, for other purposes.
     private mutating func refuse(
         _ error: ConfigurationError,
         unless isExcused: Bool
@@ -396,7 +399,7 @@ struct ShellScript {
         }
     }
 
-    /// Nil if it is not set.
+    /// The variable's value, or nil if it is not set.
     private mutating func value(of name: String) throws(ConfigurationError) -> String? {
         var found = variables[name]?.value
         if name == "BASH_SOURCE" {

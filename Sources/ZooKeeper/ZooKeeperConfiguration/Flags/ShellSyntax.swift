@@ -1,6 +1,6 @@
 /// A command of a shell script.
 indirect enum ShellCommand {
-    /// Without its redirections, but for the file of its standard input.
+    /// A simple command. Of its redirections, only the file for standard input is kept.
     case simple([ShellWord], input: ShellWord?, line: Int)
     case sequence([ShellCommand])
     /// The first command, and those that follow `&&` (true) or `||` (false).
@@ -32,13 +32,13 @@ struct ShellWord {
 
     var parts: [Part] = []
 
-    /// Nil if anything in it is quoted or expanded.
+    /// The word's literal text, or nil if any part is quoted or expanded.
     var plain: String? {
         guard parts.count == 1, case .text(let text) = parts[0] else { return nil }
         return text
     }
 
-    /// For NAME=VALUE and NAME+=VALUE.
+    /// The word's parts if it has the form NAME=VALUE or NAME+=VALUE.
     var assignment: (name: String, appends: Bool, value: ShellWord)? {
         guard case .text(let text) = parts.first else { return nil }
         let name = text.prefix(while: \.isOfShellName)

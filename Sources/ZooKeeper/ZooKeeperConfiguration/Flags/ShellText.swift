@@ -36,13 +36,14 @@ enum ShellText {
         return before + marked.joined(separator: " ") + after
     }
 
-    /// Nil if that cannot be told.
+    /// Whether the value is empty, or nil if that is unknown.
     static func isEmpty(_ text: String) -> Bool? {
         if isCertain(text) { return text.isEmpty }
         return text.words.contains(where: isCertain) ? false : nil
     }
 
-    /// Nil if that cannot be told. Of patterns, only stars at the ends are known.
+    /// Whether the value matches, or nil if that is unknown. The only supported wildcard is a star
+    /// at either end of the pattern.
     static func matches(_ text: String, pattern: String) -> Bool? {
         if pattern == "*" { return true }
         let (isOpenLeft, isOpenRight) = (pattern.hasPrefix("*"), pattern.hasSuffix("*"))

@@ -1,12 +1,12 @@
 package import Settings
 import ZooKeeperAuth
 
-/// Finds flags of ZooKeeper in variables that do not reach the server. One that protects is
-/// refused, since whoever wrote it takes the server for closed. No message shows a value.
+/// Finds flags of ZooKeeper in variables that do not reach the server. A flag that restricts access
+/// is an error, since its author believes that the server is protected. No message shows a value.
 package struct StrayFlags {
     /// What a property must be to protect, and the settings that take its place.
     private struct Protection {
-        /// Nil: any.
+        /// The value that turns the protection on; nil if any value does.
         var value: String?
         var settings: [Setting]
     }
@@ -42,14 +42,14 @@ package struct StrayFlags {
         ),
     ]
 
-    /// What counts as having reached the server, by whole names.
+    /// The properties that did reach the server, with their full names.
     let read: [Property]
     /// The settings that were given in Roost's way.
     let own: ResolvedSettings
     let host: ZooKeeperHost
     let advice: String
 
-    /// For a server that reads no flags of Java, since it has no zoo.cfg.
+    /// Refuses protective flags on a server that has no zoo.cfg, and so reads no Java flags.
     package static func refuse(
         beside settings: ResolvedSettings,
         on host: ZooKeeperHost
@@ -60,7 +60,7 @@ package struct StrayFlags {
         _ = try StrayFlags(read: [], own: settings, host: host, advice: advice).check([])
     }
 
-    /// Checks the environment too.
+    /// Checks the scripts' variables and the environment.
     /// - Returns: warnings of the flags that protect nothing.
     func check(_ ofScripts: [Property]) throws(ConfigurationError) -> [String] {
         let environment = host.environment.map { Property(key: $0, value: $1, place: $0) }
@@ -104,7 +104,8 @@ package struct StrayFlags {
             && !read.contains { opening.contains($0.key) }
     }
 
-    /// However they are quoted or joined, since it is not known who would read the variable.
+    /// Finds the flags in a variable however they are quoted or joined, since it is not known who
+    /// would read the variable.
     private func flags(in holder: Property) -> [Property] {
         let text = ShellText.assumed(holder.value).filter { !"\"'\\".contains($0) }
         let isOfFlags = ["OPT", "FLAG", "ARG"].contains { holder.key.uppercased().contains($0) }
@@ -112,7 +113,7 @@ package struct StrayFlags {
         for word in text.words {
             let flag = word.firstRange(of: "-D").map { String(word[$0.lowerBound...]) }
             let isFile = isOfFlags && JavaFlags.namesFile(word)
-            // Another program's file may be missing or closed.
+            // Another program's file may be missing or unreadable.
             try? found.add(isFile ? word : flag ?? "", at: holder.place)
         }
         return found.properties

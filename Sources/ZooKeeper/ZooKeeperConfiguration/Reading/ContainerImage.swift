@@ -88,7 +88,7 @@ struct ContainerImage {
         }.keys.sorted()
     }
 
-    /// Nil if it is empty. Bitnami takes each from a file too.
+    /// Reads a variable; nil if it is unset or empty. Bitnami's image also accepts `NAME_FILE`.
     private mutating func variable(_ name: String) throws(ConfigurationError) -> Property? {
         readNames.formUnion([name, name + "_FILE"])
         var found = Property(key: name, value: host.environment[name] ?? "", place: name)
@@ -200,7 +200,8 @@ struct ContainerImage {
         "ZOO_ENABLE_QUORUM_AUTH": ["quorum.auth.enableSasl"],
     ]
 
-    /// HOST:PORT:PORT, numbered from 1 unless each ends in ::ID. A single one is ignored.
+    /// Reads `ZOO_SERVERS`: items HOST:PORT:PORT, numbered from 1 unless each ends in ::ID. A
+    /// single one is ignored.
     private mutating func addBitnamiServers() throws(ConfigurationError) {
         let servers = try list("ZOO_SERVERS")
         guard servers.count > 1 else { return }

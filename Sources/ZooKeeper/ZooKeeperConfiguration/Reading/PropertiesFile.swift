@@ -6,7 +6,7 @@ import Settings
 enum PropertiesFile {
     private static let backslash = UInt8(ascii: "\\")
 
-    /// In the file's order, with repeated keys, not trimmed.
+    /// Returns the properties in the file's order. Repeated keys are kept, and nothing is trimmed.
     static func parse(_ bytes: [UInt8], path: String) throws(ConfigurationError) -> [Property] {
         var properties: [Property] = []
         for (number, line) in logicalLines(of: withoutEncodingMark(bytes)) {

@@ -10,7 +10,7 @@ struct ServerLine {
 
     static let prefix = "server."
 
-    /// Its node's name.
+    /// The name of the Roost node that the line stands for.
     var name: String { Self.name(of: server.id) }
 
     static func name(of id: Int64) -> String { "n\(id)" }

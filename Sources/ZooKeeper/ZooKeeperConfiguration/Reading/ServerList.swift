@@ -3,9 +3,10 @@ import Settings
 
 /// The servers of zoo.cfg or of its dynamic file.
 struct ServerList {
-    /// By ID.
+    /// The servers, sorted by ID.
     private(set) var servers: [ServerLine] = []
-    /// False: ZooKeeper runs standalone, and ignores a single server line but for its client port.
+    /// Whether the servers form an ensemble. If not, ZooKeeper runs standalone, and ignores a
+    /// single server line but for its client port.
     let isReplicated: Bool
 
     var voters: [ServerLine] { servers.filter { !$0.server.isObserver } }

@@ -64,7 +64,7 @@ extension ZooCfgTranslation {
         translateVersions()
     }
 
-    /// The file's contents say which type it is.
+    /// Translates a key store or trust store. Its `type` is ignored, since the contents show it.
     private mutating func translateStore(
         _ store: String,
         to settings: [Setting],
@@ -88,7 +88,7 @@ extension ZooCfgTranslation {
         func names(_ property: Property) -> [String] {
             property.value.parts(between: ",").map(\.trimmed)
         }
-        // It names the newest version only.
+        // `ssl.protocol` is ignored, since it names only the newest version.
         _ = take("ssl.protocol")
         if let versions = take("ssl.enabledProtocols") {
             if names(versions) == ["TLSv1.3"] { set(.tlsMinVersion, to: "1.3", from: versions) }
@@ -135,7 +135,7 @@ extension ZooCfgTranslation {
         return true
     }
 
-    /// Nil also for one that is invalid, which the server reports.
+    /// The JAAS file, or nil if it is missing or invalid. The server reports an invalid one itself.
     private func jaasFile() throws(ConfigurationError) -> JAASFile? {
         let path = text(of: .jaasFile)
         let bytes = path.isEmpty ? nil : try host.file(path)
@@ -155,8 +155,8 @@ extension ZooCfgTranslation {
         set(.kerberosRealm, to: found, from: file)
     }
 
-    /// It replaces the password of the user `super`, and makes no such user
-    /// (SaslServerCallbackHandler).
+    /// As in ZooKeeper, the property replaces the password of the user `super`, and makes no such
+    /// user (SaslServerCallbackHandler).
     private mutating func translateSuperPassword(_ password: Property) throws(ConfigurationError) {
         let jaas = try jaasFile()
         let users = result.values[.saslUsers]?.text.parts(between: ",") ?? []

@@ -9,17 +9,18 @@ enum KnownProperties {
     enum Form {
         case text
         case bool
-        /// Beyond the setting's range it is moved into it, with a warning.
+        /// A number. One outside the setting's range is clamped, with a warning.
         case limit
     }
 
     enum Use {
         case setting(Setting, Form)
-        /// Its meaning depends on other keys. The reason is for when it has none.
+        /// The key's meaning depends on other keys. The text is the reason given if it has no
+        /// effect.
         case combined(String)
         /// - Parameter unless: the value that says what Roost does anyway.
         case absent(String, unless: String? = nil)
-        /// Gets a warning of its own.
+        /// Roost behaves differently, and the key gets a warning of its own.
         case differs(String, unless: String)
         case refused(String, unless: String? = nil)
     }

@@ -38,7 +38,8 @@ extension ZooCfgTranslation {
         return line
     }
 
-    /// Any free peer port of the loopback, so that several servers run on one machine.
+    /// A standalone server takes any free peer port of the loopback, so that several servers run on
+    /// one machine.
     private mutating func translateStandalone() {
         let forPeers: [Setting] = [.peerPort, .bind, .cluster, .join, .retryJoin]
         result.isStandalone = !forPeers.contains(where: own.isGiven)
@@ -99,7 +100,8 @@ extension ZooCfgTranslation {
         to settings: (port: Setting, bind: Setting)
     ) throws(ConfigurationError) -> Bool {
         let (port, address) = (take(key), take(key + "Address"))
-        // 0 is no port: any free one would serve without TLS where only TLS was wanted.
+        // 0 turns the port off. Taking a free port instead would serve without TLS where only TLS
+        // was wanted.
         guard let port, try port.integer() != 0 else {
             if let address { throw address.invalid("needs \(key); add it, or remove this line") }
             setDefault(settings.port, to: "-1")

@@ -10,7 +10,7 @@ struct ZooCfgTranslation {
     let own: ResolvedSettings
     let host: ZooKeeperHost
     var result = ZooCfgSettings()
-    /// Those that count for ZooKeeper, without the prefix `zookeeper.`.
+    /// The properties that ZooKeeper would use, without the prefix `zookeeper.`.
     private(set) var keys = PropertySet()
     private var used: Set<String> = ["dynamicConfigFile"]
 
@@ -36,19 +36,19 @@ struct ZooCfgTranslation {
         }
     }
 
-    /// The property, which thereby has its effect.
+    /// Returns a property and marks it as used, so that it is not reported as ignored.
     mutating func take(_ key: String) -> Property? {
         used.insert(key)
         return keys[key]
     }
 
-    /// - Parameter text: nil: the property's value.
+    /// - Parameter text: the setting's value, or nil to use the property's.
     mutating func set(_ setting: Setting, to text: String? = nil, from property: Property) {
         result.values[setting] = GivenValue(text ?? property.value, from: property.source)
         used.insert(property.key)
     }
 
-    /// Unless a key has set it.
+    /// Sets a value unless a key has already set one.
     mutating func setDefault(_ setting: Setting, to text: String) {
         guard result.values[setting] == nil else { return }
         result.values[setting] = GivenValue(text, from: .zooKeeperDefault)
@@ -109,7 +109,7 @@ struct ZooCfgTranslation {
         }
     }
 
-    /// As the JVM reads a property, with a warning where the writer meant something else.
+    /// Reads a Boolean as the JVM does, with a warning where the writer meant something else.
     mutating func isTrue(_ property: Property?) -> Bool {
         guard let property else { return false }
         if Bool(property.value.lowercased()) == nil {

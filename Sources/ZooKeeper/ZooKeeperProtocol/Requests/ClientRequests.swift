@@ -48,7 +48,7 @@ package enum ClientRequest {
         }
     }
 
-    /// exists, getData, getChildren and getChildren2.
+    /// Encodes exists, getData, getChildren and getChildren2.
     package static func read(
         xid: Int32,
         _ opcode: Opcode,
@@ -62,7 +62,7 @@ package enum ClientRequest {
         }
     }
 
-    /// delete and check.
+    /// Encodes delete and check.
     package static func versioned(
         xid: Int32,
         _ opcode: Opcode,

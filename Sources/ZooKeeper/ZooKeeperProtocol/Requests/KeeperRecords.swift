@@ -7,13 +7,14 @@ package enum KeeperFeatures {
     private static let flagsPath = Array("/keeper/feature_flags".utf8)
     private static let versionPath = Array("/keeper/api_version".utf8)
 
-    /// From the highest bit: filtered list, multi-read, check-not-exists, create-if-not-exists,
-    /// recursive remove.
+    /// The supported features, from the highest bit: filtered list, multi-read, check-not-exists,
+    /// create-if-not-exists, recursive remove.
     private static let flags: [UInt8] = [0b1111_1000]
-    /// For clients from before the flags: filtered list and multi-read, as Keeper says.
+    /// The API version, for clients that predate the flags: filtered list and multi-read, as Keeper
+    /// says.
     private static let version = Array("2".utf8)
 
-    /// nil for any other path.
+    /// The data of either znode, or nil for any other path.
     package static func data(at path: RawSpan) -> [UInt8]? {
         // The first comparisons spare nearly all reads the access to the paths.
         guard path.byteCount > 1, path[byte: 1] == UInt8(ascii: "k") else { return nil }
@@ -49,7 +50,7 @@ extension DeleteTreeOperation {
 }
 
 extension CheckOperation {
-    /// check and checkNotExists.
+    /// Decodes the record of check and checkNotExists.
     @_lifetime(reader: copy reader)
     package init(_ reader: inout JuteReader) throws(JuteError) {
         let record = try VersionedPathRecord(&reader)

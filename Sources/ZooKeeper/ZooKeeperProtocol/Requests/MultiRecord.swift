@@ -44,7 +44,7 @@ package struct MultiRecord: Equatable, Sendable {
     /// The opcode of each operation, which determines the form of its result.
     package var opcodes: [Opcode] = []
 
-    /// nil if an operation is not allowed in a multi.
+    /// Decodes the steps; returns nil if one of them is not allowed in a multi.
     @_lifetime(reader: copy reader)
     package init?(_ reader: inout JuteReader) throws(JuteError) {
         while true {

@@ -6,7 +6,7 @@ package struct RequestHeader: Equatable, Sendable {
     package static let byteCount = 8
 
     package var xid: Int32
-    /// As sent; may be no known `Opcode`.
+    /// The opcode as the client sent it, which may not be a known `Opcode`.
     package var opcode: Int32
 
     @_lifetime(reader: copy reader)
@@ -20,7 +20,7 @@ package struct RequestHeader: Equatable, Sendable {
 package struct CreateRecord: ~Escapable {
     package let path: RawSpan
     package let data: RawSpan?
-    /// The vector, not decoded: see `isOpen`.
+    /// The access list, still encoded. `isOpen` recognises the usual one without decoding.
     package let acl: RawSpan
     package let flags: Int32
     package let timeToLiveMilliseconds: Int64?
@@ -195,16 +195,16 @@ package struct AuthRecord: ~Escapable {
 /// setWatches and setWatches2: the watches that a reconnected client sets again. It holds only
 /// places in the record, so a long one is handled in turns without a copy.
 package struct SetWatchesRecord: Equatable, Sendable {
-    /// In the order of the record.
+    /// The lists of paths, in the order in which the record has them.
     package enum List: CaseIterable, Sendable { case data, exist, child, persistent, recursive }
 
     package let relativeZxid: Int64
-    /// The bytes of the paths that are left of each list.
+    /// For each list, the byte range of the paths that are not handled yet.
     private var places: [Range<Int>] = []
 
     private static let lists = List.allCases
 
-    /// Checks all paths.
+    /// Finds the lists, and checks that all their paths decode.
     @_lifetime(reader: copy reader)
     package init(_ reader: inout JuteReader, hasPersistent: Bool) throws(JuteError) {
         let size = reader.remaining

@@ -7,7 +7,7 @@ package struct ProcessUsage: Equatable, Sendable {
 
     package init() {}
 
-    /// `dirs`.
+    /// The response to `dirs`.
     package var directoriesText: String {
         "datadir_size: \(dataBytes)\nlogdir_size: \(logBytes)\n"
     }
@@ -27,7 +27,8 @@ package struct ProcessFacts: Equatable, Sendable {
 
     package init() {}
 
-    /// `envi`, without the keys of the Java VM. Clients look for `zookeeper.version`.
+    /// The response to `envi`, without the keys of the Java VM. Clients look for
+    /// `zookeeper.version`.
     package var environmentText: String {
         "Environment:\n" + environment.map { "\($0.0)=\($0.1)\n" }.joined()
     }
@@ -41,9 +42,9 @@ package struct ProcessFacts: Equatable, Sendable {
     }
 }
 
-/// `conf`.
+/// The settings that `conf` reports.
 package struct ConfigurationReport: Equatable, Sendable {
-    /// -1 if the port is off.
+    /// The port without TLS; -1 if it is off.
     package var clientPort: Int
     package var secureClientPort = -1
     package var ensemble = EnsembleReport()

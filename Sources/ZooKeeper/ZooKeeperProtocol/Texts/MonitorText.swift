@@ -27,7 +27,8 @@ package struct NodeReport: Equatable, Sendable {
     package var commits = Distribution()
     package var applies = Distribution()
     package var appliedCount: UInt64 = 0
-    /// From the leader's clock in a command; the first and the third only as a follower.
+    /// The time from the leader's stamp in a command until each stage. Only a follower measures
+    /// `untilArrival` and `untilCommitted`.
     package var untilArrival = Distribution()
     package var untilStored = Distribution()
     package var untilCommitted = Distribution()
@@ -44,7 +45,7 @@ package struct NodeReport: Equatable, Sendable {
     package var replayedEntries = Distribution()
     package var corruptionCount: UInt64 = 0
     package var failedSnapshotCount: UInt64 = 0
-    /// TLS handshakes of clients that failed, and that were one too many.
+    /// TLS handshakes of clients that failed, and those that exceeded the limit on handshakes.
     package var failedHandshakeCount: UInt64 = 0
     package var crowdedHandshakeCount: UInt64 = 0
     package var namespaces: [Namespace] = []
@@ -120,10 +121,10 @@ extension ServerReport {
     package struct Summary: Sendable {
         package let name: String
         package let values: Distribution
-        /// In microseconds.
+        /// Whether the values are times in microseconds.
         package var isTime = true
         fileprivate var hasPercentiles = false
-        /// Of a summary that ZooKeeper has for each of several keys.
+        /// The key of a summary that ZooKeeper has for each of several keys.
         fileprivate var key: String?
 
         package var labels: [Metric.Label] { key.map { [Metric.Label("key", $0)] } ?? [] }
@@ -239,10 +240,11 @@ extension ServerReport {
         ]
     }
 
-    /// The namespace `all` has only what no other has, so that a sum over the keys is right.
+    /// The summaries for Prometheus. The namespace `all` has only what no other has, so that a sum
+    /// over the keys is right.
     package var prometheusSummaries: [Summary] { summaries(all: node.otherNamespaces, key: \.key) }
 
-    /// The namespace `all` has every request.
+    /// The summaries for `mntr`. The namespace `all` has every request.
     private var monitorSummaries: [Summary] {
         let all = NodeReport.Namespace(
             reads: Distribution(count: usage.reads.count, sum: usage.reads.bytes),
@@ -320,7 +322,7 @@ extension ServerReport {
             + parts.map { ("\($0.0)_\(name)", "\(UInt64(values.quantile($0.1) ?? 0) / divisor)") }
     }
 
-    /// As Java prints a double rounded to four places.
+    /// Formats the value as Java prints a double rounded to four places.
     private static func javaText(_ value: Double) -> String {
         "\((value * 10_000).rounded() / 10_000)"
     }

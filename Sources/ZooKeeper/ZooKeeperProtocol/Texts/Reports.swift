@@ -26,7 +26,7 @@ package struct LatencyCounts: Equatable, Sendable {
 
     package var shownSmallest: UInt32 { count == 0 ? 0 : smallest }
 
-    /// As Java prints a double rounded to four places: "0.0", "1.3651".
+    /// The mean, as Java prints a double rounded to four places: "0.0", "1.3651".
     package var average: String {
         guard count > 0 else { return "0.0" }
         let tenThousandths = (total * 10_000 + count / 2) / count
@@ -96,7 +96,7 @@ package struct TrafficCounts: Equatable, Sendable {
 
 /// One connection, as `stat`, `cons` and `dump` show it.
 package struct ConnectionReport: Equatable, Sendable {
-    /// ADDRESS:PORT.
+    /// The client's address as ADDRESS:PORT.
     package var address: String
     package var isReading: Bool
     package var queued: Int
@@ -111,7 +111,7 @@ package struct ConnectionReport: Equatable, Sendable {
     package var lastReplyMilliseconds: Int64
     package var lastLatency: UInt32
     package var latency: LatencyCounts
-    /// The port that it connected to.
+    /// The server's port to which the client connected.
     package var localPort = 0
 
     package init(
@@ -146,10 +146,10 @@ package struct ConnectionReport: Equatable, Sendable {
         self.latency = latency
     }
 
-    /// " /127.0.0.1:42250[1](queued=0,recved=114,sent=129)"
+    /// The line of `stat`: " /127.0.0.1:42250[1](queued=0,recved=114,sent=129)"
     package var brief: String { head + ")" }
 
-    /// Adds the session's details (NIOServerCnxn.dumpConnectionInfo).
+    /// The line of `cons`, which adds the session's details (NIOServerCnxn.dumpConnectionInfo).
     package var full: String {
         guard session != .none else { return brief }
         let xid = String(UInt32(bitPattern: lastXID), radix: 16)

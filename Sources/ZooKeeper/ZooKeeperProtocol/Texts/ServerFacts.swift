@@ -12,7 +12,7 @@ package struct ServerFacts: Sendable {
     package var dump = DumpReport(wallMilliseconds: 0)
     package var configuration: ConfigurationReport
     package var ensemble: EnsembleReport { configuration.ensemble }
-    /// What clients' indexes are above the log's.
+    /// How far clients' indexes are above the log's.
     package var indexOffset: UInt64 = 0
 
     package init(configuration: ConfigurationReport) { self.configuration = configuration }
@@ -22,7 +22,7 @@ package struct ServerFacts: Sendable {
 package struct EnsembleReport: Equatable, Sendable {
     package var servers: [EnsembleServer] = []
     package var version: UInt64 = 0
-    /// Nil for a standalone server.
+    /// This server's own line; nil for a standalone server.
     package var own: EnsembleServer?
     package var leader: EnsembleServer?
 

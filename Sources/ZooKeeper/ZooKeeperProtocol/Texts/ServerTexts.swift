@@ -1,6 +1,6 @@
 /// Responses about the whole server.
 extension ServerReport {
-    /// `srvr`.
+    /// The response to `srvr`.
     package var serverText: String { versionLine + statistics }
 
     /// `stat`: `srvr` with the connections.

@@ -15,17 +15,17 @@ package struct WatchReport: Equatable, Sendable {
     package var sessionCount: Int { Set(pairs.map(\.session)).count }
     package var pathCount: Int { Set(pairs.map(\.path)).count }
 
-    /// `wchs`.
+    /// The response to `wchs`.
     package var summaryText: String {
         "\(sessionCount) connections watching \(pathCount) paths\nTotal watches:\(pairs.count)\n"
     }
 
-    /// `wchc`.
+    /// The response to `wchc`.
     package var bySessionText: String {
         grouped(by: \.session.description, member: \.path.text)
     }
 
-    /// `wchp`.
+    /// The response to `wchp`.
     package var byPathText: String {
         grouped(by: \.path.text, member: \.session.description)
     }

@@ -9,7 +9,7 @@ struct Backlog {
     /// Bytes that were handed to the channel, and those of them that the client has taken.
     private var written = 0
     private var taken = 0
-    /// Since when it has taken nothing; nil: the channel has room.
+    /// The time since which the client has taken nothing; nil while the channel has room.
     private var stalledSince: Int64?
     /// Bytes that were added while the channel was full: events, since no request is read then.
     private var piledBytes = 0
@@ -32,7 +32,7 @@ struct Backlog {
         at now: Int64,
         _ limits: ZooKeeperLimits
     ) -> Action {
-        // Events add to both sides, so that they are no progress.
+        // New events raise `written` and `unsentBytes` alike, so they do not count as progress.
         let taken = written - (unsentBytes ?? written)
         if stalledSince == nil || taken > self.taken {
             stalledSince = now

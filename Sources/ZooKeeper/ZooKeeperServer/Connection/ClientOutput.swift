@@ -7,10 +7,11 @@ final class ClientOutput {
     private let loop: ZooKeeperLoop
     /// Replies and events that are not handed to the channel yet.
     private var replies = ReplyBuffer()
-    /// As the channel last reported; asking it for each request costs more.
+    /// Whether the channel has room, as it last reported. Asking it for each request would be
+    /// slower.
     var isWritable = true
     private var backlog = Backlog()
-    /// For a long response, until the channel has room again.
+    /// The memory reserved for a long response, until the channel has room again.
     private var memory: ReservedMemory
 
     init(of client: ZooKeeperClient) {

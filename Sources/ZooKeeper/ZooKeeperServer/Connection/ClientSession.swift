@@ -7,7 +7,7 @@ struct ClientSession {
     /// Begins every command: the client's address, the session, and the connection that holds it.
     private(set) var header = CommandHeader()
     private(set) var timeoutMilliseconds: Int32 = 0
-    /// Empty once the client has it.
+    /// The session's password. It is cleared once the client has it.
     private var password: [UInt8] = []
     /// The read-only field of the connect reply; nil: the client is too old to know it.
     private var sendsReadOnly: Bool? = false
@@ -112,8 +112,8 @@ struct ClientSession {
         case wait
     }
 
-    /// The client has sent something.
-    /// - Parameter interval: between two renewals, however busy the client is.
+    /// Notes that the client has sent something.
+    /// - Parameter interval: the least time between two renewals, however busy the client is.
     mutating func touch(at time: Int64, interval: Int64) -> TouchAction {
         guard time - lastTouch >= interval else { return .wait }
         lastTouch = time

@@ -9,9 +9,9 @@ import ZooKeeperProtocol
 /// What became of a frame.
 enum FrameResult {
     case handled
-    /// It must wait; nothing of it has happened.
+    /// The frame must wait, and has had no effect yet.
     case wait
-    /// The same, for something of which the connection is not told.
+    /// The frame waits for something that sends no notification, so a timer retries it.
     case retry
     case close(CloseReason)
 
@@ -28,10 +28,11 @@ final class FrameReader {
     private let client: ZooKeeperClient
     private let loop: ZooKeeperLoop
     private let writes: ZnodeWrites
-    /// For the commands in the log, and all of the first unparsed frame.
+    /// The memory reserved for the commands in the log, and all of the first unparsed frame.
     private var memory: ReservedMemory
     private var frameBytes = 0
-    /// Since when that frame is being received, in milliseconds; nil: there is none, or it waits.
+    /// When the first unparsed frame began to arrive, in milliseconds; nil if there is none or it
+    /// must wait.
     private var frameBegan: Int64?
     /// Whether the first unparsed frame must wait, and whether it does so for memory.
     private(set) var mustWait = false
@@ -47,7 +48,7 @@ final class FrameReader {
 
     /// Handles whole frames from the front of `span`, as far as that is possible.
     /// - Parameter time: in microseconds.
-    /// - Returns: their bytes.
+    /// - Returns: the number of bytes consumed.
     func read(_ span: RawSpan, at time: Int64, on connection: ZooKeeperConnection) -> Int {
         (frameBytes, mustWait, lacksMemory) = (0, false, false)
         let consumed = handleFrames(span, on: connection)
@@ -59,8 +60,8 @@ final class FrameReader {
 
     func releaseUnusedMemory() { memory.shrink(to: writes.pipeline.commandBytes + frameBytes) }
 
-    /// For a connection that has just given memory back, and would else always be the first to
-    /// take it again.
+    /// Runs `body` while leaving part of the memory budget to others. Otherwise a connection that
+    /// has just returned memory would always be the first to take it again.
     func yieldingMemory(_ body: () -> Void) {
         yieldsMemory = true
         body()
@@ -87,7 +88,7 @@ final class FrameReader {
                 reject(frameBytes: length, on: connection)
                 return offset
             }
-            // All of a frame at once: connections that held parts could wait for each other.
+            // Reserve the whole frame at once: connections that each held a part could deadlock.
             guard
                 memory.grow(
                     to: writes.pipeline.commandBytes + Int(length),

@@ -6,7 +6,7 @@ struct InputBuffer {
     private(set) var arrivedAt: Int64 = 0
     /// When bytes arrived last.
     private var receivedAt: Int64 = 0
-    /// Without memory while there are none.
+    /// The unparsed bytes. The buffer holds no memory while it is empty.
     private var unparsed = ByteBuffer()
     private(set) var isPaused = false
     private var hasPendingRead = false

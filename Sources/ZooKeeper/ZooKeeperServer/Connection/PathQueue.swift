@@ -4,13 +4,13 @@ import Bytes
 /// ones. Keeping their commands instead would make the leader copy each one to stamp it.
 struct PathQueue {
     private var writer = ByteWriter()
-    /// Of the path that was removed last; those in the queue follow it.
+    /// The range of the path that was removed last. The queued paths follow it.
     private var removed = 0..<0
 
     /// Longer paths are not queued, so that a connection at rest keeps little memory.
     static let pathBytesMax = 512
 
-    /// Valid until the next `append`.
+    /// The path that was removed last. It is available until the next `append`.
     var lastRemoved: String { String(decoding: writer.bytes[removed], as: UTF8.self) }
 
     mutating func append(_ path: RawSpan) {

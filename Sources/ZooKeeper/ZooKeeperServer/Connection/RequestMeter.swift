@@ -130,7 +130,7 @@ final class RequestMeter {
         statistics.countSent()
     }
 
-    /// An event in front of a response, which counts the bytes of both.
+    /// Counts an event that precedes a response. Its bytes are counted with the response's.
     func countEventSent() {
         loop.traffic.packetsSent += 1
         statistics.countSent()
@@ -216,7 +216,7 @@ final class RequestMeter {
         }
     }
 
-    /// One report for all of them, which names the first.
+    /// Makes one report for reads that arrived together, and names the first.
     private func reportReads(_ frames: RawSpan, _ count: UInt64, at time: Int64) {
         let (kind, subject) = Self.firstRead(frames) ?? ("read", "")
         var report = RequestReport(

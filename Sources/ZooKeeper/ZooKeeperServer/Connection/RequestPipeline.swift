@@ -13,7 +13,7 @@ final class RequestPipeline {
     struct Request {
         var xid: Int32
         var opcode: Opcode
-        /// When it arrived.
+        /// When the request arrived.
         var startMicroseconds: Int64
         /// The command's length; 0 for a sync.
         var commandBytes: Int
@@ -21,7 +21,7 @@ final class RequestPipeline {
         var pathBytes = 0
         var isTraced: Bool
         var loadPlace: LoadTable.Place
-        /// Most requests have none, and are cheap to copy.
+        /// The rarely needed fields. They are boxed, so that most requests are cheap to copy.
         private let extras: Extras?
 
         private final class Extras {
@@ -81,7 +81,7 @@ final class RequestPipeline {
     private(set) var paths = PathQueue()
     /// Whether the newest request is a sync or a reconfig.
     private var isLastBarrier = false
-    /// The tag of the first request; the others' follow it.
+    /// The tag of the oldest request. Later requests have consecutive tags.
     private var firstTag: UInt32 = 0
     /// Completions that came before those of earlier requests.
     private var early: [UInt32: Completion] = [:]

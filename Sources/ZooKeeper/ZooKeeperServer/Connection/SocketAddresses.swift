@@ -3,7 +3,7 @@ package import LogCommands
 package import NIOCore
 
 extension ClientAddress {
-    /// A socket's other end.
+    /// Converts the address of a socket's peer.
     package init(_ address: SocketAddress?) {
         if case .v4(let v4) = address {
             let number = UInt32(bigEndian: v4.address.sin_addr.s_addr)

@@ -16,16 +16,16 @@ final class ZooKeeperClient {
     private(set) var address: SocketAddress?
     var authentication: ClientAuthentication { didSet { identify() } }
     private(set) var load = LoadClient(LoadClient.Name(address: nil))
-    /// Whose turns its requests take.
+    /// The fair share to which the client's requests are charged.
     private(set) var share = ShareID.server
-    /// Rows of the state that it has read for lists and rights.
+    /// How many rows of the state the client has read for lists and rights.
     private(set) var rowCount = 0
-    /// For the open snapshot; made at the first list that is not open.
+    /// Caches verdicts for the open snapshot. It is created when an access list is first checked.
     private var access: AccessCheck?
-    /// Of the rules that `authentication` has.
+    /// The generation of the rules that `authentication` holds.
     private var rulesGeneration: Int
 
-    /// - Parameter subject: of the client's verified certificate.
+    /// - Parameter subject: the subject of the client's verified certificate.
     init(on loop: ZooKeeperLoop, subject: String?) {
         self.loop = loop
         rulesGeneration = loop.settings.authentication.generation
@@ -35,7 +35,8 @@ final class ZooKeeperClient {
         )
     }
 
-    /// For the workers' few threads, of which made-up digests must not get one each.
+    /// The share for jobs on the workers. Clients with only a digest share their address's, since
+    /// otherwise each made-up digest could occupy one of the few threads.
     var verifiedShare: ShareID {
         let isVerified = share == LoadClient(load.name).share
         return isVerified ? share : LoadClient(LoadClient.Name(address: load.name.address)).share

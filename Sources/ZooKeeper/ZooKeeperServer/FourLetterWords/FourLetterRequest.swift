@@ -14,7 +14,7 @@ struct FourLetterRequest {
     private var client: ZooKeeperClient { connection.client }
     private var loop: ZooKeeperLoop { connection.loop }
 
-    /// - Returns: how many bytes the word took; nil: it is a frame's length.
+    /// - Returns: how many bytes the word took; nil if they are no word but a frame's length.
     func handle(_ length: Int32, in span: RawSpan) -> Int? {
         let code = UInt32(bitPattern: length)
         if code == FourLetterWord.telnetClose {
@@ -90,7 +90,7 @@ struct FourLetterRequest {
         connection.closeWhenSent()
     }
 
-    /// Nil for a word that needs the other loops.
+    /// The response that this loop can give alone, or nil if the word needs the other loops.
     private func ownText(_ word: FourLetterWord, _ mask: Int64) -> String? {
         switch word {
         case .ruok: return "imok"

@@ -39,7 +39,8 @@ struct LoopSnapshot: Sendable {
 }
 
 extension ServerFacts {
-    /// Takes time for each watch, so it is not for an event loop if there are many.
+    /// Adds the loops' watches. This takes time for each watch, so run it off the event loop if
+    /// there are many.
     func addingWatches(of snapshots: [LoopSnapshot]) -> ServerFacts {
         var facts = self
         for snapshot in snapshots {

@@ -44,7 +44,7 @@ extension ZooKeeperLoop {
 }
 
 extension ServerFacts {
-    /// Of the words that need all loops.
+    /// The response to a word that needs all loops.
     func text(of word: FourLetterWord) -> String {
         switch word {
         case .srvr: report.serverText
@@ -64,7 +64,7 @@ extension ServerFacts {
 }
 
 extension ZooKeeperLoop {
-    /// Without the watches: see `addingWatches`.
+    /// Combines the loops' snapshots. `addingWatches` adds the watches separately.
     /// - Returns: nil if the state cannot be read.
     func facts(
         for word: FourLetterWord,
@@ -117,7 +117,7 @@ extension ZooKeeperLoop {
 
     private var isStandalone: Bool { settings.mayBeStandalone && replica.status.isAlone }
 
-    /// Empty until the members have described themselves, from level 4 on.
+    /// The ensemble, which is empty until the members have described themselves, from level 4 on.
     private func ensembleReport() -> EnsembleReport {
         var report = EnsembleReport()
         let status = replica.status

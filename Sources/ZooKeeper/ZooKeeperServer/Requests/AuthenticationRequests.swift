@@ -31,7 +31,7 @@ struct AuthenticationRequests {
             secret: secret,
             superDigest: loop.settings.superDigest
         )
-        // With the xid that was sent, which clients choose as -4.
+        // The reply repeats the request's xid, which clients set to -4.
         let code = isProved ? ErrorCode.ok : .authFailed
         out.plain(ReplyHeader(xid: xid, zxid: 0, error: code.rawValue))
         client.audit.authentication(
@@ -109,7 +109,7 @@ struct AuthenticationRequests {
         return .close(.authentication)
     }
 
-    /// Schemes and user names, the address last.
+    /// Replies with the scheme and name of each identity, and last with the client's address.
     func whoAmI(_ xid: Int32, _ out: inout ReplyBuffer) {
         let mark = out.begin(client.header(xid))
         let known = client.authentication.identities.identities

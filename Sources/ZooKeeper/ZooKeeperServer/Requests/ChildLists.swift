@@ -8,7 +8,7 @@ import LogCommands
 /// as that is the same. Lists are kept in two halves: when the newer one is full the older is
 /// dropped, and a list that is used moves to the newer.
 final class ChildLists {
-    /// What a list is current for.
+    /// The version of the parent for which a cached list is valid.
     struct Version: Equatable {
         var stateGeneration: UInt64
         var czxid: UInt64
@@ -29,13 +29,13 @@ final class ChildLists {
         var byteCount: Int { path.count + list.count + ChildLists.overheadBytes }
     }
 
-    /// Shorter lists are read as fast as they are looked up.
+    /// Shorter lists are not cached, since reading them is as fast as a lookup.
     static let childCountMin: Int32 = 8
-    /// Of an entry's slot and allocations.
+    /// The estimated size of an entry's slot and allocations.
     private static let overheadBytes = 192
 
     private let halfBytesMax: Int
-    /// By the hash of the path.
+    /// The two halves of the cache, keyed by the hash of the path.
     private var newer: [UInt64: Entry] = [:]
     private var older: [UInt64: Entry] = [:]
     private var newerBytes = 0

@@ -19,8 +19,8 @@ struct ClientAudit {
         log.record(event)
     }
 
-    /// One read of a multiRead.
-    /// - Parameter failureCount: the lines that the request has got for failures.
+    /// Logs one read of a multiRead.
+    /// - Parameter failureCount: how many failures of this request have been logged.
     func step(_ opcode: Opcode, path: RawSpan, code: ErrorCode, failureCount: inout Int) {
         guard let log = loop.audit, log.wants(.init(code), by: opcode.row.audit) else { return }
         if code != .ok {
@@ -33,13 +33,13 @@ struct ClientAudit {
         log.record(event.repeatable)
     }
 
-    /// A write that this node refuses without the log.
+    /// Logs a write that this node refuses without the log.
     func refusal(_ opcode: Opcode, code: ErrorCode) {
         guard let log = loop.audit, log.wants(.init(code), by: opcode.row.audit) else { return }
         log.record(auditEvent("\(opcode)", code: code))
     }
 
-    /// An attempt to prove an identity or to take over a session, or a request without either.
+    /// Logs an attempt to prove an identity or to take over a session, or a request without either.
     func authentication(
         _ operation: String,
         code: ErrorCode,
@@ -52,7 +52,7 @@ struct ClientAudit {
         log.record(event)
     }
 
-    /// - Parameter completion: nil: the connection has closed before it came.
+    /// - Parameter completion: nil if the connection closed before the outcome was known.
     func write(_ request: RequestPipeline.Request, _ completion: Completion?) {
         guard let log = loop.audit, log.wants(.ok, by: request.opcode.row.audit) else { return }
         var event = auditEvent("\(request.opcode)", code: .ok)
@@ -104,7 +104,7 @@ struct ClientAudit {
             let isVoid = multi.result != .ok && multi.result != .unknown
             if isVoid, !isCause, position >= ZooKeeperLimits.auditedFailuresMax { continue }
             if let result, multi.result != .ok {
-                // Those before the one that failed were rolled back.
+                // The operations before the one that failed were rolled back.
                 (event.result, event.error) = (.failed, nil)
                 event.conclude(result)
             }
@@ -142,7 +142,7 @@ extension AuditLog {
 }
 
 extension AuditEvent {
-    /// For each of many operations: without long identities.
+    /// The event without long identities, to be logged once for each of many operations.
     fileprivate var repeatable: AuditEvent {
         var event = self
         let bytes = identities.reduce(0) { $0 + $1.utf8.count }
@@ -170,7 +170,7 @@ extension AuditEvent {
         switch step {
         case .create(let create):
             (operation, object) = ("create", create.path.text)
-            // With its sequence number.
+            // The created path includes the sequence number.
             if case .created(let path, _)? = outcome { object = path.text }
             if case .existed? = outcome { details["existed"] = "true" }
             if create.acl != [.open] { details["acl"] = create.acl.auditedText }

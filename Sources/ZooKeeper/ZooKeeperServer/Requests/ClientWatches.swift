@@ -157,7 +157,7 @@ final class ClientWatches {
         _ out: inout ReplyBuffer
     ) {
         guard let seen = glance(at: path) else { return missed(.deleted, path, &out) }
-        // A restore may have set it back to an older zxid.
+        // A restore may have set the znode back to an older zxid.
         let own = kind == .child ? seen.stat.pzxid : seen.stat.mzxid
         let changed = max(own, loop.replica.restores.znodesIndex)
         guard Int64(bitPattern: changed) > zxid else { return watch(kind, path: path) }

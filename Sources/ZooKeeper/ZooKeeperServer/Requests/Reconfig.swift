@@ -32,7 +32,7 @@ package struct ReconfigSettings: Sendable {
 
 /// Holds the leader's response to a reconfig until the request's turn has come.
 final class PendingReconfig {
-    /// Nil: it is not known whether the reconfig takes effect.
+    /// The leader's response; nil if it is not known whether the reconfig takes effect.
     var result: ReconfigurationResult?
     private let record: ReconfigRecord
 

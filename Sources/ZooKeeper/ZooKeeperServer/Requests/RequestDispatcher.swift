@@ -173,7 +173,7 @@ final class RequestDispatcher {
         return reads.lacksMemory ? .retry : .handled
     }
 
-    /// Also `check`, which is valid only inside a multi.
+    /// Refuses an unknown opcode, or `check`, which is valid only inside a multi.
     private func unknown(_ xid: Int32, _ out: inout ReplyBuffer) -> FrameResult {
         out.plain(ReplyHeader(xid: xid, zxid: -1, error: ErrorCode.unimplemented.rawValue))
         return .close(.unknownOperation)

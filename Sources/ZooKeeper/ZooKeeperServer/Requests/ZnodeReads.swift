@@ -17,7 +17,7 @@ final class ZnodeReads {
     private let output: ClientOutput
     /// A longer response is counted in the budget.
     private let uncountedBytesMax: Int
-    /// The memory that the first request waits for; 0: it does not.
+    /// The bytes of memory that the first request waits for; 0 if it is not waiting.
     private var lackedBytes = 0
 
     init(of client: ZooKeeperClient, watches: ClientWatches, output: ClientOutput) {
@@ -56,7 +56,7 @@ final class ZnodeReads {
             try writeData(of: znode, in: view, header, &out)
         }
         if found == .ok, record.watch { watches.watch(.data, record.path) }
-        // They are stored, as in a copy of Keeper's tree.
+        // The features are stored as real znodes, as in a tree copied from ClickHouse Keeper.
         if found == .ok, features != nil, loop.level >= .four { expectsKeeper = true }
     }
 
@@ -219,7 +219,8 @@ final class ZnodeReads {
         return .handled
     }
 
-    /// Without room the request is tried again, and then reads nothing until there is some.
+    /// Reserves memory for a response. If there is none, the request is retried, and reads nothing
+    /// until the reservation succeeds.
     private func reserve(bytes: Int) -> Bool {
         lackedBytes = output.reserve(bytes: bytes) ? 0 : bytes
         return !lacksMemory
@@ -406,7 +407,7 @@ final class ZnodeReads {
 }
 
 extension Stat {
-    /// Of a znode that no entry has written.
+    /// The stat of a znode that no entry has written.
     fileprivate init(dataLength: Int) {
         self.init(
             czxid: 0,

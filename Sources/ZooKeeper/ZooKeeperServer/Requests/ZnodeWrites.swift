@@ -16,9 +16,9 @@ final class ZnodeWrites {
     private let loop: ZooKeeperLoop
     private let meter: RequestMeter
     private let output: ClientOutput
-    /// The connection takes out what is completed.
+    /// The requests that are in the log. The connection removes them as they complete.
     let pipeline: RequestPipeline
-    /// For the multi that is the first unparsed frame.
+    /// A worker's job or result, if the first unparsed frame is a long multi.
     private var longMulti: LongMulti?
 
     init(of client: ZooKeeperClient, meter: RequestMeter, output: ClientOutput) {
@@ -174,7 +174,7 @@ final class ZnodeWrites {
         )
     }
 
-    /// The log has it only as a step of a multi.
+    /// Encodes the check as a multi with one step, the only form that the log has for it.
     private func checkNotExists(_ body: RawSpan) throws(JuteError) -> [UInt8] {
         var reader = JuteReader(body)
         let step = MultiOperation.checkMissing(try CheckOperation(&reader))
@@ -259,8 +259,9 @@ final class ZnodeWrites {
         return .wait
     }
 
-    /// The leader decides and proposes it. A barrier follows, so that this node shows the new
-    /// /zookeeper/config, and has fired its watches, before the response leaves.
+    /// Passes a reconfig to the leader, which decides and proposes it. A barrier follows, so that
+    /// this node shows the new /zookeeper/config, and has fired its watches, before the response
+    /// leaves.
     private func reconfigure(_ xid: Int32, _ body: RawSpan) throws(JuteError) -> FrameResult {
         var reader = JuteReader(body)
         let record = try ReconfigRecord(&reader)

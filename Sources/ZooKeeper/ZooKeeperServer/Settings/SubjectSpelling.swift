@@ -1,4 +1,4 @@
-/// Brings a subject as keytool prints it to the form of an `x509` ID, which stays as it is.
+/// Converts a subject as keytool prints it to an `x509` ID. Text in that form is left unchanged.
 enum SubjectSpelling {
     /// Drops blanks behind the separators of attributes, and replaces quotes by escapes.
     static func id(of subject: String) -> String {

@@ -39,7 +39,7 @@ extension ZooKeeperSettings {
         whitelist(settings.list(.fourLetterWords).joined(separator: ","))
     }
 
-    /// "user:" and 28 characters of base64, which encode 20 bytes.
+    /// Whether the text is "user:" and 28 characters of base64, which encode 20 bytes.
     private static func isDigest(_ text: String) -> Bool {
         let parts = text.split(separator: ":", omittingEmptySubsequences: false)
         return parts.count == 2 && !parts[0].isEmpty && parts[1].utf8.count == 28
