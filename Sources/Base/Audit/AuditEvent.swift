@@ -9,24 +9,24 @@ package struct AuditEvent: Sendable {
 
     package enum Result: String, Sendable {
         case ok
-        /// For lack of a right, or of a proof of identity.
+        /// The client lacked a right, or a proof of its identity.
         case denied
         case failed
         /// Refused because of a rate limit or overload.
         case limited
-        /// It may have taken effect: the client left, or the cluster did not respond.
+        /// The request may have taken effect: the client left, or the cluster did not respond.
         case unknown
     }
 
     private let api: API
     private let client: String
-    /// The client of the agent that `client` is.
+    /// If `client` is an agent, the client whose request it passed on.
     package var origin: String?
-    /// Of the Consul token.
+    /// The accessor of the request's Consul token.
     package var accessor: String?
-    /// ZooKeeper's, as SCHEME:NAME.
+    /// The client's ZooKeeper identities, as SCHEME:NAME.
     package var identities: [String] = []
-    /// ZooKeeper's.
+    /// The client's ZooKeeper session.
     package var session: String?
     package var operation: String
     /// The position in a transaction, from 0.
@@ -35,11 +35,11 @@ package struct AuditEvent: Sendable {
     package var object: String?
     package var details: [String: String] = [:]
     package var result: Result
-    /// HTTP's.
+    /// The HTTP status of the response.
     package var status: Int?
     /// The name of ZooKeeper's error code.
     package var error: String?
-    /// Of the entry in the replicated log.
+    /// The index of the request's entry in the replicated log.
     package var index: UInt64?
 
     package init(_ api: API, client: String, operation: String, result: Result) {
@@ -76,7 +76,7 @@ package struct AuditEvent: Sendable {
         return PrintableText.escapingJSON(line + "}")
     }
 
-    /// Control characters are escaped with the whole line.
+    /// Quotes a text for JSON. Control characters are escaped later, with the whole line.
     private static func quoted(_ text: String) -> String {
         let (quote, backslash) = (UInt8(ascii: "\""), UInt8(ascii: "\\"))
         var bytes = [quote]

@@ -10,7 +10,7 @@ package protocol ByteSource: AnyObject {
 
 package final class FileSource: ByteSource {
     package let path: String
-    /// When it was opened.
+    /// The file's size when it was opened.
     package let byteCount: Int
     private let file: File
     private let progress: (_ offset: Int) -> Void

@@ -40,7 +40,7 @@ package final class ByteStream: ByteSource {
         return piece[position - 1]
     }
 
-    /// Big-endian.
+    /// Reads a big-endian integer.
     @inlinable
     package func integer<T: FixedWidthInteger>(as type: T.Type = T.self) throws(SourceError) -> T {
         T(truncatingIfNeeded: try unsigned(byteCount: T.bitWidth / 8))
@@ -77,7 +77,7 @@ package final class ByteStream: ByteSource {
         try isAtEnd() ? [] : Array(try some(of: StreamLimits.pieceBytes))
     }
 
-    /// - Parameter start: of what is damaged; nil: the present offset.
+    /// - Parameter start: the offset of the damage; nil means the present offset.
     package func damaged(_ reason: String, at start: Int? = nil) -> SourceError {
         SourceError(.damaged, path: path, offset: start ?? offset, reason: reason)
     }

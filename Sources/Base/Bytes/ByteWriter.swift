@@ -15,8 +15,8 @@ public struct ByteWriter: Sendable {
     @inlinable
     public var count: Int { bytes.count }
 
-    /// Appends several fields for one check of the array's room and owner, which costs more than
-    /// writing a field. Traps if they take more than `bytesMax`.
+    /// Appends several fields with a single check of the array's capacity and uniqueness, which
+    /// costs more than writing a field. Traps if they take more than `bytesMax`.
     @inlinable
     @inline(__always)
     public mutating func fields(bytesMax: Int, _ write: (inout FieldWriter) -> Void) {
@@ -51,7 +51,7 @@ public struct ByteWriter: Sendable {
 
     @inlinable
     public mutating func append(_ span: RawSpan) {
-        // An empty array has no storage, and would get one.
+        // Appending nothing would still allocate storage for an empty array.
         if span.byteCount > 0 { fields(bytesMax: span.byteCount) { $0.copy(span) } }
     }
 

@@ -61,7 +61,7 @@ public struct ByteString: Hashable, Comparable, Sendable {
             && zip(bytes, other.bytes).allSatisfy { $0.lowercased == $1.lowercased }
     }
 
-    /// All bytes at once; an array feeds them one by one.
+    /// Hashes all bytes at once. An array would feed them to the hasher one by one.
     public func hash(into hasher: inout Hasher) {
         hasher.combine(bytes.count)
         unsafe bytes.withUnsafeBytes { unsafe hasher.combine(bytes: $0) }
@@ -145,7 +145,7 @@ extension RawSpan {
         return hasPrefix(other)
     }
 
-    /// In the order of LMDB's keys: bytewise, and a prefix first.
+    /// Compares in the order of LMDB's keys: bytewise, and a prefix first.
     @inlinable
     public func precedes(_ other: RawSpan) -> Bool {
         let common = min(byteCount, other.byteCount)
@@ -238,7 +238,6 @@ extension RawSpan {
         return ~(((differing & lowBits) &+ lowBits) | differing | lowBits)
     }
 
-    /// nil if there is none.
     @inlinable
     public func lastOffset(of byte: UInt8) -> Int? {
         var offset = byteCount - 1

@@ -18,7 +18,7 @@ public struct FieldWriter: ~Copyable, ~Escapable {
         self.capacity = capacity
     }
 
-    /// Has `write` go on behind the first `filled` bytes of `memory`.
+    /// Lets `write` append to `memory` after its first `filled` bytes.
     @inlinable
     @inline(__always)
     static func append(
@@ -33,7 +33,7 @@ public struct FieldWriter: ~Copyable, ~Escapable {
         filled += output.byteCount
     }
 
-    /// Written so far.
+    /// The number of bytes written so far.
     @inlinable
     public var byteCount: Int { capacity &- room }
 
@@ -120,7 +120,7 @@ extension OutputRawSpan {
 }
 
 extension Int64 {
-    /// Small for values near zero of either sign.
+    /// The zig-zag encoding, which is small for values near zero of either sign.
     @inlinable
     var zigZag: UInt64 { UInt64(bitPattern: (self << 1) ^ (self >> 63)) }
 }

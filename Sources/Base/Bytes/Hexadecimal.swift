@@ -10,7 +10,7 @@ public enum Hexadecimal {
         return text
     }
 
-    /// Sixteen digits.
+    /// The value as sixteen digits, with leading zeros.
     public static func text(_ value: UInt64) -> String {
         let digits = String(value, radix: 16)
         return String(repeating: "0", count: 16 - digits.count) + digits

@@ -5,7 +5,7 @@ public struct KeyBuffer: ~Copyable {
     @usableFromInline var storage = InlineArray<512, UInt8>(repeating: 0)
     public private(set) var count = 0
 
-    /// Inlined, or the buffer is copied to the caller.
+    /// This must be inlined, or the whole buffer is copied to the caller.
     @inlinable
     public init() {}
 
@@ -19,14 +19,14 @@ public struct KeyBuffer: ~Copyable {
         count = 0
     }
 
-    /// The key must have room for it.
+    /// Traps if the key is full.
     public mutating func append(_ byte: UInt8) {
         precondition(count < Self.capacity, "a key of more than \(Self.capacity) bytes")
         storage[count] = byte
         count += 1
     }
 
-    /// The key must have room for all of it.
+    /// Traps if the bytes do not fit.
     public mutating func append(_ more: RawSpan) {
         let added = more.byteCount
         precondition(count + added <= Self.capacity, "a key of \(count + added) bytes")

@@ -6,7 +6,8 @@ public struct SpanReader: ~Escapable {
     /// Bytes read so far.
     @inlinable
     public var offset: Int { position }
-    /// Within `0...span.byteCount`: it advances only by counts that were compared with `remaining`.
+    /// The position stays within `0...span.byteCount`: it advances only by counts that were
+    /// compared with `remaining`.
     @usableFromInline var position: Int
 
     @inlinable

@@ -42,7 +42,7 @@ public struct XXH64: Sendable {
         avalanche((rotate(first, 27) &* p1 &+ p4) ^ round(0, second))
     }
 
-    /// Of all whole stripes of 32 bytes; there is at least one.
+    /// Hashes all whole stripes of 32 bytes. The span must have at least one.
     @inline(never)
     private static func stripes(_ span: RawSpan, _ seed: UInt64) -> UInt64 {
         var a = seed &+ p1 &+ p2

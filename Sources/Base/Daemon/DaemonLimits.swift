@@ -4,7 +4,7 @@ package enum DaemonLimits {
     static let repeatedLogMilliseconds: Int64 = 10_000
     /// How long a message waits for a daemon that does not read.
     static let sendMilliseconds = 1_000
-    /// Log lines that wait for one destination; further ones are lost.
+    /// The bytes of the log lines that wait for one destination; further ones are lost.
     package static let queuedBytesMax = 4 << 20
     /// An outage of a destination is over after this time without a lost line.
     static let recoveryMilliseconds: Int64 = 10_000
@@ -15,9 +15,9 @@ package enum DaemonLimits {
     package static let fatalFlushMilliseconds: Int64 = 100
     /// Longer lines are cut; rsyslog takes 8,096 bytes by default.
     static let syslogLineBytesMax = 8_000
-    /// A datagram of metrics, which fits Ethernet's frames.
+    /// The largest datagram of metrics, chosen to fit in an Ethernet frame.
     static let packetBytesMax = 1_400
-    /// Values that stand for one interval of a distribution.
+    /// The most values that stand for one interval of a distribution.
     static let samplesMax = 50
     /// Age of a log file at which the next is begun, unless another is set.
     static let rotationSeconds = 86_400

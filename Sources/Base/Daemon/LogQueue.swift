@@ -15,7 +15,7 @@ package final class LogQueue: Sendable {
 
     private struct State {
         var lines: [(text: String, level: Logger.Level)] = []
-        /// Of `lines` and of those that the thread has taken.
+        /// The size of `lines`, plus that of the lines which the thread is still writing.
         var unwrittenBytes = 0
         var unwrittenCount = 0
         var outage = LogOutage()

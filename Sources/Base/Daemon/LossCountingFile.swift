@@ -68,7 +68,7 @@ package final class LossCountingFile: Sendable {
     /// Waits at most so long for the last lines.
     /// - Returns: the number of lines that were lost since the start, or still wait.
     package func close(milliseconds: Int64) -> UInt64 {
-        // Has the last losses noted.
+        // An empty line makes the thread write a note about the last losses.
         if lostCount > 0 { queue.append("", level: .info) }
         queue.close(milliseconds: milliseconds)
         return lostCount + UInt64(queue.unwrittenCount)

@@ -7,7 +7,7 @@ package import Platform
 package final class PIDFile: Sendable {
     private let file: File
 
-    /// Its directory must exist, as in Consul.
+    /// Creates and locks the file. Its directory must exist, as in Consul.
     /// - Returns: nil if a running process has the file.
     package static func create(at path: String) throws(DiskError) -> PIDFile? {
         let file = try File(path, .create, mode: 0o644)
@@ -20,7 +20,7 @@ package final class PIDFile: Sendable {
 
     private init(file: consuming File) { self.file = file }
 
-    /// Leaves a file alone that has replaced this one.
+    /// Removes the file, unless another one has replaced it.
     package func remove() throws(DiskError) {
         guard FileSystem.exists(file.path) else { return }
         let (own, found) = (try file.status(), try FileSystem.status(file.path))

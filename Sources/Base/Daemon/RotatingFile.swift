@@ -18,14 +18,14 @@ package final class RotatingFile {
     private let rotation: Rotation
     private let mode: UInt32
     private let now: () -> Int64
-    /// With its slash; empty for the working directory.
+    /// The file's directory with a trailing slash; empty for the working directory.
     private let directory: String
     /// What stands before and after the time in an older file's name.
     private let prefix: String
     private let suffix: String
     private var file: AppendedFile?
     private var begunAt: Int64 = 0
-    /// A failed write may have left part of a line.
+    /// Whether a failed write may have left part of a line.
     private var isLineTorn = false
     /// Calls of `write` whose text has reached the file.
     private(set) var lineCount: UInt64 = 0
@@ -95,7 +95,8 @@ package final class RotatingFile {
 
     private func rotate() throws(DiskError) {
         var times = try FileSystem.list(directory + ".").compactMap(time(inName:)).sorted()
-        // Later than all others, also within one millisecond and after the clock was set back.
+        // The new name must sort later than all others, also within one millisecond and after the
+        // clock was set back.
         let time = max(UInt64(clamping: now()) &* 1_000_000, (times.last ?? 0) + 1)
         try FileSystem.rename(path, to: olderPath(time: time))
         (file, isLineTorn) = (nil, false)
@@ -112,7 +113,8 @@ package final class RotatingFile {
         return directory + prefix + zeros + digits + suffix
     }
 
-    /// Nil for other programs' files, such as `consul-template.log` and `consul-2.log`.
+    /// The time in a rotated file's name. It is nil for other programs' files, such as
+    /// `consul-template.log` and `consul-2.log`.
     private func time(inName name: String) -> UInt64? {
         guard name.hasPrefix(prefix), name.hasSuffix(suffix) else { return nil }
         let digits = name.dropFirst(prefix.count).dropLast(suffix.count)

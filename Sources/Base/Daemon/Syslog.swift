@@ -10,7 +10,7 @@ package import Platform
 package final class Syslog {
     package static let systemAddress = "/dev/log"
 
-    /// RFC 5424, 6.2.1.
+    /// A syslog facility (RFC 5424, 6.2.1).
     package struct Facility: Sendable {
         fileprivate let code: Int
 
@@ -62,7 +62,7 @@ package final class Syslog {
         socket = connected
     }
 
-    /// As Consul has them, so that filters keep their effect: its info is syslog's notice.
+    /// Maps levels as Consul does, so that filters keep their effect: its info is syslog's notice.
     private static func severity(of level: Logger.Level) -> Int {
         switch level {
         case .trace: 7

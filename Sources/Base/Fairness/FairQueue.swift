@@ -2,8 +2,8 @@ import DequeModule
 
 /// The place of a connection, or of a task of the server, in one `FairQueue`.
 public final class Lane {
-    /// A change counts from the next time that the lane waits. What the lane has done for
-    /// another share does not keep it from overtaking.
+    /// The share that the lane's work is charged to. A change applies from the next time that the
+    /// lane waits. Work done for another share does not keep the lane from overtaking.
     public var share: ShareID { didSet { if share != oldValue { isLight = true } } }
     fileprivate var work: (() -> Void)?
     fileprivate var isQueued = false
@@ -31,12 +31,12 @@ public final class Lane {
 public final class FairQueue {
     private final class Share {
         var lanes = Deque<Lane>()
-        /// Steps of its present turn and beyond.
+        /// The steps that the share has used of its present turn, plus any excess still to sit out.
         var debt = 0
         /// Steps ahead of the queue that the rounds up to `round` have not made up for.
         var overtakingSteps = 0
         var round = 0
-        /// Nil unless the share is in `ring`.
+        /// When the share began to wait; nil unless it is in `ring`.
         var waitingSince: Int64?
         var waitedMicroseconds: Int64 = 0
     }
@@ -100,7 +100,7 @@ public final class FairQueue {
 
     public func beginRound() { round += 1 }
 
-    /// Whether the client has so many steps left ahead of the queue.
+    /// Whether the client may still do this many steps ahead of the queue.
     public func mayOvertake(_ id: ShareID, steps: Int) -> Bool {
         share(of: id).overtakingSteps + steps <= turnSteps
     }

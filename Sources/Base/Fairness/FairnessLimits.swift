@@ -17,9 +17,10 @@ public enum FairnessLimits {
     public static let passSteps = 200_000
     /// A client's turn in a saturated event loop.
     static let turnSteps = 50_000
-    /// A connection whose last requests took less may begin its next ones ahead of the queue.
+    /// A connection whose last requests took fewer steps than this may begin its next ones ahead of
+    /// the queue.
     static let lightSteps = 20_000
-    /// It may go on for so many steps then.
+    /// The steps that a connection may take each time that it overtakes the queue.
     static let overtakingSteps = 4_000
     /// Counted steps after which a turn reads the clock, for the work that nobody has counted.
     static let untimedSteps = 10_000

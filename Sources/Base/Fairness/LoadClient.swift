@@ -25,7 +25,7 @@ public final class LoadClient: Sendable {
 
     public struct Name: Hashable, Sendable {
         public var identity: Identity?
-        /// Nil: a Unix socket.
+        /// The client's address; nil on a Unix socket.
         public var address: IPAddress?
         /// The agent that has passed the request on, and has told `address`.
         public var agent: IPAddress?

@@ -7,7 +7,7 @@ import Bytes
 /// most have nearly always got their rows already.
 public final class LoadTable {
     public struct Row: Sendable {
-        /// Nil: all clients for which there was no room.
+        /// The client, or nil in a row that sums all clients for which there was no room.
         public let client: LoadClient?
         public let operation: LoadOperation
         /// The subject up to the first slash after its first byte, cut as a sample's path is.
@@ -22,12 +22,12 @@ public final class LoadTable {
         @usableFromInline var interval: UInt16 = 0
         @usableFromInline var row: UInt16 = 0
 
-        /// Of no row.
+        /// A place that matches no row.
         public init() {}
     }
 
     @usableFromInline var rows: [Row] = []
-    /// Never 0.
+    /// The number of the present interval. It is never 0, so that a new `Place` matches no row.
     @usableFromInline var interval: UInt16 = 1
     /// Open addressing: 48 bits of a row's hash, then its number plus one. Rows are told apart by
     /// their hashes alone, since a collision would only count a request in the wrong row.
@@ -132,7 +132,7 @@ public final class LoadTable {
             return insert(Row(client: client, operation: operation, top: nil), ofClient)
         }
         var operation = operation
-        // A client chooses the types of its DNS queries.
+        // Clients choose the types of their DNS queries, so the codes alone could fill the table.
         if rows.count >= 3 * FairnessLimits.rowsMax { operation.code = -1 }
         let ofAll = Self.hash(of: operation, seed: Self.multiplier)
         return find(ofAll).row ?? insert(Row(client: nil, operation: operation, top: nil), ofAll)

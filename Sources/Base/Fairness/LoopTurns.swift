@@ -11,7 +11,7 @@
 /// A turn costs its counted steps or its time, whichever is more. So work that nobody counts is
 /// charged too, and a simulation without time takes turns all the same.
 public final class LoopTurns {
-    /// A lane's work without a pause. Those of other lanes may lie within it.
+    /// A lane's work without a pause. Turns of other lanes may be nested within it.
     public struct Turn {
         fileprivate let began: Int64
         fileprivate let stepsBefore: Int
@@ -24,7 +24,7 @@ public final class LoopTurns {
 
     /// All steps so far.
     public private(set) var steps = 0
-    /// Those that ended turns were charged.
+    /// The steps that were charged to turns which have ended.
     private var chargedSteps = 0
     private var passEnd: Int
     private let passSteps: Int
@@ -61,7 +61,7 @@ public final class LoopTurns {
 
     public var isSaturated: Bool { steps >= passEnd || !queue.isEmpty }
 
-    /// - Parameter bytes: that were copied.
+    /// - Parameter bytes: the number of bytes that were copied.
     public func spend(steps count: Int, bytes: Int = 0) {
         steps &+= count &+ bytes / FairnessLimits.bytesPerStep
     }

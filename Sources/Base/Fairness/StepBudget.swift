@@ -14,7 +14,8 @@ public final class StepBudget: Hashable, Sendable {
         self.isWanted = isWanted
     }
 
-    /// Negative: the work is given up, and what it has made is incomplete.
+    /// The remaining steps. Once this is negative, the work is abandoned and its result is
+    /// incomplete.
     @inlinable public var stepsLeft: Int {
         get { left.load(ordering: .relaxed) }
         set { left.store(newValue, ordering: .relaxed) }

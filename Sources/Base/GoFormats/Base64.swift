@@ -72,7 +72,7 @@ public enum Base64 {
         return result
     }
 
-    /// With the alphabet for URLs (RFC 4648, 5), and without padding.
+    /// Encodes with the alphabet for URLs (RFC 4648, 5), and without padding.
     public static func encodedForURL(_ data: RawSpan) -> [UInt8] {
         encoded(data).prefix { $0 != UInt8(ascii: "=") }.map { digit in
             switch digit {

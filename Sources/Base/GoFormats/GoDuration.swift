@@ -10,7 +10,7 @@ public struct GoDuration: Hashable, Comparable, Sendable {
         nanoseconds = milliseconds &* 1_000_000
     }
 
-    /// Rounded up, so that a positive duration is never 0.
+    /// The duration, rounded up, so that a positive duration is never 0.
     public var milliseconds: Int64 {
         nanoseconds > 0 ? (nanoseconds - 1) / 1_000_000 + 1 : nanoseconds / 1_000_000
     }
@@ -19,7 +19,7 @@ public struct GoDuration: Hashable, Comparable, Sendable {
         left.nanoseconds < right.nanoseconds
     }
 
-    /// `time.ParseDuration` of Go 1.15.
+    /// Parses like `time.ParseDuration` of Go 1.15.
     public init(parsing text: String) throws(DecodeError) {
         var rest = Array(text.utf8)[...]
         let invalid = DecodeError("time: invalid duration \(Strconv.quoted(text))")
@@ -43,7 +43,7 @@ public struct GoDuration: Hashable, Comparable, Sendable {
         nanoseconds = isNegative ? -total : total
     }
 
-    /// One number with its unit.
+    /// Parses one number with its unit.
     private static func part(
         _ rest: inout ArraySlice<UInt8>,
         _ text: String,

@@ -2,7 +2,7 @@ public import Bytes
 
 /// Numbers and quoting as in Go's strconv, with its error texts.
 public enum Strconv {
-    /// `strconv.ParseUint(text, 10, 64)`.
+    /// Parses like `strconv.ParseUint(text, 10, 64)`.
     public static func parseUnsigned(_ text: String) throws(DecodeError) -> UInt64 {
         guard !text.isEmpty, text.utf8.allSatisfy({ $0 >= 48 && $0 <= 57 }) else {
             throw syntax("ParseUint", text)
@@ -50,7 +50,7 @@ public enum Strconv {
         return isNegative ? Int64(truncatingIfNeeded: 0 &- value) : Int64(truncatingIfNeeded: value)
     }
 
-    /// `strconv.ParseBool(text)`.
+    /// Parses like `strconv.ParseBool(text)`.
     public static func parseBool(_ text: String) throws(DecodeError) -> Bool {
         switch text {
         case "1", "t", "T", "true", "TRUE", "True": return true
@@ -67,7 +67,7 @@ public enum Strconv {
         DecodeError("strconv.\(function): parsing \(quoted(text)): value out of range")
     }
 
-    /// Of a text in a message. To quote megabytes would hold an event loop.
+    /// The most bytes of a text that a message quotes. Quoting megabytes would stall an event loop.
     private static let quotedBytesMax = 16 << 10
 
     /// `strconv.Quote(text)`, `%q`: Go's notation of a string. A very long one ends in `...`.
@@ -88,7 +88,7 @@ public enum Strconv {
         return String(decoding: result, as: UTF8.self)
     }
 
-    /// The same for a client's bytes, of which it decodes only those that are shown.
+    /// Quotes a client's bytes, and decodes only those that are shown.
     public static func quoted(name: ByteString) -> String {
         quoted(ByteString(Array(name.bytes.prefix(quotedBytesMax + 4))).text)
     }

@@ -37,7 +37,7 @@ public enum URLEscape {
         return result
     }
 
-    /// `url.QueryEscape`.
+    /// Escapes like `url.QueryEscape`.
     public static func escapedQuery(_ text: [UInt8]) -> String {
         escaped(text) { byte in
             switch byte {

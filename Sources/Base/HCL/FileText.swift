@@ -1,7 +1,7 @@
 /// The text of a file as editors save it: UTF-8 or UTF-16, with or without a byte-order mark.
 package enum FileText {
-    /// Nil if the bytes are not text. UTF-16 without a mark is recognised by the zero beside its
-    /// first character.
+    /// Returns nil if the bytes are not text. UTF-16 without a mark is recognised by the zero
+    /// beside its first character.
     package static func decode(_ bytes: [UInt8]) -> String? {
         switch (bytes.first ?? 1, bytes.dropFirst().first ?? 1) {
         case (0xff, 0xfe): decodeUTF16(bytes.dropFirst(2), isBigEndian: false)

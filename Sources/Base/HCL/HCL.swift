@@ -6,6 +6,6 @@
 /// Map: `FileText` decodes bytes, `TextReader` counts lines and columns, `HCLParser` and
 /// `JSONFileParser` make a `SourceValue` of text.
 package enum HCLLimits {
-    /// Nesting of blocks and lists.
+    /// The deepest nesting of blocks and lists.
     package static let depthMax = 64
 }

@@ -3,7 +3,7 @@ package struct SourceValue: Equatable, Sendable {
     package enum Content: Equatable, Sendable {
         case null
         case flag(Bool)
-        /// As JSON writes it.
+        /// A number, spelled as in JSON.
         case number(String)
         case text(String)
         case list([SourceValue])

@@ -86,7 +86,8 @@ public enum IPAddress: Hashable, Sendable {
 
     // MARK: Text
 
-    /// For IPv6 with "::" in place of the first of the longest runs of zeros (RFC 5952).
+    /// The usual text of the address. IPv6 has "::" in place of the first of the longest runs of
+    /// zeros (RFC 5952).
     public var text: String {
         if isIPv4 { return expandedText }
         let groups = groups
@@ -100,13 +101,14 @@ public enum IPAddress: Hashable, Sendable {
             + groups[gap.upperBound...].joined(separator: ":")
     }
 
-    /// For IPv6 with all eight groups, as Java prints it.
+    /// The address as Java prints it, with all eight groups for IPv6.
     public var expandedText: String {
         guard case .v4(let bits) = self else { return groups.joined(separator: ":") }
         return "\(bits >> 24).\(bits >> 16 & 255).\(bits >> 8 & 255).\(bits & 255)"
     }
 
-    /// 8 or 32 digits, as in the catalog's stored keys and in DNS names below `addr`.
+    /// The address as 8 or 32 digits, as in the catalog's stored keys and in DNS names below
+    /// `addr`.
     public var hexadecimal: ByteString {
         let bits = bits
         let digits = (0..<bitWidth / 4).reversed().map { place -> UInt8 in

@@ -2,7 +2,7 @@ package import Bytes
 
 /// An address with the length of its network's prefix: `10.0.0.5/8`.
 package struct IPNetwork: Equatable, Sendable {
-    /// As it was given: the bits behind the prefix may be set.
+    /// The address as it was given: the bits behind the prefix may be set.
     package let address: IPAddress
     package let prefixLength: Int
 
@@ -35,7 +35,7 @@ package struct IPNetwork: Equatable, Sendable {
         return networks.count == parts.count ? networks : nil
     }
 
-    /// False for the other family, and for nil.
+    /// Whether the address is in this network. One of the other family is not, and neither is nil.
     package func contains(_ other: IPAddress?) -> Bool {
         guard let other, other.isIPv4 == address.isIPv4 else { return false }
         return other.bits & ~hostMask == firstBits
@@ -58,7 +58,7 @@ package struct IPNetwork: Equatable, Sendable {
         return IPNetwork(address, prefixLength: length)
     }
 
-    /// With the prefix, unless the network has one address.
+    /// ADDRESS/LENGTH, or the address alone if the network has only one.
     package var text: String {
         prefixLength == address.bitWidth ? address.text : "\(address.text)/\(prefixLength)"
     }

@@ -155,7 +155,7 @@ public enum GoDecode {
         return String(decoding: name.utf8.map(\.lowercased), as: UTF8.self)
     }
 
-    /// For the structs in which Consul takes `snake_case` for `CamelCase`.
+    /// Also drops underscores, for the structs in which Consul takes `snake_case` for `CamelCase`.
     package static func foldedWithoutUnderscores(_ name: String) -> String {
         let (name, underscore) = (folded(name), UInt8(ascii: "_"))
         guard name.utf8.contains(underscore) else { return name }

@@ -149,7 +149,8 @@ public struct JSONParser: ~Escapable {
             try digits("in exponent of numeric literal")
         }
         let digits = text.extracting(start..<offset)
-        // The densest input has a number in every second byte.
+        // A single digit has a fast path, since the densest input has a number in every second
+        // byte.
         if digits.byteCount == 1 { return String(Unicode.Scalar(digits[byte: 0])) }
         return String(decoding: digits.copiedBytes(), as: UTF8.self)
     }
@@ -158,7 +159,7 @@ public struct JSONParser: ~Escapable {
         offset < text.byteCount && text[byte: offset] == byte
     }
 
-    /// At least one digit.
+    /// Skips one or more digits.
     @_lifetime(self: copy self)
     private mutating func digits(_ context: String) throws(DecodeError) {
         let first = try peek()

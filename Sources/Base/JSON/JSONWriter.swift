@@ -17,7 +17,7 @@ public struct JSONWriter: Sendable {
     public mutating func beginArray() { open(UInt8(ascii: "[")) }
     public mutating func endArray() { out.bytes.append(UInt8(ascii: "]")) }
 
-    /// The name of a member that needs no escaping.
+    /// Writes the name of a member that needs no escaping.
     public mutating func name(_ plain: String) {
         separate()
         out.bytes.append(UInt8(ascii: "\""))
@@ -25,7 +25,7 @@ public struct JSONWriter: Sendable {
         out.append("\":")
     }
 
-    /// The name of a member, escaped.
+    /// Writes the name of a member, with escaping.
     public mutating func name(escaping text: ByteString) {
         string(text)
         out.bytes.append(UInt8(ascii: ":"))
@@ -52,7 +52,7 @@ public struct JSONWriter: Sendable {
         Decimal.append(UInt64(value.magnitude), to: &out)
     }
 
-    /// A finite number.
+    /// Writes a number, which must be finite.
     public mutating func number(_ value: Double) {
         precondition(value.isFinite, "JSON has no \(value)")
         separate()
@@ -111,7 +111,7 @@ public struct JSONWriter: Sendable {
         if offset < text.byteCount { escape(text, from: offset) }
     }
 
-    /// By way of a small buffer: to append each escape to the array would take 100 ns.
+    /// Escapes through a small buffer: to append each escape to the array would take 100 ns.
     private mutating func escape(_ text: RawSpan, from start: Int) {
         var piece = [UInt8](repeating: 0, count: 256)
         var (offset, count) = (start, 0)

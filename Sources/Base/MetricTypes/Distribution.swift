@@ -31,9 +31,9 @@ package struct Distribution: Equatable, Sendable {
     package private(set) var sum: UInt64 = 0
     /// The sum of the squares.
     package private(set) var squares: Double = 0
-    /// Since the start.
+    /// The extremes of all values.
     package private(set) var extremes = Extremes()
-    /// Since `beginInterval`.
+    /// The extremes of the values added since `beginInterval`.
     package private(set) var recent = Extremes()
     private var buckets: [UInt64] = []
 
@@ -48,7 +48,7 @@ package struct Distribution: Equatable, Sendable {
         self.buckets = buckets
     }
 
-    /// Of values that were only counted and added up: each counts as their mean.
+    /// A distribution of values that were only counted and added up: each counts as their mean.
     package init(count: UInt64, sum: UInt64) {
         guard count > 0 else { return }
         add(sum / count, times: count)
@@ -98,7 +98,8 @@ package struct Distribution: Equatable, Sendable {
         return difference
     }
 
-    /// The same for a copy that is older than the interval; the extremes are those since the start.
+    /// Like `since`, for a copy that is older than the interval; the extremes are those since the
+    /// start.
     package func sinceLongAgo(_ earlier: Distribution) -> Distribution {
         var difference = since(earlier)
         if difference.count > 0 { difference.extremes = extremes }
@@ -109,7 +110,7 @@ package struct Distribution: Equatable, Sendable {
 
     package var mean: Double { count == 0 ? 0 : Double(sum) / Double(count) }
 
-    /// Of a sample, as go-metrics computes it.
+    /// The sample standard deviation, as go-metrics computes it.
     package var standardDeviation: Double {
         guard count > 1 else { return 0 }
         let number = Double(count)
@@ -118,7 +119,7 @@ package struct Distribution: Equatable, Sendable {
         return spread > 0 ? (spread / (number * (number - 1))).squareRoot() : 0
     }
 
-    /// 0 without values.
+    /// The smallest value, or 0 if there is none.
     package var least: UInt64 { count == 0 || extremes.least == .max ? 0 : extremes.least }
     package var greatest: UInt64 { extremes.greatest }
 

@@ -17,7 +17,8 @@ package struct LogLineLimiter: Sendable {
         self.milliseconds = milliseconds
     }
 
-    /// Nil if this line must be omitted; otherwise the lines omitted since the last one.
+    /// Returns nil if this line must be omitted, and otherwise the number of lines omitted since
+    /// the last one.
     /// - Parameter now: monotonic milliseconds.
     package mutating func admit(now: Int64) -> Int? {
         if since.map({ now - $0 >= milliseconds }) ?? true { (since, lines) = (now, 0) }

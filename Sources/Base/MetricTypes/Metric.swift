@@ -10,11 +10,11 @@ package struct Metric: Equatable, Sendable {
         case summary
     }
 
-    /// Separated by points, as in Consul: "consul.raft.commitTime".
+    /// The name, with dots between its parts, as in Consul: "consul.raft.commitTime".
     package var name: String
     package var kind: Kind
     package var help: String
-    /// For counters: counts events, not for example bytes.
+    /// Whether a counter counts events, as opposed to an amount such as bytes.
     package var countsOnes = true
     package var samples: [Sample]
 
@@ -71,7 +71,7 @@ package struct Metric: Equatable, Sendable {
         Metric(name, .gauge, help, [Sample(.real(value))])
     }
 
-    /// 1 if true.
+    /// A gauge that is 1 for true and 0 for false.
     package static func flag(_ name: String, _ value: Bool, _ help: String) -> Metric {
         gauge(name, value ? 1 : 0, help)
     }
@@ -90,17 +90,17 @@ package struct Metric: Equatable, Sendable {
         return metric
     }
 
-    /// Microseconds, shown in seconds.
+    /// A histogram of microseconds, shown in seconds.
     package static func times(_ name: String, _ value: Distribution, _ help: String) -> Metric {
         Metric(name, .histogram, help, [Sample(.distribution(value, .microsecondsAsSeconds))])
     }
 
-    /// Counts.
+    /// A histogram of plain numbers, such as entries or bytes.
     package static func sizes(_ name: String, _ value: Distribution, _ help: String) -> Metric {
         Metric(name, .histogram, help, [Sample(.distribution(value, .whole))])
     }
 
-    /// Microseconds, shown in milliseconds as in Consul.
+    /// A summary of microseconds, shown in milliseconds as in Consul.
     package static func summary(_ name: String, _ value: Distribution, _ help: String) -> Metric {
         Metric(name, .summary, help, [Sample(.distribution(value, .microsecondsAsMilliseconds))])
     }

@@ -14,7 +14,7 @@ package struct PrometheusText {
     /// Bucket limits of a histogram of counts: 1 to 16,383.
     private static let countPowers = 1...14
 
-    /// - Parameter recent: by `key`.
+    /// - Parameter recent: the summaries' recent values, keyed by `key(_:_:)`.
     package init(recent: [String: Distribution] = [:]) {
         self.recent = recent
     }

@@ -1,8 +1,8 @@
 /// Latency of requests in microseconds.
 package struct RequestTimes: Equatable, Sendable {
-    /// From a request's arrival until its response is written to the socket.
+    /// The time from a request's arrival until its response is written to the socket.
     package var reads = Distribution()
-    /// From a request's arrival until its outcome reaches the connection.
+    /// The time from a request's arrival until its outcome reaches the connection.
     package var writes = Distribution()
 
     package init() {}

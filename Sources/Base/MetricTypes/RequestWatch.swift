@@ -6,11 +6,11 @@ public struct RequestReport: Equatable, Sendable {
     }
 
     public var front: Front
-    /// "PUT /v1/kv/", "setData".
+    /// The operation, such as "PUT /v1/kv/" or "setData".
     public var kind: String
     /// The path or key; never a value.
     public var subject: String
-    /// "address:port"; empty if unknown.
+    /// The client as "address:port"; empty if unknown.
     public var client: String
     /// Start of the request's arrival and end of its processing, in monotonic microseconds.
     public var began: Int64
@@ -54,7 +54,7 @@ public struct RequestWatch: Sendable {
     public var isTracing: Bool
     /// One in this many requests without a client's trace is traced; 0: none.
     public var traceOneIn: UInt64
-    /// Called on the event loop; must not block.
+    /// Receives each report. It is called on the event loop, and must not block.
     public var deliver: @Sendable (RequestReport) -> Void
 
     /// Reports no request.

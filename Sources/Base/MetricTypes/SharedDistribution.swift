@@ -5,9 +5,10 @@ import Synchronization
 package final class SharedDistribution: Sendable {
     private let buckets = InlineArray<272, Atomic<UInt64>> { _ in Atomic<UInt64>(0) }
     private let sum = Atomic<UInt64>(0)
-    /// The bits of a Double.
+    /// The sum of the squares, as the bit pattern of a `Double`.
     private let squares = Atomic<UInt64>(0)
-    /// Signed: `Atomic<UInt64>.min` and `.max` compare as if signed (Swift 6.3.1).
+    /// The extremes are signed, because `Atomic<UInt64>.min` and `.max` compare as if signed (Swift
+    /// 6.3.1).
     private let least = Atomic<Int64>(.max)
     private let greatest = Atomic<Int64>(0)
     private let recentLeast = Atomic<Int64>(.max)
@@ -17,7 +18,7 @@ package final class SharedDistribution: Sendable {
         precondition(buckets.count == Buckets.count, "\(Buckets.count) buckets are needed")
     }
 
-    /// From one thread at a time.
+    /// Only one thread may call this at a time.
     package func add(_ value: UInt64, times: UInt64 = 1) {
         buckets[Buckets.index(of: value)].wrappingAdd(times, ordering: .relaxed)
         sum.wrappingAdd(value &* times, ordering: .relaxed)

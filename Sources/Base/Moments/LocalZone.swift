@@ -17,7 +17,7 @@ package struct LocalZone: Sendable {
         LocalZone { _ in LocalClock(offsetSeconds: offsetSeconds, abbreviation: "") }
     }
 
-    /// HH:MM:SS
+    /// The local time as HH:MM:SS.
     package func timeOfDay(milliseconds: Int64, withZone: Bool = false) -> String {
         let clock = clock(milliseconds / 1_000)
         let text = TimeText.text(milliseconds: milliseconds + clock.offsetSeconds * 1_000)
@@ -77,7 +77,7 @@ package struct LocalZone: Sendable {
             || bytes.starts(with: "TZif".utf8) && bytes.last == UInt8(ascii: "\n")
     }
 
-    /// POSIX's form, such as CET-1CEST,M3.5.0,M10.5.0/3.
+    /// Whether the text is a zone in POSIX's form, such as CET-1CEST,M3.5.0,M10.5.0/3.
     private static func isRule(_ text: String) -> Bool {
         let name = "(?:[A-Za-z]{3,}|<[A-Za-z0-9+-]{3,}>)"
         let minutes = "(?::[0-5]?[0-9]){0,2}"

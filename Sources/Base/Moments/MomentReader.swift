@@ -73,7 +73,8 @@ package struct MomentReader: Sendable {
         return Int64(match.1).map { $0 * 1_000 + WrittenTime.milliseconds(fraction: match.2) }
     }
 
-    /// In milliseconds. A unit in words needs "ago": without it, `date` counts forwards.
+    /// Parses an age, and returns it in milliseconds. A unit in words needs "ago": without it,
+    /// `date` counts forwards.
     private static func age(_ text: String) -> Int64? {
         if text == "now" { return 0 }
         let short = /(?:[0-9]{1,10}[smhdw]){1,5}(?: ago)?/
@@ -106,9 +107,9 @@ package struct MomentError: Error, CustomStringConvertible, Equatable {
 }
 
 enum MomentLimits {
-    /// Several times the longest form.
+    /// The longest text that is parsed, several times the longest valid form.
     static let textBytesMax = 200
-    /// 1,000 years.
+    /// The greatest age, 1,000 years.
     static let ageSecondsMax: Int64 = 365_250 * 86_400
     /// The files of tzdata have a few kilobytes.
     static let zoneFileBytesMax = 1 << 20

@@ -2,8 +2,8 @@ import Foundation
 
 /// Formats times.
 package enum TimeText {
-    /// ISO 8601 in UTC with milliseconds. In integers, since a dump prints a million of them, and
-    /// Foundation is slower and rounds.
+    /// ISO 8601 in UTC with milliseconds. It uses integer arithmetic, since a dump prints a million
+    /// of them, and Foundation is slower and rounds.
     package static func text(milliseconds: Int64) -> String {
         let (day, inDay) = floorDivided(milliseconds, 86_400_000)
         let (year, month, dayOfMonth) = civil(day: day)
@@ -38,7 +38,7 @@ package enum TimeText {
 
     package static var nowMilliseconds: Int64 { Int64(Date().timeIntervalSince1970 * 1_000) }
 
-    /// In its two largest units: 45s, 18m, 2h5m, 3d4h.
+    /// A duration in its two largest units: 45s, 18m, 2h5m, 3d4h.
     static func length(seconds: Int64) -> String {
         let counts: [Int64] = [
             seconds / 86_400, seconds / 3_600 % 24, seconds / 60 % 60, seconds % 60,

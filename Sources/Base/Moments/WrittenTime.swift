@@ -19,11 +19,12 @@ struct WrittenTime {
         "january", "february", "march", "april", "may", "june", "july", "august", "september",
         "october", "november", "december",
     ]
-    /// From the weekday of 1970-01-01 on.
+    /// The weekdays, beginning with that of 1970-01-01.
     private static let weekdays = [
         "thursday", "friday", "saturday", "sunday", "monday", "tuesday", "wednesday",
     ]
-    /// Only names with one meaning: CST, IST, BST and PST each stand for several zones.
+    /// The offsets of zones whose abbreviation has one meaning: CST, IST, BST and PST each stand
+    /// for several zones.
     private static let offsetHours: [String: Int64] = [
         "wet": 0, "west": 1, "cet": 1, "cest": 2, "eet": 2, "eest": 3, "msk": 3, "sgt": 8, "jst": 9,
         "kst": 9, "nzst": 12, "nzdt": 13, "edt": -4, "est": -5, "mdt": -6, "mst": -7, "pdt": -7,
@@ -45,7 +46,7 @@ struct WrittenTime {
         }
     }
 
-    /// Digits beyond the third are dropped.
+    /// Converts the fraction of a second. Digits beyond the third are dropped.
     static func milliseconds(fraction digits: Substring?) -> Int64 {
         Int64("\(digits ?? "")000".prefix(3)) ?? 0
     }
@@ -89,7 +90,7 @@ struct WrittenTime {
         return read.endIndex
     }
 
-    /// Empty for what can only be a zone's name.
+    /// The parts that a word sets; empty if it can only be a zone's name.
     private static func meaning(of word: Substring) -> [Part: Int64] {
         func position(in names: [String]) -> Int64? {
             names.firstIndex { $0 == word || $0.prefix(3) == word }.map { Int64($0) }
@@ -105,7 +106,7 @@ struct WrittenTime {
         }
     }
 
-    /// Milliseconds since 1970.
+    /// The instant that the text means, in milliseconds since 1970.
     func instant(now: Int64, in local: LocalZone) throws(MomentError) -> Int64 {
         let named = try namedZone(now: now, beside: local)
         let zone = named ?? local
@@ -128,7 +129,7 @@ struct WrittenTime {
         return instant
     }
 
-    /// Nil for the local zone.
+    /// The zone that the text names, or nil if it means the local zone.
     private func namedZone(now: Int64, beside local: LocalZone) throws(MomentError) -> LocalZone? {
         if let offset = parts[.offsetSeconds] {
             guard abbreviation == nil else {

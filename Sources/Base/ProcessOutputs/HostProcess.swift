@@ -50,7 +50,7 @@ package enum HostProcess {
             try ProcessTelemetry.configure(settings, logger: logger)
             try await body(level, logger)
         } catch {
-            // The command prints it on standard error.
+            // The command itself prints the error on standard error.
             ServerLog.logToCopies(error, isJSON: isJSON)
             throw error
         }

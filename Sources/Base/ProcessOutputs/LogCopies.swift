@@ -32,7 +32,7 @@ package enum LogCopies {
         for queue in open { queue.close(milliseconds: milliseconds) }
     }
 
-    /// Nil if syslog is off.
+    /// The configured facility, or nil if syslog is off.
     package static func facility(
         in settings: ResolvedSettings
     ) throws(ConfigurationError) -> Syslog.Facility? {

@@ -11,7 +11,7 @@ package struct ProcessResources: Sendable {
     var virtualBytes: UInt64 = 0
     var openFiles: UInt64 = 0
     var openFilesMax: UInt64?
-    /// Since 1970.
+    /// When the process started, in seconds since 1970.
     var startSeconds = 0.0
 
     /// When the machine started, since 1970. Computed once: alerts take a change for a restart.
@@ -41,7 +41,7 @@ package struct ProcessResources: Sendable {
         return resources
     }
 
-    /// Under the names that all Prometheus clients use.
+    /// The figures under the names that all Prometheus clients use.
     package var metrics: [Metric] {
         let seconds = [Metric.Sample(.real(processorSeconds))]
         var time = Metric(
@@ -71,7 +71,7 @@ package struct ProcessResources: Sendable {
         ] + [limit].compactMap(\.self)
     }
 
-    /// Under the names that Consul has for Go's runtime.
+    /// The figures under the names that Consul has for Go's runtime.
     package var consulMetrics: [Metric] {
         [
             .gauge(
@@ -83,7 +83,8 @@ package struct ProcessResources: Sendable {
         ]
     }
 
-    /// Since Linux 6.2 it is the directory's size, which spares listing thousands of connections.
+    /// Since Linux 6.2 the count is the directory's size, which spares listing thousands of
+    /// connections.
     private static func openFileCount() -> Int {
         let path = "/proc/self/fd"
         if let size = try? FileSystem.status(path).size, size > 0 { return size }

@@ -14,14 +14,14 @@ package enum ProcessTelemetry {
 
     private static let state = Mutex(State())
 
-    /// At the start, and at each reload.
+    /// Applies the settings. It is called at the start, and at each reload.
     package static func configure(_ resolved: ResolvedSettings, logger: Logger)
         throws(ConfigurationError)
     {
         let settings = try TelemetrySettings(resolved)
         let earlier = state.withLock { $0.settings }
         guard settings != earlier else { return }
-        // Those of the start are logged with all others.
+        // Only a reload logs the warnings here. A start logs them with all others.
         if earlier != nil { settings.warnings.forEach { logger.warning("\($0)") } }
         var sinks: [MetricSink] = []
         for (kind, address) in settings.addresses {

@@ -45,7 +45,7 @@ package protocol LogMonitor: Sendable {
 
 /// The log level of all loggers of the process.
 package final class SharedLogLevel: Sendable {
-    /// Indexes in `Logger.Level.allCases`.
+    /// Both levels are stored as indexes in `Logger.Level.allCases`.
     private let current: Atomic<Int>
     private let ofSettings: Atomic<Int>
 
@@ -58,7 +58,8 @@ package final class SharedLogLevel: Sendable {
         Logger.Level.allCases[ofSettings.load(ordering: .relaxed)]
     }
 
-    /// For a reload. A level that was set by hand stays, unless the configured one has changed.
+    /// Applies the level of a reload. A level that was set by hand stays, unless the configured one
+    /// has changed.
     package func configure(_ new: Logger.Level) {
         let index = Self.index(of: new)
         if ofSettings.exchange(index, ordering: .relaxed) != index { level = new }
@@ -162,7 +163,8 @@ struct LineHandler: LogHandler {
 }
 
 extension Logger.Level {
-    /// As Consul names levels, too: `WARN`, `err`.
+    /// Reads the level from the settings. Consul's names, such as `WARN` and `err`, are accepted
+    /// too.
     package init(_ settings: ResolvedSettings) throws(ConfigurationError) {
         let text = settings.text(.logLevel)
         let name = text.lowercased()

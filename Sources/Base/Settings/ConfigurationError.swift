@@ -29,7 +29,7 @@ package enum ConfigurationError: Error, CustomStringConvertible, Sendable {
         }
     }
 
-    /// With the source of the value.
+    /// The error with the source of the invalid value filled in.
     package func withSource(in settings: ResolvedSettings) -> ConfigurationError {
         guard case .value(let setting, let value, let wanted, _) = self else { return self }
         return .value(setting, value, wanted: wanted, source: settings.entry(setting).source)

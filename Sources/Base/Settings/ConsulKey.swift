@@ -1,17 +1,17 @@
 /// A setting's name in Consul's configuration, and how its value is written there.
 package struct ConsulKey: Sendable {
     package enum Form: Sendable {
-        /// As the setting's own kind.
+        /// The value is written as the setting's own is.
         case plain
         case lowercase
-        /// Off is 0 or less.
+        /// A port, which 0 or less turns off.
         case port
         /// A size that has no maximum in Consul; a larger one is lowered, with a warning.
         case limit
         /// Durations, which are rounded up.
         case seconds
         case milliseconds
-        /// True for false.
+        /// A Boolean with the opposite meaning.
         case inverted
         /// A list of texts.
         case list

@@ -1,6 +1,6 @@
 /// Finds the name that a mistyped one may mean.
 package enum NearestName {
-    /// Nil if more than half of the name would have to change.
+    /// Returns the closest name, or nil if more than half of the name would have to change.
     package static func find(_ name: String, in names: [String]) -> String? {
         let wanted = letters(name)
         let distances = names.map { (name: $0, distance: distance(wanted, letters($0))) }
@@ -10,7 +10,7 @@ package enum NearestName {
         return nearest.name
     }
 
-    /// Whether at most one letter differs. Two make another word: PORT of CERT, PATH of AUTH.
+    /// Whether at most one letter differs. Two can make another word, as with PORT and CERT.
     static func isSlip(_ name: String, of meant: String) -> Bool {
         distance(letters(name), letters(meant)) <= 1
     }
@@ -20,7 +20,8 @@ package enum NearestName {
         name.lowercased().utf8.prefix(64).filter { !"_-".utf8.contains($0) }
     }
 
-    /// Letters to insert, delete, replace or swap with their neighbour.
+    /// The edit distance: the number of letters to insert, delete, replace or swap with their
+    /// neighbour.
     private static func distance(_ left: [UInt8], _ right: [UInt8]) -> Int {
         var beforeLast: [Int] = []
         var last = Array(0...right.count)

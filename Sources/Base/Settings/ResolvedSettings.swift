@@ -14,7 +14,7 @@ package struct ResolvedSettings: Sendable {
 
     package let role: Role
     private var given: [Setting: Entry] = [:]
-    /// As their sources spell them.
+    /// The given settings that the role does not use, as their sources spell them.
     private var unused: [String] = []
 
     /// - Parameter layers: the first one that has a setting wins.
@@ -48,7 +48,7 @@ package struct ResolvedSettings: Sendable {
         return number
     }
 
-    /// Nil if the port is off.
+    /// The port's number, or nil if it is off.
     package func port(_ setting: Setting) -> Int? {
         let port = number(setting)
         return port < 0 ? nil : port
@@ -71,13 +71,13 @@ package struct ResolvedSettings: Sendable {
         }
     }
 
-    /// Sorted by key; the last one of a key wins.
+    /// The pairs, sorted by key. If a key is repeated, its last value wins.
     package func pairs(_ setting: Setting) -> [(key: String, value: String)] {
         let pairs = text(setting).split(separator: "\n").compactMap(Setting.pair)
         return Dictionary(pairs) { _, last in last }.sorted { $0.key < $1.key }
     }
 
-    /// Nil if the role uses all that was given.
+    /// A warning that names the given settings which the role ignores; nil if there are none.
     package var unusedWarning: String? {
         guard !unused.isEmpty else { return nil }
         let reason =
@@ -89,7 +89,7 @@ package struct ResolvedSettings: Sendable {
 }
 
 extension Setting {
-    /// Nil for a default.
+    /// The setting's name as this source spells it; nil for a default.
     fileprivate func spelling(in source: SettingSource) -> String? {
         switch source {
         case .flag, .file: key

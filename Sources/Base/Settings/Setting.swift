@@ -12,7 +12,7 @@ package struct Setting: Hashable, Sendable {
         /// KEY:VALUE, one a line; the flag may be repeated, and a variable has commas between them.
         case pairs
 
-        /// -1 turns it off, as in Consul.
+        /// A port number. -1 turns it off, as in Consul.
         static func port(_ number: Int) -> Kind { .number(number, in: -1...65_535) }
     }
 
@@ -23,13 +23,13 @@ package struct Setting: Hashable, Sendable {
     }
 
     package enum Trait: Sendable {
-        /// Never shown in messages or by `roost config check`.
+        /// The value is never shown in messages or by `roost config check`.
         case secret
-        /// May be an address template, `{{ GetPrivateIP }}`.
+        /// The value may be an address template, `{{ GetPrivateIP }}`.
         case address
     }
 
-    /// In the JSON file.
+    /// The setting's name in the JSON file.
     package let key: String
     package let topic: SettingTopic
     package let kind: Kind
@@ -73,7 +73,7 @@ package struct Setting: Hashable, Sendable {
         }
     }
 
-    /// Nil unless it is a number.
+    /// The allowed range, or nil if the setting is not a number.
     package var range: ClosedRange<Int>? {
         guard case .number(_, let range) = kind else { return nil }
         return range

@@ -79,7 +79,7 @@ extension Setting {
         throw .value(self, text, wanted: wanted, source: given.source)
     }
 
-    /// Takes `=` for the colon, too.
+    /// Splits KEY:VALUE or KEY=VALUE.
     static func pair(_ text: Substring) -> (key: String, value: String)? {
         guard let mark = text.firstIndex(where: { $0 == ":" || $0 == "=" }), mark > text.startIndex
         else { return nil }

@@ -9,9 +9,10 @@ package struct SettingVariables: Sendable {
     static let prefix = "ROOST_"
 
     package private(set) var values: [Setting: String] = [:]
-    /// Of variables that begin with ROOST_ but name no setting: another program's, or mistyped.
+    /// Warnings about variables that begin with ROOST_ but name no setting: another program's, or
+    /// mistyped.
     package private(set) var warnings: [String] = []
-    /// Of the first such variable that was meant to protect something.
+    /// The error for the first unknown variable that seems meant to protect something.
     package private(set) var refusal: ConfigurationError?
 
     package init(_ environment: [String: String], for reader: Reader = .serverOrAgent) {
@@ -48,7 +49,8 @@ package struct SettingVariables: Sendable {
         refusal = refusal ?? .file(path: Self.prefix + name, reason: reason + advice)
     }
 
-    /// Whether it is a slip of the pen away from a name that protects, or an invented relative.
+    /// Whether the name looks like a security setting: a typo of one, or a made-up name of its
+    /// family.
     private static func seemsToProtect(_ name: String, near nearest: String?, for reader: Reader)
         -> Bool
     {

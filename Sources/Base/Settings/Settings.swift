@@ -10,7 +10,7 @@
 /// `SettingReference` is the manual's page. `IgnoredKeys` names the keys of Consul or ZooKeeper
 /// that have no row.
 extension Setting {
-    /// In the order of the reference.
+    /// All settings, in the order of the reference.
     package static let all: [Setting] =
         nodeRows + ensembleRows + autopilotRows + clientRows + dnsRows + securityRows + accessRows
         + authenticationRows

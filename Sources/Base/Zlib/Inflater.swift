@@ -16,7 +16,7 @@ package final class Inflater {
 
     private let stream: UnsafeMutablePointer<z_stream>
 
-    /// Nil without memory.
+    /// Fails if zlib cannot allocate its state.
     package init?() {
         guard let opened = unsafe czlib_open_inflate() else { return nil }
         unsafe stream = opened

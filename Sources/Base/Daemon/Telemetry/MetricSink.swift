@@ -55,7 +55,7 @@ package final class MetricSink: Sendable {
         for packet in packets(of: lines) { try socket.send(packet) }
     }
 
-    /// Whole lines, each with its end.
+    /// Packs whole lines, each with its newline, into packets.
     static func packets(of lines: String) -> [[UInt8]] {
         var packets: [[UInt8]] = []
         for line in lines.utf8.split(separator: UInt8(ascii: "\n")) {

@@ -2,15 +2,15 @@ import MetricTypes
 
 /// Which metrics are sent, and under which names.
 package struct MetricNaming: Equatable, Sendable {
-    /// Takes the place of "consul".
+    /// The first part of each name, in place of "consul".
     package var prefix = "consul"
-    /// Follows the prefix in the names of gauges; "": nothing does.
+    /// The host name that follows the prefix in the names of gauges; empty to leave it out.
     package var hostName = ""
-    /// Whether names that begin so are sent. The longest one that fits decides.
+    /// For each prefix, whether the metrics that have it are sent. The longest match decides.
     package var rules: [String: Bool] = [:]
-    /// For names that no rule fits.
+    /// Whether a metric that matches no rule is sent.
     package var sendsByDefault = true
-    /// Of each line for DogStatsD.
+    /// The tags that are added to each line for DogStatsD.
     package var tags: [String] = []
 
     package init() {}
@@ -29,7 +29,8 @@ package struct MetricNaming: Equatable, Sendable {
         return ([first, host] + words).filter { !$0.isEmpty }.joined(separator: ".")
     }
 
-    /// Consul's rules see the host in a gauge's name, which few of their authors mean.
+    /// Applies the rules to the name both with and without the host. Consul's rules see the host in
+    /// a gauge's name, which few of their authors expect.
     func sends(_ metric: Metric) -> Bool {
         let names = [true, false].map { name(of: metric, hasHost: $0) }
         let fitting = rules.filter { rule in names.contains { $0.hasPrefix(rule.key) } }
@@ -41,8 +42,8 @@ package struct MetricNaming: Equatable, Sendable {
 /// Metrics as lines of statsd, NAME:VALUE|TYPE|@RATE|#TAGS, named as by go-metrics.
 struct StatsdText {
     let naming: MetricNaming
-    /// DogStatsD: labels are tags, and its agent adds the host. Otherwise their values end the
-    /// name.
+    /// Whether labels are sent as tags, as for DogStatsD, whose agent also adds the host. Otherwise
+    /// their values are appended to the name.
     let hasTags: Bool
 
     /// - Parameters:
@@ -79,7 +80,7 @@ struct StatsdText {
     private static func values(_ number: Double, of kind: Metric.Kind) -> [String] {
         guard number.isFinite else { return [] }
         guard kind == .gauge else { return number > 0 ? ["\(decimal(number))|c"] : [] }
-        // With a sign, statsd changes a gauge by that much.
+        // statsd takes a signed value for a change, so a negative gauge is set to 0 first.
         return (number < 0 ? ["0|g"] : []) + ["\(decimal(number))|g"]
     }
 
@@ -95,7 +96,8 @@ struct StatsdText {
         }
     }
 
-    /// With up to nine places, and without an exponent, which statsite does not read.
+    /// Formats a number with up to nine places, and without an exponent, which statsite does not
+    /// read.
     private static func decimal(_ number: Double) -> String {
         let size = min(abs(number), 1e18)
         let billionths = min(Int((size - size.rounded(.down)) * 1e9 + 0.5), 999_999_999)

@@ -7,9 +7,11 @@ internal import Glibc
 /// As a subreaper it stays the ancestor of all that the command starts, whichever process group or
 /// session that moves to.
 package struct CommandGuard {
-    /// Without "roost" or "consul", so that `pkill` of the holder spares it.
+    /// The guard's process name. It contains neither "roost" nor "consul", so that `pkill` of the
+    /// holder spares it.
     private static let name = "command-guard"
-    /// The name alone would not do, since emulators of other processors replace it.
+    /// The argument that marks a process as the guard. The name alone would not do, since emulators
+    /// of other processors replace it.
     private static let flag = "--as-guard"
     /// Linux tells only a parent that a process has stopped, so the holder is polled.
     private static let pollMilliseconds: Int32 = 50
@@ -18,9 +20,9 @@ package struct CommandGuard {
 
     private let holder: pid_t
     private let holdersGroup: pid_t
-    /// To the holder; negative once that has died, which `poll` skips.
+    /// The socket to the holder; negative once that has died, which `poll` skips.
     private var socket: Int32
-    /// Nil once it is reaped.
+    /// The command's process, or nil once it is reaped.
     private var command: pid_t?
     private var witness: GroupWitness
     private var state: GuardState
@@ -71,14 +73,15 @@ package struct CommandGuard {
         guard signals >= 0 else { throw SystemError(code: errno) }
         let (holder, group) = (getppid(), getpgrp())
         let command = try launch.start()
-        // After the command, so that the witness sees no signal that the command has missed.
+        // The witness starts after the command, so that it sees no signal that the command has
+        // missed.
         let witness = GroupWitness(closing: socket)
-        // For the case that holder and guard are killed together.
+        // The kernel kills the command if holder and guard are killed together.
         let deadMansSwitch = try? DeadMansSwitch()
         deadMansSwitch?.arm(for: command)
-        // Out of the reach of signals for the group. In another group of the same session, the
-        // guard would pass for a shell that resumes jobs, and Ctrl-Z would stop one without a
-        // shell.
+        // A new session puts the guard out of the reach of signals for the group. In another group
+        // of the same session, the guard would pass for a shell that resumes jobs, and Ctrl-Z would
+        // stop one without a shell.
         setsid()
         var own = CommandGuard(
             holder: holder,
@@ -109,7 +112,7 @@ package struct CommandGuard {
             return perform(state.received(message, now: BootClock.milliseconds))
         }
         let hasProcesses = reapChildren()
-        // After the reaping, so that the holder has a command's last signal before its outcome.
+        // Relay after reaping, so that the holder has a command's last signal before its outcome.
         relaySignals()
         let actions = state.tick(
             now: BootClock.milliseconds,
@@ -202,7 +205,7 @@ package struct CommandGuard {
         ProcessTable.halt(by: signal) { $0.id != witness.process }
     }
 
-    /// Process 1 of a container may reap no orphan.
+    /// Kills and reaps the witness, since process 1 of a container may not reap orphans.
     private func reapWitness() {
         guard let process = witness.process else { return }
         kill(process, SIGKILL)

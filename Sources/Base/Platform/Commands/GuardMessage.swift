@@ -4,17 +4,18 @@ internal import Glibc
 /// integers of 64 bits, the kind and its values. All three processes run the same file, so the form
 /// has no version.
 enum GuardMessage: Equatable {
-    // To the guard.
+    // The holder asks the guard to forward a signal.
     case signal(Int32)
     case terminate
-    /// On `BootClock`.
+    /// The holder sets the time, on `BootClock`, at which the guard terminates the command.
     case deadline(milliseconds: Int64)
     /// The outcome has arrived, so the holder's end is no longer the command's.
     case finish
-    // From the guard.
+    // The guard reports that the command could not be started.
     case notStarted(code: Int32)
     case ended(status: Int32, isLate: Bool)
-    /// From the witness, with a bit for each signal; to it, the request for those.
+    /// The witness reports its signals, one bit each. The guard asks for them with the same
+    /// message.
     case seen(signals: Int64)
 
     private var integers: [Int64] {

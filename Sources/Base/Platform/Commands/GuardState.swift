@@ -25,12 +25,12 @@ struct GuardState {
     private var hasHolder = true
     private var holderStoppedSince: Int64?
     private var isStopped = false
-    /// The command is not ending by itself, so nothing that it started may stay.
+    /// Whether the command is being ended from outside. Then nothing that it started may stay.
     private var isEnding = false
     private var isTerminated = false
     private var killTime = Int64.max
     private var isKilled = false
-    /// The command's, as `waitpid` gives it.
+    /// The command's exit status, as `waitpid` gives it.
     private var status: Int32?
     private var hasReported = false
 

@@ -26,7 +26,7 @@ package final class GuardedCommand: Sendable {
     /// Signals that a holder forwards, unless it was started with them ignored.
     package static let signals = [SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2]
 
-    /// To the guard; nil once that has ended.
+    /// The socket to the guard; nil once that has ended.
     private let socket: Mutex<Int32?>
 
     /// Starts the command. Only one may run at a time, and SIGCHLD must not be ignored.

@@ -15,7 +15,7 @@ struct Launch {
     /// The file to run, if the first word is only a name to show.
     var path: String?
     var input = Input.inherited
-    /// For standard output and standard error; nil: they are inherited.
+    /// The descriptor for standard output and standard error; nil to inherit them.
     var output: Int32?
     /// Descriptors above standard error that stay open.
     var descriptors: [Int32] = []

@@ -10,7 +10,7 @@ package enum ProcessEnd: Equatable, Sendable {
         self = status & 0x7f == 0 ? .exited(status >> 8 & 0xff) : .killed(status & 0x7f)
     }
 
-    /// As Go's os/exec reports it.
+    /// The end as Go's os/exec reports it.
     package var text: String {
         switch self {
         case .exited(let code): "exit status \(code)"
@@ -19,7 +19,7 @@ package enum ProcessEnd: Equatable, Sendable {
         }
     }
 
-    /// As shells report it.
+    /// The exit code as shells report it.
     package var code: Int32 {
         switch self {
         case .exited(let code): code

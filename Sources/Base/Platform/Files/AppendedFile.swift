@@ -7,11 +7,11 @@ package final class AppendedFile {
 
     package struct Status {
         package let bytes: Int
-        /// Of the last write, since 1970.
+        /// The time of the last write, in milliseconds since 1970.
         package let modifiedMilliseconds: Int64
         /// Whether the path still leads to this file.
         package let isAtPath: Bool
-        /// False for devices, pipes and symbolic links.
+        /// Whether the path is a regular file, and not a device, pipe or symbolic link.
         package let isRegular: Bool
     }
 

@@ -9,7 +9,7 @@ public struct DirectFile: ~Copyable {
 
     private let file: File
     private var buffer: UnsafeMutableRawBufferPointer
-    /// The place of the block with which `buffer` begins, and its bytes that are known.
+    /// The file offset at which `buffer` begins, and how many of its bytes match the file.
     private var start = -1
     private var known = 0
 
@@ -49,7 +49,8 @@ public struct DirectFile: ~Copyable {
     }
 
     /// Reads past the page cache; fewer bytes at the end of the file.
-    /// - Parameter aheadBytes: are read too, and serve later calls, whatever is written since.
+    /// - Parameter aheadBytes: how much to read ahead. Later calls get those bytes even if the file
+    ///   has changed since.
     public mutating func read(at offset: Int, count: Int, aheadBytes: Int) throws(DiskError)
         -> [UInt8]
     {

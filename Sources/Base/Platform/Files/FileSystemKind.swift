@@ -2,9 +2,9 @@ internal import CFileSystem
 
 /// What the store must know of a file system.
 public enum FileSystemKind: Hashable, Sendable {
-    /// It writes in place: blocks that were allocated stay the file's.
+    /// The file system writes in place: blocks that were allocated stay the file's.
     case inPlace
-    /// It writes to new blocks each time, so that allocating reserves nothing.
+    /// The file system writes to new blocks each time, so that allocating reserves nothing.
     case copiesOnWrite(name: String)
     /// Another machine serves it: locks and flushes depend on that machine and the mount's options.
     case network(name: String)

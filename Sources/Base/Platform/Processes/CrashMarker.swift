@@ -4,9 +4,9 @@ internal import Synchronization
 /// Creates an empty file when the process ends by a fault, so that its next start knows. The signal
 /// then takes its course, to Swift's backtrace or to a core dump.
 package enum CrashMarker {
-    /// A later call changes the path.
+    /// Installs the signal handlers. A later call only changes the path.
     package static func install(path: String) {
-        // Never freed: a handler may be reading it.
+        // The copy is never freed, since a handler may be reading it.
         let copy = Int(bitPattern: unsafe strdup(path))
         guard pathAddress.exchange(copy, ordering: .sequentiallyConsistent) == 0 else { return }
         let earlier = UnsafeMutablePointer<sigaction>.allocate(capacity: Int(NSIG))
@@ -22,9 +22,9 @@ package enum CrashMarker {
     }
 }
 
-/// Of the marker's path.
+/// The address of the marker's path.
 private let pathAddress = Atomic<Int>(0)
-/// Of the earlier actions, by the signals' numbers.
+/// The address of the earlier signal actions, an array indexed by signal number.
 private let earlierAddress = Atomic<Int>(0)
 
 /// The signal handler; only calls what is safe in one.

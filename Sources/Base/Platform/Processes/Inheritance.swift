@@ -16,7 +16,7 @@ package struct Inheritance: Sendable {
     private init() {
         Self.occupyStandardDescriptors()
         variables = unsafe Self.strings(environ)
-        // Without /proc: those that a shell can open.
+        // Without /proc, try the descriptors that a shell can open.
         let listed = (try? FileSystem.list("/proc/self/fd"))?.compactMap { Int32($0) }
         descriptors = (listed ?? Array(0...255)).filter {
             $0 > STDERR_FILENO && fcntl($0, F_GETFD) == 0

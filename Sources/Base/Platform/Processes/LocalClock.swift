@@ -3,9 +3,9 @@ internal import Glibc
 /// How the process's time zone differs from UTC at one instant. The C library decides that, by
 /// `TZ`, `TZDIR` and /etc/localtime, so the result is that of `date`.
 package struct LocalClock: Equatable, Sendable {
-    /// Positive east of Greenwich.
+    /// The offset from UTC, positive east of Greenwich.
     package let offsetSeconds: Int64
-    /// Such as CET.
+    /// The zone's short name, such as CET.
     package let abbreviation: String
 
     package init(offsetSeconds: Int64, abbreviation: String) {
@@ -13,7 +13,7 @@ package struct LocalClock: Equatable, Sendable {
         self.abbreviation = abbreviation
     }
 
-    /// Nil if the year is beyond the C library's range.
+    /// Fails if the year is beyond the C library's range.
     package init?(secondsSince1970 seconds: Int64) {
         var instant = time_t(seconds)
         var fields = unsafe tm()

@@ -11,7 +11,7 @@ enum OwnChildren {
     /// - Parameter spawn: starts the child and returns 0, or an error's code.
     static func start(_ spawn: (inout pid_t) -> Int32) throws(SystemError) -> pid_t {
         var process: pid_t = 0
-        // Under the lock, so that a child which ends at once is not taken for an orphan.
+        // Spawn under the lock, so that a child which ends at once is not taken for an orphan.
         let code = processes.withLock { processes in
             let code = spawn(&process)
             if code == 0 { processes.insert(process) }

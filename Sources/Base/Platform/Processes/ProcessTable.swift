@@ -4,9 +4,9 @@ internal import Glibc
 struct ProcessEntry: Equatable {
     let id: pid_t
     let parent: pid_t
-    /// By a signal; not by a debugger.
+    /// Whether a signal, as opposed to a debugger, has stopped the process.
     let isStopped: Bool
-    /// Since the boot.
+    /// When the process started, in clock ticks since the boot.
     let startTicks: UInt64
 
     /// - Parameter line: "PID (NAME) STATE PARENT ...", where NAME may contain anything.
@@ -24,8 +24,8 @@ struct ProcessEntry: Equatable {
 /// Finds processes in /proc. It finds none if that is missing, or has the numbers of another PID
 /// namespace.
 enum ProcessTable {
-    /// Of a search for new processes, which one that keeps forking and cannot be signalled would
-    /// prolong forever.
+    /// The most passes of a search for new processes. A process that keeps forking and cannot be
+    /// signalled would otherwise prolong it forever.
     private static let passesMax = 100
 
     private static let isUsable: Bool = {

@@ -44,7 +44,7 @@ package enum ServiceProcess {
     /// Starts the program again with the same arguments, in this process, so that it needs no
     /// supervisor. All threads end at once, as in a crash. Returns only if that fails.
     package static func restart() {
-        // They close with the exec; closed before it, they would fail under the other threads.
+        // Descriptors are only marked to close at the exec, since other threads still use them.
         for name in (try? FileSystem.list("/proc/self/fd")) ?? [] {
             guard let descriptor = Int32(name), descriptor > STDERR_FILENO else { continue }
             _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC)
@@ -52,7 +52,8 @@ package enum ServiceProcess {
         var none = sigset_t()
         unsafe sigemptyset(&none)
         unsafe pthread_sigmask(SIG_SETMASK, &none, nil)
-        // By its path, which names the process, unless another version has taken that.
+        // Prefer the program's path, which gives the process its name. If an upgrade has replaced
+        // the file, fall back to /proc/self/exe.
         if let path = unsafe realpath("/proc/self/exe", nil) {
             unsafe execv(path, CommandLine.unsafeArgv)
         }

@@ -18,7 +18,7 @@ package enum SignalListener {
         let ends = try File.pipe()
         let isFirst = writingEnd.exchange(ends.writing, ordering: .sequentiallyConsistent) < 0
         precondition(isFirst, "signals are listened to already")
-        // If it stayed ignored, the kernel would reap children before their end is known.
+        // If SIGCHLD stayed ignored, the kernel would reap children before their end is known.
         _ = signal(SIGCHLD, SIG_DFL)
         let handled = numbers + (OwnChildren.inheritsOrphans ? [SIGCHLD] : [])
         for number in handled where evenIfIgnored || !isIgnored(number) {

@@ -4,8 +4,8 @@ internal import Glibc
 enum SignalSet {
     static let numbers = Array<Int32>(1...64)
 
-    /// Not by `sigaddset`, which refuses glibc's own two signals. `posix_spawn` leaves those
-    /// ignored in a child unless they are in its set of defaults.
+    /// Sets the bits directly, because `sigaddset` refuses glibc's own two signals. `posix_spawn`
+    /// leaves those ignored in a child unless they are in its set of defaults.
     static func of(_ numbers: some Sequence<Int32>) -> sigset_t {
         var set = sigset_t()
         for number in numbers { set.__val.0 |= 1 << UInt(number - 1) }

@@ -18,7 +18,7 @@ package struct TerminalModes: Sendable {
         self.modes = modes
     }
 
-    /// Without echo and line editing; Ctrl-C is read as a key.
+    /// The same modes without echo and line editing; Ctrl-C is read as a key.
     package var raw: TerminalModes {
         var raw = modes
         raw.c_lflag &= ~tcflag_t(ICANON | ECHO | ISIG)
@@ -44,7 +44,7 @@ package struct TerminalSize: Sendable {
     package let rows: Int
     package let columns: Int
 
-    /// 80 by 24 if unknown.
+    /// The present size, or 80 by 24 if it is unknown.
     package static var output: TerminalSize {
         var size = winsize()
         guard unsafe ioctl(STDOUT_FILENO, UInt(TIOCGWINSZ), &size) == 0, size.ws_row > 0 else {

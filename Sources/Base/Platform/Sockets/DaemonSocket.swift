@@ -46,7 +46,7 @@ package final class DaemonSocket {
         while true {
             let count = unsafe Glibc.send(descriptor, message, message.count, Int32(MSG_NOSIGNAL))
             if count == message.count { return }
-            // A stream takes a part if the time is over.
+            // A partial send on a stream means that the timeout has passed.
             guard count < 0, errno == EINTR else {
                 throw SystemError(code: count >= 0 || errno == EAGAIN ? ETIMEDOUT : errno)
             }

@@ -5,7 +5,7 @@ package import Glibc
 package struct DatagramSender {
     private let socket: Int32
 
-    /// - Parameter socket: stays its owner's.
+    /// - Parameter socket: a descriptor that the caller still owns and closes.
     package init(socket: Int32) { self.socket = socket }
 
     /// ```

@@ -3,7 +3,7 @@ internal import Glibc
 /// Finds the addresses of host names, as the system does for all programs.
 package enum HostLookup {
     package enum Failure: Error, Sendable {
-        /// With the resolver's words.
+        /// The lookup failed; the text is the resolver's message.
         case unresolved(String)
         case noThread(DiskError)
 

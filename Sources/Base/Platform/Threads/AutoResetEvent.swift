@@ -36,7 +36,7 @@ public final class AutoResetEvent: @unchecked Sendable {
         unsafe pthread_mutex_lock(mutex)
         isSignalled = true
         unsafe pthread_mutex_unlock(mutex)
-        // Not before: the woken thread would at once wait for the mutex.
+        // Signal after unlocking, or the woken thread would at once wait for the mutex.
         unsafe pthread_cond_signal(condition)
     }
 

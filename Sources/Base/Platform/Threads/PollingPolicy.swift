@@ -4,7 +4,8 @@
 /// It polls only while its waits are short, so a quiet process uses no processor time for it. Times
 /// are monotonic microseconds.
 package struct PollingPolicy {
-    /// Polling that ends so late is paused for a multiple of the delay, up to a maximum.
+    /// If polling ends more than this late, it is paused for a multiple of the delay, up to a
+    /// maximum.
     private static let lateMicroseconds: Int64 = 500
     private static let pauseFactor: Int64 = 50
     private static let pauseMicrosecondsMax: Int64 = 1_000_000
@@ -13,7 +14,7 @@ package struct PollingPolicy {
     private var wasLastWaitShort = false
     private var pausedUntil: Int64 = 0
 
-    /// - Parameter microsecondsMax: of polling in one wait; 0: never poll.
+    /// - Parameter microsecondsMax: the longest polling in one wait; 0 turns polling off.
     package init(microsecondsMax: Int64) { self.microsecondsMax = microsecondsMax }
 
     /// When polling ends for a wait that begins now; nil to sleep at once.
@@ -29,7 +30,7 @@ package struct PollingPolicy {
         pausedUntil = now + min(late * Self.pauseFactor, Self.pauseMicrosecondsMax)
     }
 
-    /// - Parameter microseconds: of polling and sleeping together.
+    /// - Parameter microseconds: the time spent polling and sleeping together.
     package mutating func waited(microseconds: Int64) {
         wasLastWaitShort = microseconds < microsecondsMax
     }
