@@ -19,7 +19,7 @@ package enum PublicKey: Hashable, Sendable {
         case ed25519
     }
 
-    /// Nil for any other kind, and for an invalid key.
+    /// The key's algorithm, or nil if the key is invalid or of an unsupported kind.
     package var kind: Kind? { unsafe withKey { unsafe Self.kind(of: $0) } }
 
     package func verifies(
@@ -70,7 +70,7 @@ package enum PublicKey: Hashable, Sendable {
         }
     }
 
-    /// Nil if the key is invalid.
+    /// Runs `body` with the parsed key. Returns nil if the key is invalid.
     private func withKey<Value>(_ body: (OpaquePointer) -> Value?) -> Value? {
         // The thread's queue of errors is shared with its TLS connections.
         defer { ERR_clear_error() }

@@ -6,7 +6,7 @@ public struct AcceptedFormats: Equatable, Sendable {
     private var beginsWithPlainText = false
     private var namesPrometheus = false
 
-    /// For a request without the header.
+    /// The formats of a request without the header.
     public init() {}
 
     /// Does not allocate: most clients send the header with every request.

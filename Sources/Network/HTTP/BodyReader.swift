@@ -23,7 +23,7 @@ package struct BodyReader: Sendable {
     /// The first bytes of an input; at least one.
     package struct Piece: Equatable, Sendable {
         package let byteCount: Int
-        /// False for the lines around chunks.
+        /// Whether the bytes are content, as opposed to the lines around chunks.
         package let isContent: Bool
     }
 
@@ -38,7 +38,7 @@ package struct BodyReader: Sendable {
     }
 
     private var state = State.ended
-    /// Of the line that is being read, and of the trailers before it.
+    /// The length of the line that is being read, and of the trailers before it.
     private var lineBytes = 0
     private var trailerBytes = 0
     private var isAfterReturn = false
@@ -156,14 +156,14 @@ private struct ChunkLength {
         case invalid
     }
 
-    /// So many always fit an Int.
+    /// This many hexadecimal digits always fit in an `Int`.
     private static let digitsMax: UInt8 = 15
 
     private var number = 0
     private var digitCount: UInt8 = 0
     private var part = Part.digits
 
-    /// Nil: the line is invalid.
+    /// The chunk's length, or nil if the line is invalid.
     var value: Int? { digitCount > 0 && part != .invalid ? number : nil }
 
     func appending(_ byte: UInt8) -> ChunkLength {
@@ -199,7 +199,7 @@ package enum ChunkError: Error, Equatable, Sendable {
     case malformed
     case invalidLength
 
-    /// As Go's server words it.
+    /// The error as Go's server words it.
     package var text: String {
         switch self {
         case .malformed: "malformed chunked encoding"

@@ -13,9 +13,9 @@ import Bytes
 package struct ClusterTag: Equatable, Sendable {
     package static let header = "X-Roost-Cluster"
     package static let datacenterHeader = "X-Roost-Datacenter"
-    /// Sent by an agent that knows no cluster yet, and by a server that is in none yet.
+    /// The value sent by an agent that knows no cluster yet, and by a server that is in none yet.
     package static let absent = "none"
-    /// Misdirected Request.
+    /// HTTP's status "Misdirected Request".
     package static let refusalStatus = 421
 
     private static let idDigitCount = 32
@@ -31,7 +31,6 @@ package struct ClusterTag: Equatable, Sendable {
         }
     }
 
-    /// Nil if the text is not a tag.
     package init?(text: String) {
         let ids = text.utf8.split(separator: UInt8(ascii: "-"), omittingEmptySubsequences: false)
         let areValid = ids.allSatisfy { id in

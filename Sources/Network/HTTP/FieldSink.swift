@@ -3,7 +3,7 @@ import GoFormats
 
 /// A header's name as each version of HTTP sends it. Literals cost nothing to make or to copy.
 struct FieldName {
-    /// With the end of the line before it, and its colon.
+    /// The name for HTTP/1, with the previous line's CRLF before it and a colon after it.
     let text: String
     let lowercased: String
 
@@ -37,7 +37,7 @@ protocol FieldSink {
     mutating func add(_ name: FieldName, _ value: String)
     mutating func add(_ name: FieldName, number: UInt64)
     mutating func add(date: [UInt8])
-    /// Its value may be any text.
+    /// Adds a header whose value may be any text.
     mutating func add(_ field: HeaderField)
     mutating func add(_ headers: ResponseHeaders, isRaw: Bool)
     mutating func addChunking()

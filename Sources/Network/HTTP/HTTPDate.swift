@@ -15,7 +15,7 @@ public enum HTTPDate {
         return "\(days[Int(day % 7)]), \(two(date)) \(months[Int(month) - 1]) \(year) \(clock) GMT"
     }
 
-    /// As go-metrics prints it: "2026-11-24 04:07:00 +0000 UTC".
+    /// The time as go-metrics prints it: "2026-11-24 04:07:00 +0000 UTC".
     public static func metricsText(seconds: Int64) -> String {
         let seconds = max(0, seconds)
         let (year, month, date) = civil(seconds / 86_400)

@@ -8,9 +8,10 @@
 /// version of HTTP. `ForwardedHead` and `RelayedHead` are what an agent passes on.
 /// `HTTPLimits` limits the parsers.
 package enum HTTPLimits {
-    /// The request line and headers together; 1 MiB in Go, which no request of the API needs.
+    /// The limit for the request line and headers together; 1 MiB in Go, which no request of the
+    /// API needs.
     package static let headBytesMax = 81_920
-    /// The line before a chunk of a body, as in Go.
+    /// The longest line before a chunk of a body, as in Go.
     package static let chunkLineBytesMax = 4_096
     /// Consul compresses everything if the client accepts gzip; below this size that saves no
     /// packet.

@@ -65,6 +65,6 @@ extension [HeaderField] {
     /// The value of the first header with exactly this name.
     package func value(_ name: String) -> String? { first { $0.name == name }?.value }
 
-    /// As lines of HTTP/1.
+    /// The size of the headers as lines of HTTP/1.
     package var byteCount: Int { reduce(0) { $0 + $1.name.utf8.count + $1.value.utf8.count + 4 } }
 }

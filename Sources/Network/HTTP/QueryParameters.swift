@@ -45,7 +45,8 @@ public struct QueryParameters: Equatable, Sendable {
         pairs.append(Pair(name: name, value: value))
     }
 
-    /// Nil unless it is stream-safe as it is: an altered one would name something else.
+    /// Decodes a name or value. Returns nil if `streamSafe` would alter it, since it would then
+    /// name something else.
     private static func text(of bytes: [UInt8]) -> String? {
         let text = String(decoding: bytes, as: UTF8.self)
         return text.streamSafe.utf8.count == text.utf8.count ? text : nil

@@ -4,7 +4,8 @@ package import Bytes
 package struct ForwardedHead: Hashable, Sendable {
     package var method: String
     package var target: [UInt8]
-    /// Names in lower case. None is Host, or `isOfConnection`.
+    /// The headers, with names in lower case. Host and those that are `isOfConnection` are left
+    /// out.
     package var fields: [HeaderField] = []
     package var host = "roost"
 
@@ -30,7 +31,8 @@ package struct ForwardedHead: Hashable, Sendable {
 
     package var byteCount: Int { target.count + fields.byteCount }
 
-    /// With more parameters. They precede the others, since the first of a name counts.
+    /// The head with more query parameters. They precede the others, since the first of a name
+    /// counts.
     package func adding(parameters: String) -> ForwardedHead {
         var head = self
         if let mark = target.firstIndex(of: UInt8(ascii: "?")) {
@@ -56,9 +58,9 @@ package struct ForwardedHead: Hashable, Sendable {
 /// The head of a response that is passed on, in whichever version of HTTP it came.
 package struct RelayedHead: Equatable, Sendable {
     package let status: Int
-    /// Names in lower case. None `isOfConnection`.
+    /// The headers, with names in lower case. Those that are `isOfConnection` are left out.
     package var fields: [HeaderField]
-    /// Of the body that follows; nil: not known before its end.
+    /// The length of the body, or nil if it is not known in advance.
     package let bodyBytes: Int?
 
     package init(status: Int, fields: [HeaderField], bodyBytes: Int?) {
@@ -67,7 +69,7 @@ package struct RelayedHead: Equatable, Sendable {
         self.bodyBytes = bodyBytes
     }
 
-    /// X-Consul-Index.
+    /// The value of X-Consul-Index.
     package var index: UInt64? { fields.value("x-consul-index").flatMap { UInt64($0) } }
 
     /// HTTP/1.0 has no chunks: there the end of the connection ends such a body.

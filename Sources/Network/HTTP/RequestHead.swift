@@ -3,7 +3,7 @@ import Bytes
 /// The request line and the headers that Consul's API uses.
 public struct RequestHead: Equatable, Sendable {
     public enum Body: Equatable, Sendable {
-        /// 0: no body.
+        /// A body of this length; 0 if the request has none.
         case length(Int)
         case chunked
     }
@@ -25,8 +25,9 @@ public struct RequestHead: Equatable, Sendable {
     public private(set) var body = Body.length(0)
     /// Whether the first Accept header asks for a page first, as a browser's does.
     public private(set) var acceptsPage = false
-    /// Those of `keptNames`, a browser's User-Agent, and beside any of them Host; names in lower
-    /// case. Programs send none of them as a rule, and so pay for none.
+    /// The headers of `keptNames` and a browser's User-Agent, with names in lower case. Host is
+    /// kept too if any of them is present. Programs seldom send these, and so allocate nothing
+    /// here.
     private var keptFields: [HeaderField] = []
     /// Every header, with its name in lower case; nil unless parsed with `keepsAllFields`.
     public private(set) var allFields: [HeaderField]?
@@ -123,7 +124,7 @@ public struct RequestHead: Equatable, Sendable {
         return bearerToken ?? ""
     }
 
-    /// Of the first Accept header, as in Go.
+    /// The formats of the first Accept header. As in Go, later ones are ignored.
     public var accept: AcceptedFormats { acceptedFormats ?? AcceptedFormats() }
 
     /// The rare headers that `field` and `fields` return.
@@ -243,7 +244,8 @@ public struct RequestHead: Equatable, Sendable {
             value.hasPrefix(Self.page.rawSpan) && !value.hasPrefix(Self.pageOrImage.rawSpan)
     }
 
-    /// Every browser names both words; PowerShell only the first.
+    /// Keeps a browser's User-Agent. Every browser names "Mozilla" and "Gecko"; PowerShell names
+    /// only the first.
     private mutating func readUserAgent(_ value: RawSpan) {
         guard value.hasPrefix(Self.mozilla.rawSpan), value.contains(Self.gecko.rawSpan) else {
             return
@@ -403,7 +405,7 @@ public struct RequestHeadError: Error, Equatable, Sendable {
 
     public static let tooLong = RequestHeadError(status: "431 Request Header Fields Too Large")
 
-    /// For HTTP/2, which has no status line.
+    /// The error as a response for HTTP/2, which has no status line.
     public var response: Response {
         var response = Response.text(Int(status.prefix(3)) ?? 400, status)
         response.head.varies = false

@@ -2,7 +2,7 @@
 public struct Response: Error, Equatable {
     public var head: ResponseHead
     public var body: [UInt8]
-    /// HEAD: Content-Length is sent, the body is not.
+    /// Whether Content-Length is sent without the body, as for HEAD.
     public var omitsBody: Bool
     /// Length of a body that is sent separately.
     public var followingBytes: Int?

@@ -3,13 +3,14 @@ import GoFormats
 
 /// Headers that describe the state that a read was served from.
 public struct ResponseMetadata: Equatable, Sendable {
-    /// nil for a read-only transaction.
+    /// The value of X-Consul-Index; nil for a read-only transaction.
     public var index: UInt64?
     /// Whether the two headers about the leader are sent; events only have an index.
     public var tellsLeader = true
     public var knowsLeader: Bool
     public var lastContactMilliseconds: UInt64
-    /// Sent for catalog, health and prepared queries, not for KV and sessions.
+    /// X-Consul-Effective-Consistency, which is sent for catalog, health and prepared queries, not
+    /// for KV and sessions.
     public var effectiveConsistency: Consistency?
 
     public init(
@@ -57,7 +58,8 @@ public struct ResponseHead: Equatable, Sendable {
     public enum Framing: Sendable {
         case length
         case chunked
-        /// Not at all: there is no body (304), or it ends with the connection or the stream.
+        /// The head does not say: there is no body (304), or it ends with the connection or the
+        /// stream.
         case unstated
     }
 
@@ -137,7 +139,7 @@ public struct ResponseHead: Equatable, Sendable {
         return list
     }
 
-    /// Without the line's end.
+    /// Writes the status line, without its CRLF.
     func writeStatus(to out: inout ByteWriter) {
         if status == 200 && !isVersion10 { return out.append("HTTP/1.1 200 OK") }
         out.append(isVersion10 ? "HTTP/1.0 " : "HTTP/1.1 ")
@@ -188,7 +190,7 @@ public struct ResponseHead: Equatable, Sendable {
         if varies { out.add(.vary, "Accept-Encoding") }
         if isCacheMiss { out.add(HeaderField("X-Cache", "MISS")) }
         if let contentHash { out.add(HeaderField("X-Consul-Contenthash", contentHash)) }
-        // The router's own responses have neither.
+        // The router's own responses have neither Vary nor the default policy.
         if varies, let policy { out.add(.policy, policy == .allow ? "allow" : "deny") }
         if let metadata { Self.add(metadata, to: &out) }
         if case .reason(let reason) = extra { out.add(HeaderField("X-Consul-Reason", reason)) }

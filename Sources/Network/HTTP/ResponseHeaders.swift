@@ -3,23 +3,24 @@ public import GoFormats
 
 /// Headers that the configuration adds to every response (`http_config.response_headers`).
 public struct ResponseHeaders: Equatable, Sendable {
-    /// In the order given; each begins with the end of the line before it.
+    /// The encoded headers, in the order given; each begins with the end of the line before it.
     private let lines: [UInt8]
-    /// The same without those that a response to `?raw` sets itself, so that a browser runs no
+    /// The lines without those that a response to `?raw` sets itself, so that a browser runs no
     /// script from a value.
     private let linesBesideRaw: [UInt8]
 
-    /// In lower case.
+    /// The headers' names, in lower case.
     private let names: Set<String>
-    /// Names in lower case.
+    /// The headers, with names in lower case.
     let fields: [HeaderField]
 
     public static let none = ResponseHeaders()
 
-    /// Each response carries them.
+    /// The limit for all headers together, which every response carries.
     static let bytesMax = 8_192
 
-    /// The server sets these, or they decide where a response ends.
+    /// The headers that cannot be configured. The server sets these, or they decide where a
+    /// response ends.
     private static let ownNames: Set<String> = [
         "allow", "connection", "content-encoding", "content-length", "content-type", "date",
         "location", "trailer", "transfer-encoding", "upgrade", "x-cache",
@@ -117,7 +118,7 @@ public struct ResponseHeaders: Equatable, Sendable {
         }
     }
 
-    /// As Go writes names: a capital after each hyphen.
+    /// The name as Go writes it: a capital after each hyphen.
     private static func canonical(_ name: String) -> String {
         name.split(separator: "-", omittingEmptySubsequences: false)
             .map { $0.prefix(1).uppercased() + $0.dropFirst().lowercased() }
@@ -134,7 +135,7 @@ public struct ResponseHeaders: Equatable, Sendable {
 
 /// What a port adds to the head of each response.
 package struct PortFields {
-    /// Empty: no Date is sent.
+    /// The value of the Date header; empty to send none.
     package let date: [UInt8]
     package let headers: ResponseHeaders
     package let defaultPolicy: DefaultPolicy?

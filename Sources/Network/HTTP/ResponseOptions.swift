@@ -7,9 +7,9 @@ package struct ResponseOptions: Sendable {
     package var connection = ResponseHead.Connection.keep
     package var isVersion10 = false
     package var acceptsGzip = false
-    /// HEAD: Content-Length is sent, the body is not.
+    /// Whether Content-Length is sent without the body, as for HEAD.
     package var omitsBody = false
-    /// `?pretty`.
+    /// Whether JSON is indented, as `?pretty` asks.
     package var isIndented = false
 
     package init(acceptsGzip: Bool = false, isIndented: Bool = false) {

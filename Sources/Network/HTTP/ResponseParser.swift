@@ -19,7 +19,7 @@ package struct ResponseParser {
 
     private struct Field {
         let name: Range<Int>
-        /// From the colon to the LF, without both.
+        /// The range between the colon and the LF.
         var value: Range<Int>
     }
 
@@ -42,7 +42,8 @@ package struct ResponseParser {
         self.isOfHead = isOfHead
     }
 
-    /// Nil: more must arrive. After a head, the parser is ready for the next one.
+    /// Returns the head, or nil if more bytes must arrive. After a head, the parser is ready for
+    /// the next one.
     /// - Parameter bytes: all that has arrived, from the head's first byte on.
     package mutating func parse(_ bytes: RawSpan) throws(ResponseError) -> ReceivedHead? {
         while let end = bytes.firstOffset(of: .lineFeed, from: scanned) {
@@ -83,7 +84,7 @@ package struct ResponseParser {
         return head
     }
 
-    /// RFC 9112, 6.3.
+    /// Decides where the body ends, by RFC 9112, 6.3.
     private func framing() throws(ResponseError) -> BodyReader.Framing {
         if isOfHead || !ResponseHead.hasBody(status: head.status) { return .length(0) }
         if isChunked == true { return .chunked }
@@ -179,7 +180,7 @@ package struct ResponseParser {
 
 /// What a client needs of a response's head.
 package struct ReceivedHead: Equatable, Sendable {
-    /// With the empty last line.
+    /// The head's length, including the empty last line.
     package var byteCount = 0
     package var status = 0
     package var body = BodyReader.Framing.length(0)
@@ -188,7 +189,7 @@ package struct ReceivedHead: Equatable, Sendable {
 
     fileprivate var isVersion11 = false
     package var connection = ResponseHead.Connection.keep
-    /// X-Consul-Index.
+    /// The value of X-Consul-Index.
     package var index: UInt64?
     /// Where the value of X-Consul-Contenthash is in the head.
     package var contentHash = 0..<0
@@ -200,7 +201,7 @@ package struct ReceivedHead: Equatable, Sendable {
 
     // MARK: Only from a service
 
-    /// As the service words it: "200 OK".
+    /// The status as the service words it: "200 OK".
     package var statusText = ""
     package var location = ""
 }

@@ -20,14 +20,14 @@ package final class BodyFormatter {
         init(_ source: Response) { self.source = source }
     }
 
-    /// A long one stays only until it is done.
+    /// The last body of each form, for reuse. A long body stays only until it is formatted.
     private var latest: [Form: Work] = [:]
     private var bytesInWork = 0
     private let bytesMax: Int
 
     init(bytesMax: Int = ServingLimits.formattingBytesMax) { self.bytesMax = bytesMax }
 
-    /// - Parameter options: ask for no further formatting afterwards.
+    /// - Parameter options: the wanted formatting. It is cleared, so that none is applied twice.
     /// - Returns: the formatted response; nil if `later` will get it.
     package func format(
         _ response: Response,
@@ -39,7 +39,7 @@ package final class BodyFormatter {
     ) -> Response? {
         let form = Form(acceptsGzip: options.acceptsGzip, isIndented: options.isIndented)
         (options.acceptsGzip, options.isIndented) = (false, false)
-        // Arrays that share their storage are equal at once.
+        // Comparing arrays that share their storage takes constant time.
         if let work = latest[form], work.source == response {
             if work.result == nil { work.waiters.append(later) }
             return work.result

@@ -51,7 +51,7 @@ extension ByteBuffer {
 }
 
 extension ByteBuffer? {
-    /// Does not copy the only piece.
+    /// Appends bytes. The first piece is kept without a copy.
     package mutating func append(_ bytes: ByteBuffer) {
         guard self != nil else { return self = bytes }
         self?.discardReadBytes()

@@ -22,12 +22,12 @@ package final class FrameTurns: ChannelDuplexHandler {
     private static let endHeadersFlag: UInt8 = 4
 
     private let loop: ServingLoop
-    /// Only for decoding: each request then takes the turn of its own client.
+    /// This lane is only for decoding: each request then takes the turn of its own client.
     private let lane = Lane(share: .server)
     private var intake: ByteBuffer?
     private var frameBytesLeft = FrameTurns.prefaceBytes
     private var isPaused = false
-    /// Of the frames that the decoder keeps, as their headers announce them.
+    /// The size of the frames that the decoder keeps, as their headers announce them.
     private var keptBytes = 0
     private var isWithinFields = false
     private var memory: AddressBudget.Share?
@@ -83,7 +83,7 @@ package final class FrameTurns: ChannelDuplexHandler {
     /// - Returns: false if the header of the next frame has not come.
     private func beginFrame() -> Bool {
         guard frameBytesLeft == 0 else { return true }
-        // With less than all of it, the decoder would not refuse a frame that is too long.
+        // Wait for the whole header: only then does the decoder refuse a frame that is too long.
         let header = intake?.peekMultipleIntegers(as: (UInt32, UInt8, UInt32).self)
         guard let (start, flags, _) = header else { return false }
         let type = UInt8(truncatingIfNeeded: start)

@@ -21,7 +21,7 @@ package final class HTTP1Connection: ChannelDuplexHandler, RemovableChannelHandl
         case ready
         /// The receiver is being given parts.
         case delivering
-        /// Until its next turn, or its next attempt to get memory.
+        /// The connection waits for its next turn, or its next attempt to get memory.
         case paused
         /// All input is dropped.
         case closing
@@ -35,13 +35,14 @@ package final class HTTP1Connection: ChannelDuplexHandler, RemovableChannelHandl
     private var decoder: RequestDecoder
     private var writer = ResponseWriter()
     private var progress = WriteProgress()
-    /// The receiver may wait in it while it asks for nothing.
+    /// The connection's place in the loop's turns. The receiver may wait in it too, while it asks
+    /// for no parts.
     package let lane = Lane(share: .server)
     /// Whether the request has done no more than send its head, which needs no turn.
     private var isAfterHead = false
     private var knowsShare = false
     private var requestShare: AddressBudget.Share?
-    /// Of the response that is written next.
+    /// The memory reserved for the response that is written next.
     private var responseShare: AddressBudget.Share?
     /// Since when `stall` has found a request due, in milliseconds.
     private var dueSince: Int64?
@@ -155,7 +156,8 @@ package final class HTTP1Connection: ChannelDuplexHandler, RemovableChannelHandl
         if isReadHeld, let context { read(context: context) }
     }
 
-    /// Not at once: the caller may have more connections to serve, or may be writing to this one.
+    /// Resumes in a later task of the loop, since the caller may have more connections to serve, or
+    /// may be writing to this one.
     private func resumeSoon() {
         guard decoder.hasInput || requestShare != nil || isInputClosed, state == .ready,
             !isResumeScheduled, takesParts(receiver.demand), let context
@@ -263,7 +265,7 @@ package final class HTTP1Connection: ChannelDuplexHandler, RemovableChannelHandl
         return budget.hold(bytes, in: &requestShare, for: context.remoteAddress)
     }
 
-    /// Holds nothing meanwhile, so that no two connections wait for each other.
+    /// Waits for memory and holds none meanwhile, so that no two connections wait for each other.
     private func awaitMemory(_ context: ChannelHandlerContext) {
         (state, requestShare) = (.paused, nil)
         pollLater(context) { self.endPause() }
@@ -409,7 +411,7 @@ package final class HTTP1Connection: ChannelDuplexHandler, RemovableChannelHandl
         return stalled > limit ? .notReading : nil
     }
 
-    /// For a port that does not go through its connections to call `stall`.
+    /// Checks `stall` on a timer, for a port that does not sweep its connections.
     package func abortWhenStalled(requestMillisecondsMax limit: Int64) {
         guard let eventLoop = context?.eventLoop else { return }
         let now = Int64(eventLoop.now.uptimeNanoseconds / 1_000_000)

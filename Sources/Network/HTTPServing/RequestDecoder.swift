@@ -8,7 +8,8 @@ import NIOCore
 /// first one of Java's HTTP client does, and accepts no line that ends in LF alone.
 struct RequestDecoder {
     private let keepsAllFields: Bool
-    /// Nil when empty, so that a connection that waits keeps no buffer.
+    /// The bytes that are not decoded yet. It is nil when empty, so that a connection that waits
+    /// keeps no buffer.
     private var intake: ByteBuffer?
     private(set) var isWithinBody = false
     /// Bytes of `intake` that contain no end of a head.
@@ -17,7 +18,7 @@ struct RequestDecoder {
     private var requestLineBytes = 0
     private var isRequestLineChecked = false
     private var bodyReader = BodyReader(.length(0))
-    /// Of the current request: its head, its body so far, and its Content-Length.
+    /// The sizes of the current request: its head, its body so far, and its Content-Length.
     private var headBytes = 0
     private var bodyBytes = 0
     private var declaredBytes: Int?
@@ -45,7 +46,7 @@ struct RequestDecoder {
         return headBytes + arrived > smallBytesMax ? headBytes + whole : 0
     }
 
-    /// Nil: more must arrive.
+    /// Returns the next part, or nil if more bytes must arrive.
     mutating func next() -> RequestPart? {
         defer { if waitingBytes == 0 { intake = nil } }
         if isWithinBody {
@@ -74,7 +75,8 @@ struct RequestDecoder {
         return .head(head)
     }
 
-    /// A client that speaks TLS here sends no more before it gets a response.
+    /// Rejects a bad first line without waiting for the rest of the head. A client that speaks TLS
+    /// here sends no more before it gets a response.
     private mutating func checkRequestLine(in bytes: RawSpan) throws(RequestHeadError) {
         guard requestLineBytes > 0, !isRequestLineChecked else { return }
         isRequestLineChecked = true

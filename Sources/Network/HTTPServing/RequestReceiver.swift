@@ -4,16 +4,17 @@ package import NIOCore
 
 /// What a port does with the requests of one connection, which it gets one at a time.
 package protocol RequestReceiver: AnyObject {
-    /// Call `HTTP1Connection.resume` when it has changed outside `receive`.
+    /// What the receiver takes next. Call `HTTP1Connection.resume` when it has changed outside
+    /// `receive`.
     var demand: Demand { get }
 
     /// - Returns: false if the connection must be closed without a response.
     func open(_ socket: HTTP1Connection, on channel: any Channel) -> Bool
     func receive(_ part: RequestPart)
-    /// Whose turn the request takes whose head it has got; nil: that of the socket's address. It is
-    /// asked only while the event loop is saturated.
+    /// The share to charge for the request whose head was just received; nil for that of the
+    /// socket's address. It is asked for only while the event loop is saturated.
     func shareOfRequest() -> ShareID?
-    /// The last parts have taken so many steps of the event loop.
+    /// Tells the receiver how many steps of the event loop its last parts took.
     func charge(steps: Int)
     /// No part follows for now. What was sent waits for `HTTP1Connection.flush`.
     func partsPaused()
@@ -37,8 +38,8 @@ package enum Demand: Equatable {
     case pieces
     /// A response is in work.
     case nothing
-    /// It waits for a change, or sends a stream. That is given up when the client closes its side,
-    /// since one that went away looks the same.
+    /// The receiver waits for a change, or sends a stream. That is given up when the client closes
+    /// its side, since one that went away looks the same.
     case nothingForLong
 }
 

@@ -4,9 +4,9 @@ package import NIOCore
 
 /// Bytes for the client, gathered so that many responses take one write.
 struct ResponseWriter {
-    /// Nil when empty, so that a connection that waits keeps no buffer.
+    /// The gathered bytes. It is nil when empty, so that a connection that waits keeps no buffer.
     private var buffer: ByteBuffer?
-    /// As the channel last reported.
+    /// Whether the channel has room, as it last reported.
     var isWritable = true
     var bytesMax = ServingLimits.unsentBytesMax
 
@@ -45,7 +45,8 @@ package struct WriteProgress {
 }
 
 extension Channel {
-    /// Only a test's channel lacks the option; it holds nothing back.
+    /// The bytes that the channel has not sent yet. Only a test's channel lacks the option; it
+    /// holds nothing back.
     package var unsentBytes: Int { (try? syncOptions?.getOption(.bufferedWritableBytes)) ?? 0 }
 
     /// Closes only the output at first: a full close with unread input would reset the connection,

@@ -17,7 +17,7 @@ package enum ServingLimits {
     static let copiedBytesMax = 16 << 10
     /// A client that reads nothing of its response for this long is disconnected.
     package static let stalledMillisecondsMax: Int64 = 30_000
-    /// The same, if its response has found no room in the budget.
+    /// The shorter timeout for a client whose response has found no room in the budget.
     static let stalledWithoutRoomMillisecondsMax: Int64 = 2_000
     /// A write up to this size is not counted in the budget of responses.
     package static let uncountedWriteBytesMax = 256 << 10
@@ -34,6 +34,7 @@ package enum ServingLimits {
 
     /// A longer body is indented and compressed on another thread.
     package static let formattedOnLoopBytesMax = 256 << 10
-    /// Such bodies of one event loop at a time. Further ones are sent as they are.
+    /// The bytes of long bodies that one event loop may have in formatting. Further bodies are sent
+    /// unformatted.
     static let formattingBytesMax = 128 << 20
 }

@@ -9,7 +9,7 @@ package import Platform
 package final class ServingLoop {
     package let turns: LoopTurns
     package let requestMemory: AddressBudget
-    /// For the requests of HTTP/2.
+    /// The budget for the requests of HTTP/2.
     package let streamMemory: AddressBudget
     package let responseMemory: AddressBudget
     package let readMemory: AddressBudget
@@ -17,7 +17,7 @@ package final class ServingLoop {
     /// The `ServingLimits` of these names, as far as memory allows.
     let unsentBytesMax: Int
     package let uncountedWriteBytesMax: Int
-    /// Reused for each head of a response.
+    /// A buffer that is reused for the head of each response.
     var headScratch = ByteWriter()
     /// The last long response of this turn of the loop.
     private var shared: (head: [UInt8], body: [UInt8], encoded: ByteBuffer)?
@@ -51,7 +51,7 @@ package final class ServingLoop {
         var (head, encoded) = (response, ByteBuffer())
         head.omitsBody = true
         encoded.write(head, with: port, scratch: &headScratch)
-        // Arrays that share their storage are equal at once.
+        // Comparing arrays that share their storage takes constant time.
         if let shared, shared.head == headScratch.bytes, shared.body == response.body {
             return shared.encoded
         }

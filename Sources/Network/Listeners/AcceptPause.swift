@@ -50,7 +50,7 @@ final class AcceptPause: ChannelDuplexHandler {
     private func pause(_ context: ChannelHandlerContext, _ reason: String) {
         report(context, reason)
         setAccepting(false, context)
-        // Otherwise each descriptor that becomes free would admit a whole batch.
+        // Accept one connection at a time, or each freed descriptor would admit a whole batch.
         try? context.channel.syncOptions?.setOption(.maxMessagesPerRead, value: 1)
         let time = TimeAmount.milliseconds(
             port == .clientsAndProbes

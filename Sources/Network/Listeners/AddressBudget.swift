@@ -36,8 +36,8 @@ package final class AddressBudget: Sendable {
         uncountedMax: ListenerLimits.uncountedBytesMax
     )
 
-    /// The requests of HTTP/2 are refused where others wait. So they do not share a budget that
-    /// is lowered, and that any flood would use up.
+    /// The budget for requests of HTTP/2, which are refused where others would wait. It is separate
+    /// if `requestMemory` was lowered, since any flood would use that up.
     package static let streamMemory =
         requestMemory.totalMax == ListenerLimits.requestBytesMax
         ? requestMemory
@@ -65,7 +65,7 @@ package final class AddressBudget: Sendable {
         uncountedMax: ListenerLimits.uncountedReadBytesMax
     )
 
-    /// An amount up to it is always granted, without a lock or an allocation.
+    /// An amount up to this is always granted, without a lock or an allocation.
     package let uncountedMax: Int
     private let totalMax: Int
     private let addressMax: Int

@@ -92,7 +92,7 @@ package struct BoundPort: Sendable {
         for socket in datagramSockets { try await socket.accept() }
     }
 
-    /// Connections that were accepted stay open.
+    /// Stops listening. Connections that were accepted stay open.
     package func close() async {
         // It fails only if the socket is closed already.
         for listener in listeners { try? await listener.close() }

@@ -39,7 +39,7 @@ package final class DatagramSocket: Sendable {
     private let settings: Settings
     private let state = Mutex(State())
 
-    /// Datagrams wait until `accept`.
+    /// Binds the socket. Datagrams wait until `accept`.
     static func bind(to address: ListenAddress, settings: Settings) async throws -> DatagramSocket {
         let socket = DatagramSocket(address: address, settings: settings)
         let channel = try await socket.bind(isReading: false).get()
@@ -75,7 +75,7 @@ package final class DatagramSocket: Sendable {
         channel.closeFuture.whenComplete { [self] _ in
             guard !isClosed else { return }
             log("DNS UDP socket failed; rebinding", error: nil)
-            // Without a pause: the error was about one datagram.
+            // Rebind at once, since the error concerned only one datagram.
             rebind()
         }
     }

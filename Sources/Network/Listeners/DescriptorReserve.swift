@@ -7,7 +7,7 @@ import Synchronization
 package enum DescriptorReserve {
     private static let extra = Atomic<Int>(0)
 
-    /// Clients leave so many more, for files that the process may open later.
+    /// Reserves `count` more descriptors, for files that the process may open later.
     package static func enlarge(by count: Int) { extra.add(count, ordering: .relaxed) }
 
     /// Whether one more connection may have a descriptor.
@@ -15,7 +15,8 @@ package enum DescriptorReserve {
         SystemIdentity.nextDescriptor().map { $0 < end(for: port) } ?? false
     }
 
-    /// Whether it has a descriptor that no client may keep. Call it on the channel's event loop.
+    /// Whether the channel has a descriptor that no client may keep. Call it on the channel's event
+    /// loop.
     package static func isUsed(by channel: any Channel) -> Bool {
         let isReserved = try? channel.pipeline.syncOperations.withUnsafeTransportIfAvailable(
             of: NIOBSDSocket.Handle.self
@@ -28,7 +29,8 @@ package enum DescriptorReserve {
         max(1, size(under: limit) / ListenerLimits.usedByProbesOneIn / 2)
     }
 
-    /// It may have been lowered since the start.
+    /// The limit of open files. It is read each time, since it may have been lowered since the
+    /// start.
     private static var limit: Int { SystemIdentity.openFilesMax() ?? .max }
 
     private static func size(under limit: Int) -> Int {

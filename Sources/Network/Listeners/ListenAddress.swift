@@ -3,7 +3,7 @@ import NIOPosix
 
 /// One address on which a port listens.
 package struct ListenAddress: Sendable {
-    /// As it was given.
+    /// The host as the operator wrote it.
     package let host: String
     package var socketAddress: SocketAddress
     /// `::` takes IPv4 too, unless the port has IPv4 addresses of its own.
@@ -61,8 +61,8 @@ extension SocketAddress {
             ?? Self.makeAddressResolvingHost(host, port: port)
     }
 
-    /// Nil unless the host is an IP address. One of IPv6 may have a zone: the name or the number of
-    /// an interface. The C library takes a name only for link-local addresses, while Java and Go
+    /// Fails unless the host is an IP address. One of IPv6 may have a zone: the name or the number
+    /// of an interface. The C library takes a name only for link-local addresses, while Java and Go
     /// take it for any, and Java itself writes the loopback as `0:0:0:0:0:0:0:1%lo`.
     package init?(numericHost host: String, port: Int) {
         var text = host

@@ -1,5 +1,6 @@
 enum ListenerLimits {
-    /// A port that is free for one socket may be taken for the next.
+    /// How often binding to port 0 is tried. A port that is free for one socket may be taken for
+    /// the next.
     static let freePortAttemptsMax = 16
     /// Delay before another attempt to bind a UDP socket.
     static let rebindMilliseconds: Int64 = 100
@@ -18,7 +19,7 @@ enum ListenerLimits {
     /// The share of those that the peer port leaves too. libdispatch ends the process if it cannot
     /// open /proc/TID/stat, which it reads once a second while work waits.
     static let leftByPeersOneIn = 2
-    /// The largest share of `DescriptorReserve.enlarge`.
+    /// `DescriptorReserve.enlarge` takes at most one in this many descriptors.
     static let extraOneIn = 16
     /// The share of the reserve in which connections are accepted to find probes.
     static let usedByProbesOneIn = 4
@@ -31,7 +32,8 @@ enum ListenerLimits {
     static let overflowCheckMilliseconds: Int64 = 10
     /// Connections beyond one limit that wait, and likewise its probes that are being served.
     static let overflowMax = 1_024
-    /// The request of such a probe, and the time until its connection is closed in any case.
+    /// The longest request of such a probe, and the time until its connection is closed in any
+    /// case.
     static let probeBytesMax = 4_096
     static let probeMillisecondsMax: Int64 = 30_000
 

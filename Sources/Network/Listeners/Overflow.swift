@@ -9,7 +9,8 @@ package final class Overflow: Sendable {
         private let overflow: Overflow
         private let ticket: Int
         private var nextCheck: Scheduled<Void>?
-        /// Counted in place of a clock, so that a busy loop does not use up the client's time.
+        /// The time waited so far. It counts checks instead of reading a clock, so that a busy loop
+        /// does not use up the client's time.
         private var milliseconds: Int64 = 0
 
         fileprivate init(in overflow: Overflow, ticket: Int) {
@@ -43,12 +44,12 @@ package final class Overflow: Sendable {
     }
 
     private struct Queue {
-        /// Of those that wait, ascending.
+        /// The tickets of the waiting connections, in ascending order.
         var tickets: [Int] = []
         var lastTicket = 0
     }
 
-    /// All ports share the descriptors.
+    /// The overflow of the limit on descriptors, which all ports share.
     private static let ofDescriptors = Overflow(places: { DescriptorReserve.overflowPlaces })
 
     private let places: @Sendable () -> Int

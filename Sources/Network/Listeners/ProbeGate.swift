@@ -9,7 +9,7 @@ package struct ProbeGate: Sendable {
     /// What the first bytes of a connection are.
     package enum Opening: Equatable, Sendable {
         case incomplete
-        /// With the request to serve, which must make the port close after its response.
+        /// A probe, with the request to serve, which must make the port close after its response.
         case probe(ByteBuffer)
         case other
     }
@@ -53,7 +53,7 @@ private final class OpeningHandler: ChannelInboundHandler {
     private let serveProbe: () throws -> Void
     private let refuseOther: (() throws -> Void)?
     private var received = ByteBuffer()
-    /// Nil once the connection is served or refused.
+    /// The connection's place in the overflow; nil once it is served or refused.
     private var wait: Overflow.Wait?
     private var timeout: Scheduled<Void>?
 

@@ -5,7 +5,7 @@ import Platform
 /// Errors of sockets for messages and the log. NIO describes them with the names of its functions
 /// and types, which tell an operator nothing.
 package enum SocketErrorText {
-    /// Any other error describes itself.
+    /// Describes NIO's errors in plain words. Any other error keeps its own description.
     package static func text(_ error: any Error) -> String {
         switch error {
         case let error as IOError: SystemError(code: error.errnoCode).text

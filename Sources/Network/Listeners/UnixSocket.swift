@@ -7,13 +7,13 @@ package import NIOPosix
 /// never takes the place of a socket on which another process listens.
 package struct UnixSocket: Equatable, Sendable {
     let path: String
-    /// Names or numbers; empty: those of the process.
+    /// The socket's owner and group, as names or numbers; empty for those of the process.
     package var user = ""
     package var group = ""
     package var permissions = 0o600
 
     private static let scheme = "unix://"
-    /// What `SocketAddress` accepts.
+    /// The longest path that `SocketAddress` accepts.
     private static let pathBytesMax = 103
 
     /// - Parameter address: unix://PATH as in `addresses.http`, or the path alone. Nil if the path
@@ -30,7 +30,7 @@ package struct UnixSocket: Equatable, Sendable {
         return bits
     }
 
-    /// As CONSUL_HTTP_ADDR names it.
+    /// The address as CONSUL_HTTP_ADDR names it.
     package var address: String { Self.scheme + path }
 
     package struct ListenError: Error {

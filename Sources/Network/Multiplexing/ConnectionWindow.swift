@@ -2,7 +2,7 @@ package import NIOHTTP2
 
 /// Keeps the window of a connection's inbound data open.
 package struct ConnectionWindow {
-    /// RFC 9113, 6.9.2.
+    /// A connection's initial window (RFC 9113, 6.9.2).
     private static let initialBytes = 65_535
     private static let step = MultiplexLimits.connectionWindowBytes / 2
 
@@ -11,7 +11,7 @@ package struct ConnectionWindow {
 
     package init() {}
 
-    /// To be written when the connection begins.
+    /// The frame to write when the connection begins.
     package var opening: HTTP2Frame {
         Self.frame(increment: MultiplexLimits.connectionWindowBytes - Self.initialBytes)
     }

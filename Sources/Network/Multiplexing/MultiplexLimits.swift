@@ -10,13 +10,13 @@ package import NIOHTTP2
 /// `ConnectionWindow` leaves flow control to the streams. `FailureWatch` tells fatal errors.
 /// `limitUnsentBytes` bounds what the kernel holds for a stream of events.
 package enum MultiplexLimits {
-    /// Open streams of a connection.
+    /// The most open streams of a connection.
     package static let streamsMax = 32_768
     /// What may be sent on a stream before its receiver has taken any of it.
     package static let streamWindowBytes = 256 << 10
-    /// So large that stalled streams leave room for the others.
+    /// The connection's window is so large that stalled streams leave room for the others.
     package static let connectionWindowBytes = 1 << 30
-    /// Holds the largest head, which the library does not split.
+    /// A frame must hold the largest head, which the library does not split.
     static let frameBytesMax = 256 << 10
     /// A longer list of headers ends the connection. HTTP/2 adds 32 bytes for each header; this
     /// holds any head that HTTP/1 allows, so that one client of an agent cannot cut off the others.
@@ -50,8 +50,9 @@ extension NIOHTTP2Handler {
         // An agent checks the headers that it passes on, at a fraction of the library's cost.
         if mode == .client { connection.headerBlockValidation = .disabled }
         var stream = StreamConfiguration()
-        // A program that ends cancels thousands of queries at once, and a cancelled query leaves
-        // no work behind. A high count instead would be reserved for each connection.
+        // The rate limits on resets are off. A program that ends cancels thousands of queries at
+        // once, and a cancelled query leaves no work behind. A high count instead would be reserved
+        // for each connection.
         stream.streamResetFrameRateLimit.windowLength = .zero
         stream.streamErrorRateLimit.windowLength = .zero
         return NIOHTTP2Handler(

@@ -43,7 +43,7 @@ package enum AgentOpening {
 
 /// The first record of a connection (RFC 8446, 5.1).
 enum TLSRecord {
-    /// Its first byte.
+    /// The first byte of a handshake record.
     static let handshake: UInt8 = 22
     /// Type, version, and the length in two bytes.
     private static let headerBytes = 5

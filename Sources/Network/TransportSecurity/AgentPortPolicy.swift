@@ -6,7 +6,7 @@ package final class AgentPortPolicy: Sendable {
     package enum Requirement: Sendable {
         /// The peer key, if nodes need it too. TLS with the server's certificate is offered.
         case key
-        /// The same, and TLS with the server's certificate: Consul's `auto_encrypt`.
+        /// What `key` requires, and TLS with the server's certificate: Consul's `auto_encrypt`.
         case tlsAndKey
         /// A certificate of the CA, with any name.
         case certificate
@@ -16,7 +16,7 @@ package final class AgentPortPolicy: Sendable {
     package enum Credential: Sendable {
         case nothing
         case key
-        /// One that was made for an agent or a node.
+        /// A certificate that was made for an agent or a node.
         case agentCertificate
         case otherCertificate
     }
@@ -83,7 +83,7 @@ private final class KeyProofReader: ChannelInboundHandler, RemovableChannelHandl
     private let policy: AgentPortPolicy
     private let certificate: CertificateFacts?
     private let admit: AgentPortPolicy.Admit
-    /// Nil once it is decided.
+    /// The bytes received so far; nil once the agent is admitted or refused.
     private var held: ByteBuffer? = ByteBuffer()
     private var timeout: Scheduled<Void>?
 
@@ -124,7 +124,7 @@ private final class KeyProofReader: ChannelInboundHandler, RemovableChannelHandl
         context.pipeline.syncOperations.removeHandler(self, promise: nil)
     }
 
-    /// Nil: the agent is refused.
+    /// Returns what the agent has proved, or nil if it is refused.
     private func check(_ line: [UInt8], _ channel: any Channel) -> AgentPortPolicy.Credential? {
         let key = AgentOpening.key(provedBy: line, among: policy.keyring.policy.keys)
         if policy.port.clients == .certified {

@@ -24,7 +24,7 @@ package final class CertifiedConnections: Sendable {
 
     /// Keeps a connection for as long as its certificate is trusted. Call it on the channel's event
     /// loop, after the handshake.
-    /// - Parameter used: those by which the handshake has verified the certificate.
+    /// - Parameter used: the CAs by which the handshake has verified the certificate.
     /// - Returns: false if it must be closed.
     package func admit(_ channel: any Channel, verifiedBy used: TrustStore) -> Bool {
         let presented = try? channel.pipeline.syncOperations.nioSSL_peerCertificate()?.toDERBytes()

@@ -24,7 +24,7 @@ final class ChainVerificationHandler: ChannelInboundHandler, RemovableChannelHan
         return [delay, tls, self]
     }
 
-    /// The same for a client that verifies its server.
+    /// The handlers of a client that verifies its server, in their order.
     func clientHandlers(context: NIOSSLContext, serverName: String?) throws -> [any ChannelHandler]
     {
         let tls = try NIOSSLClientHandler(

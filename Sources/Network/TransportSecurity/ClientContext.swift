@@ -8,7 +8,7 @@ package struct ClientContext: Sendable {
     private let context: NIOSSLContext
     private let trust: TrustStore?
 
-    /// - Parameter trust: nil: any certificate is accepted.
+    /// - Parameter trust: the trusted certificates, or nil to accept any.
     package init(_ configuration: TLSConfiguration, trusting trust: TrustStore?) throws {
         var configuration = configuration
         configuration.trustRoots = .certificates([])

@@ -3,7 +3,7 @@ package import NIOSSL
 
 /// The files of a program that connects to servers: an agent, or a client command.
 package struct ClientCredentials: Sendable {
-    /// A file or a directory; nil: the system's CAs.
+    /// The file or directory of CA certificates; nil for the system's.
     private let authority: String?
     private let certificate: String?
     private let key: String?
@@ -52,7 +52,7 @@ package struct ClientCredentials: Sendable {
     }
 
     /// Reads the files.
-    /// - Parameter verifies: false: any certificate is accepted.
+    /// - Parameter verifies: if false, any certificate is accepted.
     package func context(
         options: TLSOptions = TLSOptions(),
         verifies: Bool,

@@ -149,7 +149,8 @@ package final class CredentialStore: Sendable {
         }
     }
 
-    /// Keeps a valid certificate in place of an expired one.
+    /// Switches to new credentials, unless that would replace a valid certificate by one that is
+    /// outside its dates.
     private func replace(_ new: Credentials) throws(CredentialError) {
         if let reason = new.certificate.validityError(at: now),
             credentials.certificate.validityError(at: now) == nil

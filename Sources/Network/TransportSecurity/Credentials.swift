@@ -8,7 +8,7 @@ import Platform
 package struct CredentialFiles: Hashable, Sendable {
     package var certificate: String
     package var key: String
-    /// A file or a directory.
+    /// The file or directory of CA certificates.
     package var authority: String?
     package var passwords = StorePasswords()
 
@@ -31,7 +31,7 @@ package struct CredentialFiles: Hashable, Sendable {
     }
 }
 
-/// Of an encrypted key or of key stores; empty: none.
+/// The passwords of an encrypted key or of key stores; empty if there is none.
 package struct StorePasswords: Hashable, Sendable {
     let key: String
     let authority: String
@@ -56,7 +56,7 @@ package struct CredentialError: Error, CustomStringConvertible, Sendable {
         self.init(error.path, error.isMissing ? "no such file" : error.reason)
     }
 
-    /// BoringSSL takes the files one by one, but not together.
+    /// The error for files that BoringSSL accepts one by one, but not together.
     static func unusable(_ path: String) -> CredentialError {
         CredentialError(path, "cannot be used for TLS; check the key's type, and that it matches")
     }
@@ -67,17 +67,19 @@ package struct CredentialError: Error, CustomStringConvertible, Sendable {
 /// Certificate, key and CA certificates, read and checked together.
 package struct Credentials: Sendable {
     package let certificate: CertificateFacts
-    /// For ports that accept clients without a certificate.
+    /// The context for ports that accept clients without a certificate.
     let server: NIOSSLContext
-    /// For ports that verify one if it is presented. This and the next three are nil without a CA.
+    /// The context for ports that verify a client's certificate if it is presented. This and the
+    /// next three are nil without a CA.
     let askingServer: NIOSSLContext?
-    /// For ports that require one.
+    /// The context for ports that require a client's certificate.
     let mutualServer: NIOSSLContext?
-    /// For connections from other nodes, and to them.
+    /// The context for connections from other nodes.
     let peerServer: NIOSSLContext?
-    /// The caller verifies the role instead of the host name: nodes move, and DNS can be forged.
+    /// The context for connections to other nodes. The caller verifies the role instead of the host
+    /// name: nodes move, and DNS can be forged.
     package let dialler: ClientContext?
-    /// Verifies the other side of those four; empty without a CA.
+    /// The CAs by which the other side is verified; empty if none is configured.
     package let authorities: TrustStore
     /// SHA-256 of all files.
     let digest: [UInt8]
@@ -203,7 +205,8 @@ private struct ContextSource {
         try NIOSSLContext(configuration: serving(options))
     }
 
-    /// Its handlers come from a `ChainVerificationHandler`.
+    /// A context that asks clients for certificates. Its handlers come from a
+    /// `ChainVerificationHandler`.
     func mutualServer(_ options: TLSOptions, isOptional: Bool = false) throws -> NIOSSLContext? {
         guard !authorities.entries.isEmpty else { return nil }
         var configuration = serving(options)

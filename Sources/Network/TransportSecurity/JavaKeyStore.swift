@@ -9,7 +9,7 @@ import SwiftASN1
 ///     trusted:     | 2, 4 bytes | alias | time 8 | certificate |
 ///     certificate: | from version 2 on: its type, a text | bytes: DER |
 struct JavaKeyStore {
-    /// Each in PKCS8, with the DER of its certificate and then of that one's issuers.
+    /// Each key in PKCS8, with the DER of its certificate and then of that one's issuers.
     private(set) var keys: [(key: [UInt8], chain: [[UInt8]])] = []
     private(set) var trusted: [[UInt8]] = []
 
@@ -17,7 +17,7 @@ struct JavaKeyStore {
     private static let digestBytes = Insecure.SHA1.byteCount
 
     private let path: String
-    /// In UTF-16.
+    /// The password in big-endian UTF-16.
     private let password: [UInt8]
     private var rest: ArraySlice<UInt8>
     private var version = 0
@@ -26,7 +26,7 @@ struct JavaKeyStore {
         path = file.path
         password = file.password.utf16.flatMap { [UInt8($0 >> 8), UInt8($0 & 0xff)] }
         rest = file.bytes.dropLast(Self.digestBytes)
-        // Java too checks nothing without a password.
+        // As in Java, the checksum is not verified without a password.
         let sum = Self.digest(password + Array("Mighty Aphrodite".utf8) + rest)
         guard password.isEmpty || sum.elementsEqual(file.bytes.suffix(Self.digestBytes)) else {
             throw CredentialError(path, "wrong password, or the store is damaged")

@@ -13,13 +13,13 @@ import X509
 struct KeyCredentials: Sendable {
     let server: NIOSSLContext
     let dialler: NIOSSLContext
-    /// For an agent's connections to servers.
+    /// The context for an agent's connections to servers.
     let agent: NIOSSLContext
 
     /// The ALPN name by which a ClientHello asks for these credentials, not for `Credentials`.
     static let applicationProtocol = "roost-peer-key/1"
 
-    /// Nil without keys.
+    /// Returns nil if `keys` is empty.
     init?(_ keys: [PeerKey], _ limits: SecurityLimits) throws {
         guard let first = keys.first else { return nil }
         let roots = try keys.map { try KeyAuthority($0).root() }
@@ -86,7 +86,8 @@ private struct KeyAuthority {
         return try sign(subject, Certificate.PublicKey(node.publicKey), extensions)
     }
 
-    /// Valid from 1970 to 9999 (RFC 5280, 4.1.2.5), so that no clock can keep nodes apart.
+    /// Issues a certificate that is valid from 1970 to 9999 (RFC 5280, 4.1.2.5), so that no clock
+    /// can keep nodes apart.
     private func sign(
         _ subject: DistinguishedName,
         _ publicKey: Certificate.PublicKey,

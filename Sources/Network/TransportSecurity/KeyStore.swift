@@ -13,7 +13,7 @@ import X509
 /// certificate, which a trust store has not. So it gets a file that does: the same parts, without
 /// their keys, and with a placeholder key and certificate.
 struct KeyStore {
-    /// Nil in a trust store.
+    /// The private key; nil in a trust store.
     private(set) var key: NIOSSLPrivateKey?
     /// The key's certificate, then its issuers; in DER, like the next.
     private(set) var chain: [[UInt8]] = []
@@ -28,7 +28,7 @@ struct KeyStore {
     private static let sha1: ASN1ObjectIdentifier = [1, 3, 14, 3, 2, 26]
     private static let sha2: [UInt] = [2, 16, 840, 1, 101, 3, 4, 2]
 
-    /// Nil if the file is text.
+    /// Returns nil if the file is not a key store, as with PEM text.
     init?(_ file: PEMFile) throws(CredentialError) {
         let (bytes, path) = (file.bytes, file.path)
         if bytes.starts(with: [0xce, 0xce, 0xce, 0xce]) {
@@ -72,7 +72,7 @@ struct KeyStore {
             file.password.isEmpty
                 ? "the PKCS12 store needs its password" : "wrong password, or the store is damaged"
         )
-        // Java too checks nothing without a password.
+        // As in Java, the MAC is not verified without a password.
         if !file.password.isEmpty, top.children.count > 2 {
             guard try Self.verifies(top.child(2), contents, password: file.password) else {
                 throw wrongPassword
@@ -160,7 +160,7 @@ struct KeyStore {
         return try encode(data, octets(sequence(bags)))
     }
 
-    /// Empty if no certificate has that key.
+    /// The key's certificate and its issuers; empty if no certificate has that key.
     private static func chain(of key: NIOSSLPrivateKey, among all: [[UInt8]]) -> [[UInt8]] {
         guard let leaf = all.first(where: { OwnCertificate.isKey(key, of: $0) }) else { return [] }
         let parsed = all.compactMap { try? ParsedCertificate($0) }
@@ -177,7 +177,7 @@ struct KeyStore {
 
     // MARK: The MAC
 
-    /// True for a kind of MAC that is not known here; a wrong password still fails to decrypt.
+    /// Checks the store's MAC. An unknown kind passes; a wrong password still fails to decrypt.
     private static func verifies(_ mac: ASN1Node, _ contents: [UInt8], password: String) throws
         -> Bool
     {

@@ -3,7 +3,7 @@ import NIOSSL
 /// What this side presents: a certificate, its issuers, and its key.
 struct OwnCertificate {
     let leaf: ParsedCertificate
-    /// In DER, the leaf first.
+    /// The chain in DER, the leaf first.
     let encoded: [[UInt8]]
     let chain: [NIOSSLCertificateSource]
     let key: NIOSSLPrivateKeySource
@@ -25,7 +25,8 @@ struct OwnCertificate {
         self.key = .privateKey(key)
     }
 
-    /// Such a key does not even load, which would look like a wrong password.
+    /// Throws if the certificate has an unsupported kind of key. Such a key does not even load,
+    /// which would look like a wrong password.
     static func requireUsableKey(of certificate: [UInt8], in file: PEMFile) throws(CredentialError)
     {
         guard let flaw = try? ParsedCertificate(certificate).handshakeFlaw else { return }

@@ -49,7 +49,8 @@ struct PEMFile {
         return files
     }
 
-    /// Without hidden ones: Kubernetes keeps old versions of a volume's files there.
+    /// Lists a directory without its hidden entries: Kubernetes keeps old versions of a volume's
+    /// files there.
     private static func entries(of directory: String) throws(CredentialError) -> [String] {
         let prefix = directory.hasSuffix("/") ? directory : directory + "/"
         do throws(DiskError) {
@@ -78,14 +79,14 @@ struct PEMFile {
         return found.entries
     }
 
-    /// In DER: a certificate, then its issuers.
+    /// The file's certificate followed by its issuers, in DER.
     func chain() throws(CredentialError) -> [[UInt8]] {
         guard let store = try KeyStore(self) else { return try blocks() }
         guard store.chain.isEmpty else { return store.chain }
         throw CredentialError(path, "has no key with its certificate; is it the trust store?")
     }
 
-    /// Nil if the text has none, or the password is wrong.
+    /// The private key in a PEM text; nil if it has none, or the password is wrong.
     func key(in text: [UInt8]) throws(CredentialError) -> NIOSSLPrivateKey? {
         // NIOSSL traps on other bytes, and keytool refuses them too.
         guard password.allSatisfy(\.isASCII) else {

@@ -14,7 +14,7 @@ package struct PeerKey: Equatable, Sendable, CustomStringConvertible, CustomRefl
     package let base64: String
     private let sealingKey: SymmetricKey
 
-    /// What a text must be, for errors.
+    /// The valid form of keys, as error messages describe it.
     package static let form =
         "16, 24 or 32 bytes in base64, as from openssl rand -base64 32; at most "
         + "\(SecurityLimits().peerKeysMax) keys"
@@ -54,7 +54,7 @@ package struct PeerKey: Equatable, Sendable, CustomStringConvertible, CustomRefl
         return Array(box.combined.base64EncodedData())
     }
 
-    /// Nil unless this key has sealed it for that purpose.
+    /// Decrypts a message. Returns nil unless this key sealed it for this purpose.
     package func open(_ sealed: [UInt8], purpose: String) -> [UInt8]? {
         guard let bytes = Data(base64Encoded: Data(sealed)),
             let box = try? ChaChaPoly.SealedBox(combined: bytes),

@@ -1,8 +1,9 @@
 /// Which connections between nodes the keys allow. Those with certificates are not its concern.
 package struct PeerKeyPolicy: Equatable, Sendable {
-    /// This node proves the first, and accepts any.
+    /// This node proves the first key, and accepts any of them.
     package var keys: [PeerKey]
-    /// False while a cluster turns the key on or off: such connections may then be plain.
+    /// Whether connections in each direction need a key. While a cluster turns the key on or off,
+    /// they may be plain.
     package var verifiesIncoming: Bool
     package var verifiesOutgoing: Bool
 

@@ -32,14 +32,14 @@ package final class PeerKeyring: Sendable {
         package let description = "the peer keys have changed"
     }
 
-    /// Without keys, until `use`.
+    /// Creates a keyring that has no keys until `use` is called.
     package init(limits: SecurityLimits = SecurityLimits(), logger: Logger) {
         self.limits = limits
         self.logger = logger
     }
 
     package var policy: PeerKeyPolicy { state.withLock { $0.policy } }
-    /// Nil without keys.
+    /// The context for connections to other nodes; nil if there are no keys.
     package var dialler: NIOSSLContext? { state.withLock { $0.credentials?.dialler } }
     var server: NIOSSLContext? { state.withLock { $0.credentials?.server } }
 
@@ -54,7 +54,7 @@ package final class PeerKeyring: Sendable {
         do { credentials = try KeyCredentials(policy.keys, limits) } catch {
             throw CredentialError("peer key", "failed to derive certificates from it")
         }
-        // Opened again, plain connections may now agree on a key.
+        // Plain connections are closed, since they may agree on a key when they are opened again.
         change(closesPlain: !policy.keys.isEmpty && policy.keys != former.keys) { state in
             (state.policy, state.credentials) = (policy, credentials)
         }
@@ -103,12 +103,12 @@ package final class PeerKeyring: Sendable {
         try admit(channel, direction, keyID: certificate.map { KeyCredentials.keyID(of: $0) ?? "" })
     }
 
-    /// Nil for a connection that was not admitted here.
+    /// Whether the other side proved a key; nil if this keyring did not admit the connection.
     func hasProvedKey(_ channel: any Channel) -> Bool? {
         state.withLock { $0.connections[ObjectIdentifier(channel)].map { $0.keyID != nil } }
     }
 
-    /// - Parameter keyID: of the key that the other side has proved; nil: none.
+    /// - Parameter keyID: the ID of the key that the other side has proved, if any.
     func admit(
         _ channel: any Channel,
         _ direction: PeerKeyPolicy.Direction,

@@ -11,7 +11,7 @@ package struct PeerPortDialler: Sendable {
         fileprivate let identity: ServerIdentity
         fileprivate let verifies: Bool
 
-        /// - Parameter verifies: false: any certificate is accepted.
+        /// - Parameter verifies: if false, any certificate is accepted.
         package init(
             credentials: ClientCredentials,
             options: TLSOptions,
@@ -32,7 +32,7 @@ package struct PeerPortDialler: Sendable {
     }
 
     private var method = Method.plain
-    /// Those that `method` was made with.
+    /// The keys that `method` was made with.
     package private(set) var keys = PeerKeyPolicy()
 
     /// Reads the files.
@@ -67,10 +67,12 @@ package struct PeerPortDialler: Sendable {
         keys = new
     }
 
-    /// If so, nothing may be written before the event `handshakeCompleted`.
+    /// Whether the connection uses TLS. If so, nothing may be written before the event
+    /// `handshakeCompleted`.
     package var isEncrypted: Bool { if case .plain = method { false } else { true } }
 
-    /// For a second attempt, while a cluster turns its key on or off; otherwise nil.
+    /// A plain dialler for a second attempt, while a cluster turns its key on or off; otherwise
+    /// nil.
     package var withoutKey: PeerPortDialler? {
         if case .key(_, isRequired: false) = method { PeerPortDialler(method: .plain) } else { nil }
     }

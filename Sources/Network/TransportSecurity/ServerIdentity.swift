@@ -2,10 +2,10 @@
 package struct ServerIdentity: Hashable, Sendable {
     private let role: ClusterRole
     private let requiresRole: Bool
-    /// Takes the place of each server's host.
+    /// The name that certificates must have in place of each server's host.
     let serverName: String?
 
-    /// - Parameter requiresRole: false: a certificate for the server's host is enough.
+    /// - Parameter requiresRole: if false, a certificate for the server's host is enough.
     package init(role: ClusterRole, requiresRole: Bool, serverName: String? = nil) {
         self.role = role
         self.requiresRole = requiresRole

@@ -7,9 +7,9 @@ package struct TLSFailure: Error, CustomStringConvertible, Sendable {
 }
 
 extension ServerIdentity {
-    /// Adds TLS to a new connection. The handlers behind it get the event `handshakeCompleted`
-    /// only from a verified server, and must not write before; otherwise they get a `TLSFailure`.
-    /// - Parameter verifies: false: any certificate is accepted.
+    /// Adds TLS to a new connection. The handlers behind it get the event `handshakeCompleted` only
+    /// from a verified server, and must not write before; otherwise they get a `TLSFailure`.
+    /// - Parameter verifies: if false, any certificate is accepted.
     package func addHandlers(
         to channel: any Channel,
         context: ClientContext,

@@ -28,13 +28,13 @@ final class TLSDetectionHandler: ChannelInboundHandler, RemovableChannelHandler 
     /// The client's host and port.
     private var origin = "unknown"
     private var deadline: Scheduled<Void>?
-    /// In place of `address` and `deadline`, beyond a limit.
+    /// For a connection beyond a limit, the wait that replaces `address` and `deadline`.
     private var wait: Overflow.Wait?
     /// The start of the ClientHello, on a port with keys.
     private var hello: ByteBuffer?
-    /// Not nil if the client asked for the handshake with a key.
+    /// The keyring, if the client asked for a handshake with the peer key.
     private var keyring: PeerKeyring?
-    /// Those by which the handshake verifies the client's certificate.
+    /// The CAs by which the handshake verifies the client's certificate.
     private var authorities = TrustStore()
 
     init(
@@ -214,7 +214,8 @@ final class TLSDetectionHandler: ChannelInboundHandler, RemovableChannelHandler 
         return nil
     }
 
-    /// A resumed session was verified when it began, which may be days ago.
+    /// Checks the certificate's dates again. A resumed session was verified when it began, which
+    /// may be days ago.
     private func validityError(_ certificate: CertificateFacts) -> String? {
         port.credentialStore.flatMap { certificate.validityError(at: $0.now) }.map {
             "certificate \(certificate.text) \($0)"

@@ -31,14 +31,14 @@ package enum TLSErrorText {
         ("uncleanShutdown", "connection closed without notice"),
     ]
 
-    /// For whoever knows who the other side is.
+    /// Explains the error to a reader who knows who the other side is.
     package static func text(_ error: any Error) -> String {
         if let refusal = error as? CertificateRefusal { return refusal.summary }
         let raw = "\(error)"
         return meanings.first { raw.contains($0.name) }?.text ?? libraryReason(in: raw)
     }
 
-    /// The same, with the other side's certificate if that was refused.
+    /// Explains the error, and names the other side's certificate if that was refused.
     package static func logText(_ error: any Error) -> String {
         (error as? CertificateRefusal)?.description ?? text(error)
     }

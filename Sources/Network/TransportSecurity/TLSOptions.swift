@@ -11,7 +11,7 @@ package struct TLSOptions: Hashable, Sendable {
     package struct CipherSuite: Hashable, Sendable {
         fileprivate let cipher: NIOTLSCipher
 
-        /// Nil unless it is the IANA name of a suite that Consul takes.
+        /// Fails unless `name` is the IANA name of a suite that Consul takes.
         package init?(named name: String) {
             guard let cipher = Self.ciphers[name] else { return nil }
             self.cipher = cipher
@@ -34,7 +34,7 @@ package struct TLSOptions: Hashable, Sendable {
     }
 
     package var minimumVersion: Version
-    /// Empty: the library's choice.
+    /// The allowed suites of TLS 1.2; empty for the library's defaults.
     package var cipherSuites: [CipherSuite]
 
     package init(minimumVersion: Version = .tls12, cipherSuites: [CipherSuite] = []) {

@@ -9,18 +9,18 @@ package final class TLSPortPolicy: Sendable {
     /// Whether clients must present a certificate.
     package enum Clients: Sendable {
         case anybody
-        /// They are asked for one, and one that they present must be valid.
+        /// Clients are asked for a certificate. They may present none, but not an invalid one.
         case optionallyCertified
         case certified
-        /// Certified, and with TLS 1.3.
+        /// Clients need a certificate and TLS 1.3.
         case nodes
     }
 
     /// What happens to connections without TLS.
     package enum Plain: Sendable {
-        /// Closed after this response.
+        /// The connection is closed after this response.
         case refused(response: String)
-        /// Accepted, while a cluster changes to TLS.
+        /// The connection is accepted, while a cluster changes to TLS.
         case admitted
 
         /// The response of Go's server, and so Consul's.
@@ -31,7 +31,7 @@ package final class TLSPortPolicy: Sendable {
     /// The peer keys, which take the place of plain connections where `plain` admits those.
     package struct Keys: Sendable {
         let keyring: PeerKeyring
-        /// Sent to a client without TLS, if a key is required.
+        /// The response to a client without TLS, if a key is required.
         let response: [UInt8]
 
         package init(_ keyring: PeerKeyring, response: [UInt8]) {
@@ -52,7 +52,7 @@ package final class TLSPortPolicy: Sendable {
     let clients: Clients
     let plain: Plain
     let limits: SecurityLimits
-    /// Nil: the port has only `keys`.
+    /// The port's certificates; nil if it has only `keys`.
     let credentialStore: CredentialStore?
     let keys: Keys?
     let overflow = Overflow()

@@ -19,7 +19,7 @@ package final class VerifyingClient: Sendable {
     }
 
     private struct Origin: Hashable {
-        /// Without brackets, and with an IPv6 address's zone.
+        /// The host without brackets, but with an IPv6 address's zone.
         let host: String
         let usesTLS: Bool
 
@@ -176,6 +176,6 @@ package final class VerifyingClient: Sendable {
 enum WebClientLimits {
     /// Origins whose connections are kept. Only redirects lead to more than two.
     static let originsMax = 16
-    /// Unless the client has a timeout for connecting.
+    /// The timeout of a TLS handshake, unless the client has one for connecting.
     static let handshakeTimeout = TimeAmount.seconds(10)
 }

@@ -10,7 +10,7 @@ import Synchronization
 /// Map: `WorkerPool` runs jobs, in the order of a `TurnQueue` for each lane. `WorkerJob` is a
 /// submitter's hold on one. `WorkerLimits` has the numbers.
 package final class WorkerPool: Sendable {
-    /// Each has its own threads, so that a short job never waits for a long one.
+    /// Each lane has its own threads, so that a short job never waits for a long one.
     package enum Lane: Int, Sendable {
         /// Jobs of up to some tenths of a second.
         case short

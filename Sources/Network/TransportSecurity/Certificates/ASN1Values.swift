@@ -25,7 +25,7 @@ extension ASN1Node {
         }
     }
 
-    /// BER may cut a string into pieces.
+    /// The bytes of a string, joined if BER has cut it into pieces.
     var octets: [UInt8] {
         if case .primitive(let bytes) = content { return Array(bytes) }
         return children.flatMap(\.octets)

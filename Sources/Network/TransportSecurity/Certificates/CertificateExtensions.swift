@@ -3,7 +3,7 @@ import SwiftASN1
 /// The extensions that decide what a certificate is valid for (RFC 5280, 4.2).
 struct CertificateExtensions: Sendable {
     private(set) var isAuthority = false
-    /// How many CAs may follow below it.
+    /// How many CAs may follow below this certificate.
     private(set) var pathLength: Int?
     private(set) var alternativeNames: [AlternativeName] = []
     private(set) var nameConstraints: NameConstraints?
@@ -12,11 +12,12 @@ struct CertificateExtensions: Sendable {
     private(set) var issuerKeyID: [UInt8]?
     /// The identifier of a critical extension that is not known here.
     private(set) var unknownCritical: String?
-    /// The first eight bits. This and the next are nil if any use is allowed.
+    /// The first eight bits of the key usage. This and the next are nil if any use is allowed.
     private var keyUsage: UInt8?
     private var extendedUsages: Set<String>?
 
-    /// Netscape's type, and where lists of revoked certificates and issuers are found.
+    /// The extensions that are accepted without effect: Netscape's type, and where lists of revoked
+    /// certificates and issuers are found.
     private static let ignored: Set = ["2.16.840.1.113730.1.1", "2.5.29.31", "1.3.6.1.5.5.7.1.1"]
 
     init(_ nodes: [ASN1Node]) throws {
@@ -58,15 +59,16 @@ struct CertificateExtensions: Sendable {
         return true
     }
 
-    /// keyCertSign.
+    /// Whether the key usage allows keyCertSign.
     var keyMaySignCertificates: Bool { keyUsage(hasAnyOf: 0x04) }
 
-    /// digitalSignature; for a server, keyEncipherment or keyAgreement will do.
+    /// Whether the key usage allows digitalSignature; for a server, keyEncipherment or keyAgreement
+    /// will do.
     func keyMayShakeHands(as side: TLSSide) -> Bool {
         keyUsage(hasAnyOf: side == .client ? 0x80 : 0xa8)
     }
 
-    /// By the extended key usage: clientAuth, serverAuth, or any.
+    /// Whether the extended key usage allows this side: by clientAuth, serverAuth, or any.
     func serves(_ side: TLSSide) -> Bool {
         let own = side == .client ? "1.3.6.1.5.5.7.3.2" : "1.3.6.1.5.5.7.3.1"
         return extendedUsages?.isDisjoint(with: [own, "2.5.29.37.0"]) != true

@@ -7,7 +7,7 @@ package struct CertificateFacts: Hashable, Sendable {
     package let issuer: String
     /// DNS names in lower case, and IP addresses.
     package let names: [String]
-    /// Seconds since 1970.
+    /// The period of validity, in seconds since 1970.
     package let notBefore: Int64
     package let notAfter: Int64
     let servesServers: Bool
@@ -43,7 +43,7 @@ extension CertificateFacts {
         return try? CertificateFacts(ParsedCertificate(certificate.toDERBytes()))
     }
 
-    /// For logs.
+    /// The subject and its names, for logs.
     package var text: String {
         let shown = names.joined(separator: ", ").prefix(SecurityLimits.shownCharactersMax)
         return names.isEmpty ? subject : "\(subject) (\(shown))"
@@ -62,7 +62,7 @@ extension CertificateFacts {
         return nil
     }
 
-    /// In ISO 8601.
+    /// Formats seconds since 1970 in ISO 8601.
     static func date(_ seconds: Int64) -> String {
         // Howard Hinnant's civil_from_days, which counts from March of the year 0.
         let (shifted, time) = (seconds + 719_468 * 86_400).quotientAndRemainder(dividingBy: 86_400)

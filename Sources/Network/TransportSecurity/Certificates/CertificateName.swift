@@ -6,7 +6,8 @@ import SwiftASN1
 struct CertificateName: Hashable, Sendable {
     private struct Attribute {
         let type: String
-        /// Nil for other types and invalid text, so that two subjects never have one ID.
+        /// The value as text. It is nil if the value is not a valid string, so that two subjects
+        /// never have one ID.
         let value: String?
         let encoded: [UInt8]
     }
@@ -19,11 +20,11 @@ struct CertificateName: Hashable, Sendable {
     private static let commonName = "2.5.4.3"
     private static let email = "1.2.840.113549.1.9.1"
 
-    /// Of its DER.
+    /// The length of the name in DER.
     let byteCount: Int
     /// The relative names, the most general first.
     private let parts: [[Attribute]]
-    /// The same, as they are compared.
+    /// The relative names, normalised for comparison.
     private let folded: [Set<[UInt8]>]
 
     init(_ node: ASN1Node) throws {
@@ -51,11 +52,11 @@ struct CertificateName: Hashable, Sendable {
 
     func isWithin(_ tree: CertificateName) -> Bool { folded.starts(with: tree.folded) }
 
-    /// As Java's `X500Principal.getName()` writes it (RFC 2253): the ID of ZooKeeper's `x509`
-    /// scheme.
+    /// The name as Java's `X500Principal.getName()` writes it (RFC 2253): the ID of ZooKeeper's
+    /// `x509` scheme.
     var id: String { text(keywords: Self.keywords) }
 
-    /// For logs and terminals.
+    /// The name for logs and terminals: shortened, and with control characters escaped.
     var text: String {
         let whole = text(keywords: Self.keywords.merging([Self.email: "E"]) { $1 })
         return whole.unicodeScalars.prefix(SecurityLimits.shownCharactersMax).map {

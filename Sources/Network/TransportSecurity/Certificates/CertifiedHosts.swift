@@ -7,7 +7,8 @@ struct CertifiedHosts: Hashable, Sendable {
     /// IP addresses, as the system prints them.
     var addresses: [String] = []
 
-    /// The address that a name resolves to does not count, since DNS may forge it.
+    /// Whether the certificate names this host. The address that a name resolves to does not count,
+    /// since DNS may forge it.
     func contains(_ host: String) -> Bool {
         if let address = try? SocketAddress(ipAddress: host, port: 0) {
             return addresses.contains { $0 == address.clientHost }

@@ -13,7 +13,7 @@ struct ChainSearch {
     private let limits: SecurityLimits
     private var signaturesLeft: Int
     private var comparisonsLeft: Int
-    /// Of the first path whose signatures are valid.
+    /// The flaw of the first path whose signatures are valid.
     private var flawOfPath: String?
     /// Why an issuer was not tried.
     private var flawOfIssuer: String?
@@ -35,7 +35,7 @@ struct ChainSearch {
         comparisonsLeft = limits.nameComparisonsMax
     }
 
-    /// Nil if there is a valid path.
+    /// Why the leaf is not trusted, or nil if there is a valid path.
     mutating func flaw(trusting store: TrustStore) -> CertificateRefusal.Flaw? {
         let isTrusted = store.contains(leaf)
         // As in Java, a client whose own certificate is trusted needs no usage for that.
@@ -68,7 +68,8 @@ struct ChainSearch {
         return flawOfIssuer.map { .chain($0) } ?? .unknownIssuer(leaf.issuer.text)
     }
 
-    /// - Parameter path: a trusted certificate, then each one's subject.
+    /// - Parameter path: a trusted certificate, followed by certificates that were each signed by
+    ///   the one before.
     private mutating func reachesLeaf(from path: [ParsedCertificate]) -> Bool {
         guard let issuer = path.last, signaturesLeft >= 0 else { return false }
         let unused = intermediates.filter { next in !path.contains { $0.bytes == next.bytes } }
@@ -120,7 +121,7 @@ struct ChainSearch {
         return issuer.extensions.keyMaySignCertificates ? nil : "lacks the key usage keyCertSign"
     }
 
-    /// - Parameter authorities: the leaf's, the trusted one first.
+    /// - Parameter authorities: the leaf's CAs, the trusted one first.
     private mutating func flaw(ofPath authorities: [ParsedCertificate]) -> String? {
         for (index, authority) in authorities.enumerated() {
             // A CA's certificate for its own new key does not count.
@@ -164,7 +165,7 @@ struct ChainSearch {
 }
 
 extension ParsedCertificate {
-    /// Why it counts for nothing at this time; nil if it counts.
+    /// Why the certificate is unusable at this time; nil if it is usable.
     ///
     /// As in Java and BoringSSL, a trusted certificate that has signed itself serves either side,
     /// whatever extensions it has. A trusted intermediate stays within what its issuer allowed.

@@ -6,7 +6,7 @@ enum AlternativeName: Sendable {
     case dns(String)
     case directory(CertificateName)
     case uri(String)
-    /// In a constraint, the mask follows.
+    /// An IP address. In a constraint, its mask follows it.
     case address([UInt8])
     /// An otherName by its type, such as Windows' user principal name; any further form by its tag.
     case other(form: String)
@@ -24,7 +24,7 @@ enum AlternativeName: Sendable {
         }
     }
 
-    /// In lower case. All but visible ASCII becomes "?", which no host's name has.
+    /// Decodes a name to lower case. All but visible ASCII becomes "?", which no host's name has.
     static func text(_ bytes: some Sequence<UInt8>) -> String {
         let visible = bytes.map { (0x21...0x7e).contains($0) ? $0 : UInt8(ascii: "?") }
         return String(decoding: visible, as: UTF8.self).lowercased()
@@ -41,7 +41,7 @@ enum AlternativeName: Sendable {
         }
     }
 
-    /// For messages.
+    /// The name as messages show it.
     var text: String {
         switch self {
         case .email(let text), .dns(let text), .uri(let text):
@@ -83,7 +83,7 @@ struct NameConstraints: Sendable {
         return isPermitted != false && isExcluded != true
     }
 
-    /// Nil if that cannot be told.
+    /// Whether the name lies in the subtree, or nil if the two cannot be compared.
     private static func isWithin(_ name: AlternativeName, _ tree: AlternativeName) -> Bool? {
         switch (name, tree) {
         case (.dns(let host), .dns(let domain)): return isWithin(host: host, domain, orBelow: true)
@@ -104,7 +104,7 @@ struct NameConstraints: Sendable {
         }
     }
 
-    /// Of an IPv4 address that is written as one of IPv6.
+    /// The prefix of an IPv4-mapped IPv6 address.
     private static let mappedPrefix = [UInt8](repeating: 0, count: 10) + [0xff, 0xff]
 
     /// A domain with a dot before it stands for the hosts below it, and an empty one for all.

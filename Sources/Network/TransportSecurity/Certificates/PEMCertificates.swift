@@ -4,7 +4,7 @@ import SwiftASN1
 
 /// The certificates of a PEM text (RFC 7468). Other blocks, and the text between them, are skipped.
 struct PEMCertificates {
-    /// In DER; empty for a block that cannot be used.
+    /// Each certificate in DER; empty for a block that cannot be used.
     private(set) var entries: [[UInt8]] = []
     /// Whether a certificate lacks its last line, as in a file that is being written.
     private(set) var isCutShort = false

@@ -8,13 +8,13 @@ import SwiftASN1
 ///     signed part: | [0] version? | serial | algorithm | issuer | validity | subject | key |
 ///                  | [1], [2] unique IDs? | [3] extensions? |
 struct ParsedCertificate: Sendable {
-    /// In DER.
+    /// The whole certificate in DER.
     let bytes: [UInt8]
-    /// Versions 1 and 2 have none.
+    /// Certificates of versions 1 and 2 cannot have extensions.
     let canHaveExtensions: Bool
     let issuer: CertificateName
     let subject: CertificateName
-    /// Seconds since 1970.
+    /// The period of validity, in seconds since 1970.
     let notBefore: Int64
     let notAfter: Int64
     let key: PublicKey
@@ -67,7 +67,7 @@ struct ParsedCertificate: Sendable {
 
 /// The AlgorithmIdentifier of a signature.
 struct SignatureAlgorithmID: Sendable {
-    /// Nil for one that is broken, or that BoringSSL lacks.
+    /// The scheme, or nil if the algorithm is insecure or BoringSSL lacks it.
     let scheme: SignatureScheme?
     private let identifier: String
 
@@ -102,7 +102,7 @@ struct SignatureAlgorithmID: Sendable {
         }
     }
 
-    /// For messages.
+    /// The algorithm's name in messages, or its identifier.
     var name: String {
         Self.refused[identifier] ?? String(identifier.prefix(SecurityLimits.shownCharactersMax))
     }
@@ -112,7 +112,7 @@ struct SignatureAlgorithmID: Sendable {
         return digest
     }
 
-    /// RFC 4055, 3.1.
+    /// Reads the parameters of RSASSA-PSS (RFC 4055, 3.1).
     private static func pss(parameters: ASN1Node) throws -> SignatureScheme {
         var (hash, mask) = (SignatureScheme.Digest.sha1, SignatureScheme.Digest.sha1)
         var saltBytes: UInt16 = 20

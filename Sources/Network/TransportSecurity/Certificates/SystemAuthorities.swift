@@ -10,7 +10,7 @@ package struct SystemAuthorities {
     ]
     private static let usualDirectories = ["/etc/ssl/certs", "/etc/pki/tls/certs"]
 
-    /// The first that exists counts.
+    /// The candidate files. Only the first that exists is read.
     private let files: [String]
     private let directories: [String]
 

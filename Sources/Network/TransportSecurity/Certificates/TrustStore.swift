@@ -16,14 +16,14 @@ package struct TrustStore: Sendable {
 
     package init(limits: SecurityLimits = SecurityLimits()) { self.limits = limits }
 
-    /// Nil if the text has no valid certificate.
+    /// Fails if the text has no valid certificate.
     package init?(pem: [UInt8]) {
         self.init()
         add(PEMCertificates(pem).entries, from: "PEM")
         if entries.isEmpty { return nil }
     }
 
-    /// An invalid entry is left out, but one must be valid.
+    /// Reads the files. Invalid entries are left out, but at least one must be valid.
     init(_ files: [PEMFile], limits: SecurityLimits) throws(CredentialError) {
         self.init(limits: limits)
         for file in files { add(try file.trusted(), from: file.path) }
@@ -51,8 +51,8 @@ package struct TrustStore: Sendable {
         bySubject[subject] ?? []
     }
 
-    /// One of each subject, for the list by which a client chooses among its certificates. None if
-    /// the list would be too long; clients then present any.
+    /// One certificate of each subject, for the list by which a client chooses among its
+    /// certificates. None if the list would be too long; clients then present any.
     var representatives: [NIOSSLCertificate] {
         let listBytes = bySubject.keys.reduce(0) { $0 + 2 + $1.byteCount }
         guard listBytes <= limits.subjectListBytesMax else { return [] }
@@ -62,7 +62,7 @@ package struct TrustStore: Sendable {
         }
     }
 
-    /// Of the entries that admit nobody at this time, in seconds since 1970.
+    /// Warnings about the entries that admit nobody at `now`, in seconds since 1970.
     package func warnings(at now: Int64) -> [String] {
         let flawed = all.compactMap { certificate, source in
             let flaw =
@@ -120,7 +120,7 @@ package struct CertificateRefusal: Error, CustomStringConvertible, Sendable {
         case own(String, TLSAlert)
         /// A sentence about its chain.
         case chain(String)
-        /// It is trusted, but not for this host.
+        /// The certificate is trusted, but not for this host.
         case host(String)
     }
 
@@ -135,7 +135,7 @@ package struct CertificateRefusal: Error, CustomStringConvertible, Sendable {
         }
     }
 
-    /// For logs.
+    /// The reason with the certificate's name, for logs.
     package var description: String {
         switch flaw {
         case .unknownIssuer(let name): "certificate \(certificate) is not trusted; issuer: \(name)"
@@ -145,7 +145,7 @@ package struct CertificateRefusal: Error, CustomStringConvertible, Sendable {
         }
     }
 
-    /// For whoever knows which server was asked.
+    /// The reason without the certificate's name, for a reader who knows which server was asked.
     var summary: String {
         switch flaw {
         case .unknownIssuer(let name): "certificate not trusted; issuer: \(name)"
